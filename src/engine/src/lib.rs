@@ -1,9 +1,9 @@
-//! The server's protocol logic: RFC 6121 routing, presence and rosters, the hooks for XEP modules, and the ports through which all I/O
-//! goes.
+//! The server's protocol logic: RFC 6121 routing, presence and rosters, the hooks for XEP modules, and the ports
+//! through which all I/O goes.
 //!
-//! This crate never opens a socket, reads a clock or generates randomness. The [`Engine`] receives one account's event together with that
-//! account's cached state, and acts through [`ports::Ports`]. The events of one account are processed sequentially, and accounts are
-//! independent of each other.
+//! This crate never opens a socket, reads a clock or generates randomness. The [`Engine`] receives one account's event
+//! together with that account's cached state, and acts through [`ports::Ports`]. The events of one account are
+//! processed sequentially, and accounts are independent of each other.
 //!
 //! The source has four layers, and each uses only those below it. The public modules re-export parts of them.
 //!

@@ -1,5 +1,5 @@
-//! An account's in-memory state at its shard's leader: caches of durable data. The leader is the only writer, so the caches are never
-//! stale.
+//! An account's in-memory state at its shard's leader: caches of durable data. The leader is the only writer, so the
+//! caches are never stale.
 
 use std::any::Any;
 
@@ -17,8 +17,8 @@ use crate::data::roster::Roster;
 use crate::data::store::{Change, StoreError, UNFINISHED_IMPORT_KEY};
 use crate::data::writes::{DEDUP_ENTRIES_MAX, INITIAL_DEDUP_ENTRIES, MessageStoreCache};
 
-/// The caches of one account. Unless [`Account::has_pending_writes`], they may be dropped between any two of the account's events (such as
-/// stanzas), and are then loaded again.
+/// The caches of one account. Unless [`Account::has_pending_writes`], they may be dropped between any two of the
+/// account's events (such as stanzas), and are then loaded again.
 #[derive(Debug)]
 pub struct Account {
     /// The account's JID.
@@ -30,11 +30,13 @@ pub struct Account {
     pub(crate) message_store: MessageStoreCache,
     /// The account's stanza filter rules, such as its block list, once they are loaded.
     pub(crate) filter_rules: Option<RuleSet>,
-    /// How many filters were registered when `filter_rules` was loaded. A different count means that the rules are stale.
+    /// How many filters were registered when `filter_rules` was loaded. A different count means that the rules are
+    /// stale.
     pub(crate) filter_count_at_load: u32,
     /// Whether a [watcher](crate::hooks::Watcher) has selected the account. Loaded with the rules.
     pub(crate) has_message_watcher: bool,
-    /// The account's shared groups. Cached only while the account has sessions, because only then is it notified of changes.
+    /// The account's shared groups. Cached only while the account has sessions, because only then is it notified of
+    /// changes.
     pub(crate) groups: Option<Groups>,
     stored_keys: StoredKeys,
     /// The account's id. Loaded with `stored_keys`.
@@ -76,8 +78,8 @@ impl Account {
         }
     }
 
-    /// Resets the account after a handler panic. Only the message store state and the timers are kept. The rest may be inconsistent and is
-    /// reloaded.
+    /// Resets the account after a handler panic. Only the message store state and the timers are kept. The rest may be
+    /// inconsistent and is reloaded.
     #[must_use]
     pub fn reset_after_panic(self) -> Self {
         Self { message_store: self.message_store, timers: self.timers, ..Self::new(self.jid) }
@@ -93,14 +95,14 @@ impl Account {
         self.retain_caches = true;
     }
 
-    /// Whether to keep even the module caches of unknown size while the account is offline: a module has asked for that, or the message
-    /// store's state is loaded.
+    /// Whether to keep even the module caches of unknown size while the account is offline: a module has asked for
+    /// that, or the message store's state is loaded.
     pub fn should_stay_cached(&self) -> bool {
         self.retain_caches || self.message_store.is_loaded()
     }
 
-    /// The approximate memory use of the caches that remain after [`Account::drop_unsized_values`]. `None` if they must not be kept while
-    /// the account is offline: they are empty, or an import may be about to change the data.
+    /// The approximate memory use of the caches that remain after [`Account::drop_unsized_values`]. `None` if they must
+    /// not be kept while the account is offline: they are empty, or an import may be about to change the data.
     pub fn offline_cache_bytes(&self) -> Option<usize> {
         let rules = self.filter_rules.iter().flat_map(|rules| &rules.rules).map(|rules| rules.size_bytes());
         let values = self.module_caches.iter().filter_map(|value| value.size_bytes);
@@ -143,7 +145,8 @@ impl Account {
         Ok(())
     }
 
-    /// Reads a value from the account's key-value data. A missing key costs no query once the account's list of keys is loaded.
+    /// Reads a value from the account's key-value data. A missing key costs no query once the account's list of keys is
+    /// loaded.
     pub(crate) async fn read_value(&mut self, ports: &dyn Ports, key: &str) -> Result<Option<Bytes>, StoreError> {
         match self.stored_keys.contains(key) {
             Some(false) => return Ok(None),
@@ -163,7 +166,8 @@ impl Account {
         Ok(value)
     }
 
-    /// Adds the keys that `changes` write to the cached set of the account's stored keys. Must be called before the changes are written.
+    /// Adds the keys that `changes` write to the cached set of the account's stored keys. Must be called before the
+    /// changes are written.
     pub(crate) fn record_added_keys(&self, changes: &[Change]) {
         for change in changes {
             if let Change::DataPut { key, .. } = change {
@@ -182,15 +186,15 @@ impl Account {
         self.module_caches.iter().find_map(|it| it.value.downcast_ref())
     }
 
-    /// Caches a module's value, replacing any of the same type. The value is discarded when the account is removed or its caches are
-    /// dropped.
+    /// Caches a module's value, replacing any of the same type. The value is discarded when the account is removed or
+    /// its caches are dropped.
     pub fn cache<T: Send + Sync + 'static>(&mut self, value: T) {
         self.forget_cached::<T>();
         self.module_caches.push(ModuleCacheEntry { value: Box::new(value), size_bytes: None });
     }
 
-    /// Like [`Account::cache`], for a value that other users' requests need and that takes about `bytes` of memory. It stays cached while
-    /// the account is offline, within `storage.cache_size`.
+    /// Like [`Account::cache`], for a value that other users' requests need and that takes about `bytes` of memory. It
+    /// stays cached while the account is offline, within `storage.cache_size`.
     pub fn cache_sized<T: Send + Sync + 'static>(&mut self, value: T, bytes: usize) {
         self.forget_cached::<T>();
         self.module_caches.push(ModuleCacheEntry { value: Box::new(value), size_bytes: Some(bytes) });
@@ -227,7 +231,8 @@ impl Account {
         }
     }
 
-    /// Whether the account is known not to exist, without asking the store. A removed account's sessions briefly remain.
+    /// Whether the account is known not to exist, without asking the store. A removed account's sessions briefly
+    /// remain.
     pub(crate) fn is_known_missing(&self) -> bool {
         self.exists == Some(false)
     }
@@ -277,7 +282,8 @@ impl Account {
                 .yield_if_fenced(ports.store().log_state(ports.fence(), &self.jid, INITIAL_DEDUP_ENTRIES).await)?;
             let messages = ports.recent().for_account(&self.jid);
             let since = ports.remembers_since();
-            // The few entries loaded so far nearly always cover the deduplication window. Load more only if all of them lie inside it.
+            // The few entries loaded so far nearly always cover the deduplication window. Load more only if all of them
+            // lie inside it.
             if state.recent.len() == INITIAL_DEDUP_ENTRIES as usize && messages.all_in_window(&state.recent, since) {
                 let first_id = StoredId::first_at_or_after(since);
                 let keys = ports.store().dedup_keys_since(ports.fence(), &self.jid, first_id, DEDUP_ENTRIES_MAX).await;

@@ -36,8 +36,9 @@ impl Context<'_> {
         self.deployment.hooks_for(domain).is_some_and(|hooks| hooks.has_module(module))
     }
 
-    /// Whether the recipient's filters would let a stanza pass if it came directly. A service asks before it relays the stanza from an address
-    /// of its own, which hides the sender from them. As with direct stanzas, an outage of the database stops nothing.
+    /// Whether the recipient's filters would let a stanza pass if it came directly. A service asks before it relays the
+    /// stanza from an address of its own, which hides the sender from them. As with direct stanzas, an outage of the
+    /// database stops nothing.
     pub async fn would_receive(&self, recipient: &BareJid, stanza: &Envelope) -> Result<bool, StoreError> {
         let Some(hooks) = self.deployment.hooks_by_host.get(recipient.domain()) else { return Ok(true) };
         if !stanza.from.iter().all(|from| hooks.admits(from)) {

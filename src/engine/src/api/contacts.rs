@@ -1,4 +1,5 @@
-//! Combines an account's roster and shared groups into one view of its contacts, for modules that make access decisions.
+//! Combines an account's roster and shared groups into one view of its contacts, for modules that make access
+//! decisions.
 
 use std::borrow::Cow;
 
@@ -30,7 +31,8 @@ impl Contacts<'_> {
             || self.groups.is_viewer(entity)
     }
 
-    /// Whether `entity` has approved or requested a subscription, or shares a group. The account cannot bring that about alone.
+    /// Whether `entity` has approved or requested a subscription, or shares a group. The account cannot bring that
+    /// about alone.
     pub fn has_consented(&self, entity: &Jid) -> bool {
         self.roster.is_subscribed_to(entity)
             || self.is_presence_subscriber(entity)
@@ -60,7 +62,8 @@ impl Contacts<'_> {
         subscribers
     }
 
-    /// The contacts whose presence the account is subscribed to, in two lists: through the roster, and only through shared groups.
+    /// The contacts whose presence the account is subscribed to, in two lists: through the roster, and only through
+    /// shared groups.
     pub fn subscriptions(&self) -> (Vec<Jid>, Vec<Jid>) {
         let mut members = self.groups.shown_members(&self.account);
         members.retain(|member| !self.roster.is_subscribed_to(member));

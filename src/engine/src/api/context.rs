@@ -31,7 +31,8 @@ use crate::data::time::Timestamp;
 pub struct Context<'a> {
     pub(crate) ports: &'a dyn Ports,
     pub(crate) deployment: &'a Deployment,
-    /// The account that the event belongs to, with its caches. [`Scope`](super::hooks::Scope) says which account that is for an IQ.
+    /// The account that the event belongs to, with its caches. [`Scope`](super::hooks::Scope) says which account that
+    /// is for an IQ.
     pub account: &'a mut Account,
     /// The virtual host.
     pub host: &'a Host,
@@ -54,7 +55,8 @@ pub struct Context<'a> {
 }
 
 impl<'a> Context<'a> {
-    /// Returns the English text for an error. If that error ends an administrator's command, the administrator gets the whole notice.
+    /// Returns the English text for an error. If that error ends an administrator's command, the administrator gets the
+    /// whole notice.
     pub fn explain(&self, notice: Notice) -> String {
         if let Some(explanation) = self.explanation {
             explanation.get_or_init(|| notice.clone());
@@ -83,12 +85,14 @@ impl<'a> Context<'a> {
         self.ports.random_id()
     }
 
-    /// An identifier of the stanza being handled, which stays the same if the stanza is retransmitted to another shard leader.
+    /// An identifier of the stanza being handled, which stays the same if the stanza is retransmitted to another shard
+    /// leader.
     pub fn stanza_key(&self) -> String {
         self.ports.ingress().map_or_else(|| self.random_id(), |DedupHash(ingress)| ingress.to_string())
     }
 
-    /// Hashes a value with a secret key, so that clients cannot predict the result. The hash is valid until the shard's leader changes.
+    /// Hashes a value with a secret key, so that clients cannot predict the result. The hash is valid until the shard's
+    /// leader changes.
     pub fn digest(&self, value: impl Hash) -> KeyHash {
         self.ports.recent().hash_key(value)
     }
@@ -128,7 +132,8 @@ impl<'a> Context<'a> {
         self.account.read_value(self.ports, key).await
     }
 
-    /// Waits until no database write of an earlier shard leader can still arrive. Call it before caching data read from [`Context::store`].
+    /// Waits until no database write of an earlier shard leader can still arrive. Call it before caching data read from
+    /// [`Context::store`].
     pub async fn wait_for_fence(&self) -> Result<(), StoreError> {
         self.ports.yield_if_fenced(self.ports.fence_off(&self.account.jid).await)
     }
@@ -148,8 +153,8 @@ impl<'a> Context<'a> {
         self.ports.unacked(session.key)
     }
 
-    /// The generation of the shard's Raft group, which rises with each quorum recovery or new in-memory Raft log. State that was replicated
-    /// in an earlier generation, such as room occupants, may have been lost.
+    /// The generation of the shard's Raft group, which rises with each quorum recovery or new in-memory Raft log. State
+    /// that was replicated in an earlier generation, such as room occupants, may have been lost.
     pub fn raft_generation(&self) -> u64 {
         self.ports.fence().generation
     }
@@ -179,7 +184,8 @@ impl<'a> Context<'a> {
         self.ports.has_capacity(&[session])
     }
 
-    /// A random key that all routers share, created in the database on first use. It never changes, so it can be cached.
+    /// A random key that all routers share, created in the database on first use. It never changes, so it can be
+    /// cached.
     pub async fn deployment_secret(&self, name: &str) -> Result<Secret, StoreError> {
         secrets::deployment_secret(self.ports, name).await
     }
@@ -209,7 +215,8 @@ impl<'a> Context<'a> {
         self.account.offline_message_count(self.ports).await
     }
 
-    /// How many offline messages are from `sender`. This costs a query, and a message that is being stored may count twice.
+    /// How many offline messages are from `sender`. This costs a query, and a message that is being stored may count
+    /// twice.
     pub async fn offline_message_count_from(&self, sender: &BareJid) -> Result<u64, StoreError> {
         let pending = self.account.message_store.offline_writes_from(sender) as u64;
         let peer = Some(sender.clone().into());
@@ -223,8 +230,8 @@ impl<'a> Context<'a> {
         self.ports.session_count(&self.account.jid)
     }
 
-    /// Sets or clears a session's [`Slot`]: a numbered piece of module state that survives leader changes and resumptions. During a rolling
-    /// upgrade from release 0.1.0, only slot 280 (carbons) is set.
+    /// Sets or clears a session's [`Slot`]: a numbered piece of module state that survives leader changes and
+    /// resumptions. During a rolling upgrade from release 0.1.0, only slot 280 (carbons) is set.
     ///
     /// # Errors
     /// The value is larger than [`Slot::BYTES_MAX`], or this router no longer leads the shard.
@@ -238,7 +245,8 @@ impl<'a> Context<'a> {
         Ok(())
     }
 
-    /// Records that a session's client has read the archive up to `newest`, and does not need those messages from offline storage.
+    /// Records that a session's client has read the archive up to `newest`, and does not need those messages from
+    /// offline storage.
     pub async fn record_archive_read(&self, session: SessionKey, newest: StoredId) -> Result<(), OutcomeUnknown> {
         self.ports.change(&self.account.jid, session, SessionChange::ReadsArchive(newest)).await.map(drop)
     }
@@ -248,7 +256,8 @@ impl<'a> Context<'a> {
         self.ports.sessions(&self.account.jid)
     }
 
-    /// Whether `entity` may see the account's presence: it is a subscriber, sees one of its groups, or has the same bare JID.
+    /// Whether `entity` may see the account's presence: it is a subscriber, sees one of its groups, or has the same
+    /// bare JID.
     ///
     /// # Errors
     /// The roster or the groups are not cached and cannot be read from the store.

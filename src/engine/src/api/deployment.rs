@@ -28,8 +28,8 @@ pub(crate) struct Deployment {
     pub(crate) collisions: Vec<DomainCollision>,
     /// Each privileged account, with the hosts at which it has its privileges.
     pub(crate) privileges: HashMap<BareJid, Vec<(String, Privilege)>>,
-    /// The number of stanza filters and message watchers of all hosts. Accounts reload their filter rules when a run-time setting changes
-    /// this number.
+    /// The number of stanza filters and message watchers of all hosts. Accounts reload their filter rules when a
+    /// run-time setting changes this number.
     pub(crate) filter_count: u32,
     /// Caches verifiers between the two steps of a SASL exchange.
     pub(crate) login_cache: LoginCache,
@@ -74,7 +74,8 @@ impl Deployment {
         }
     }
 
-    /// Maps each host and service domain to the virtual host that owns its data ([`Engine::owning_hosts_by_domain`](crate::Engine::owning_hosts_by_domain)).
+    /// Maps each host and service domain to the virtual host that owns its data
+    /// ([`Engine::owning_hosts_by_domain`](crate::Engine::owning_hosts_by_domain)).
     pub(crate) fn owning_hosts_by_domain(&self) -> BTreeMap<String, String> {
         let claims = self.hooks_by_host.iter().flat_map(|(host, hooks)| {
             let domains = hooks.services.iter().map(|(domain, _)| domain).chain(&hooks.reserved_domains);

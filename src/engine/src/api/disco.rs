@@ -90,7 +90,8 @@ impl Disco {
     }
 }
 
-/// Answers discovery requests that depend on the node or on the requester. Asked for the server and for accounts, including missing ones.
+/// Answers discovery requests that depend on the node or on the requester. Asked for the server and for accounts,
+/// including missing ones.
 #[async_trait]
 pub trait DiscoNodes: Send + Sync {
     /// Answers a disco#info or disco#items `query` that names a node. `Ok(None)`: it is not this module's node.

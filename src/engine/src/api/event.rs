@@ -13,7 +13,8 @@ use crate::data::session::{Activity, Session};
 /// A message from a session's client: [`Context::session`](super::hooks::Context::session).
 #[derive(Debug)]
 pub struct OutboundMessage {
-    /// The stanza. `from` is the session's full JID and `to` is always set. A handler may change it (`Arc::make_mut`), except for `from`.
+    /// The stanza. `from` is the session's full JID and `to` is always set. A handler may change it (`Arc::make_mut`),
+    /// except for `from`.
     pub stanza: Arc<Envelope>,
     /// Whether the message is stored in the sender's archive. Set by the archiving module.
     pub archived: bool,
@@ -31,8 +32,8 @@ pub struct MessageSent {
 pub struct InboundMessage {
     /// The stanza. A handler may change it (`Arc::make_mut`), except for the addresses.
     pub stanza: Arc<Envelope>,
-    /// Whether the message is stored in the account's archive. Set by the archiving module. An archived message is durable before it is
-    /// delivered.
+    /// Whether the message is stored in the account's archive. Set by the archiving module. An archived message is
+    /// durable before it is delivered.
     pub archived: bool,
 }
 
@@ -50,8 +51,8 @@ pub struct MessageDelivered {
 pub struct UndeliverableMessage {
     /// The stanza. A handler may change it (`Arc::make_mut`), except for the addresses.
     pub stanza: Arc<Envelope>,
-    /// Whether the account exists. If it does not, a handler stores nothing but must return the same result, to prevent account
-    /// enumeration (T14).
+    /// Whether the account exists. If it does not, a handler stores nothing but must return the same result, to prevent
+    /// account enumeration (T14).
     pub account_exists: bool,
     /// Whether the message is stored as an offline message. The engine delivers it once a client accepts messages.
     pub waits: bool,
@@ -78,8 +79,8 @@ pub struct InboundSubscription {
     pub stanza: Arc<Envelope>,
 }
 
-/// A message between module handlers in two local accounts or service entities, such as rooms. No client sees it. It is a state update, and
-/// may be repeated.
+/// A message between module handlers in two local accounts or service entities, such as rooms. No client sees it. It is
+/// a state update, and may be repeated.
 #[derive(Clone, Debug)]
 pub struct Signal {
     /// The signal's name, which selects the handler.
@@ -107,8 +108,8 @@ impl SessionAvailable {
         self.previous_priority.is_none()
     }
 
-    /// Whether the session has just started to accept messages to the bare JID. Offline messages are delivered at this point (RFC 6121
-    /// §8.5.2.2.1, XEP-0160 §3).
+    /// Whether the session has just started to accept messages to the bare JID. Offline messages are delivered at this
+    /// point (RFC 6121 §8.5.2.2.1, XEP-0160 §3).
     pub fn starts_accepting_messages(&self) -> bool {
         let accepts = |priority: Option<i8>| priority.is_some_and(|priority| priority >= 0);
         accepts(self.session.priority()) && !accepts(self.previous_priority)
@@ -159,11 +160,13 @@ pub struct AccountCreated;
 #[derive(Debug)]
 pub struct AccountRemoved;
 
-/// The account's earlier logins, or those of one device, are revoked ([`Hooks::access_revoked`](super::hooks::Hooks::access_revoked)).
+/// The account's earlier logins, or those of one device, are revoked
+/// ([`Hooks::access_revoked`](super::hooks::Hooks::access_revoked)).
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct AccessRevoked {
-    /// The id of the revoked device. `None` if all earlier logins are revoked, because the account's credential generation has risen.
+    /// The id of the revoked device. `None` if all earlier logins are revoked, because the account's credential
+    /// generation has risen.
     pub device: Option<String>,
 }
 

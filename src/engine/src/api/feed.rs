@@ -13,8 +13,9 @@ use crate::data::session::Session;
 /// Fills the gaps in a session's feeds from their sources' message stores.
 #[async_trait]
 pub trait FeedReader: Send + Sync {
-    /// Delivers the messages that `session` lacks before the stored feed message `stanza`, and returns whether `stanza` is due now.
-    /// Otherwise the session has it already, or the reader delivers it later. Not called if the router sees that there is no gap.
+    /// Delivers the messages that `session` lacks before the stored feed message `stanza`, and returns whether `stanza`
+    /// is due now. Otherwise the session has it already, or the reader delivers it later. Not called if the router sees
+    /// that there is no gap.
     async fn fill_gap(&self, context: &mut Context<'_>, session: &Session, stanza: &Envelope) -> bool;
 }
 
@@ -26,7 +27,8 @@ impl Hooks {
 }
 
 impl Context<'_> {
-    /// Whether all routers know feeds. Until then, subscribers get headlines, and sessions have no high-water marks for feeds.
+    /// Whether all routers know feeds. Until then, subscribers get headlines, and sessions have no high-water marks for
+    /// feeds.
     pub fn supports_feeds(&self) -> bool {
         self.ports.supports_feeds()
     }

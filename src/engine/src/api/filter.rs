@@ -1,8 +1,9 @@
 //! Filters: per-account rules that see every stanza between the account and anyone else.
 //!
-//! A filter works in two steps, so that the check itself never waits. The engine loads an account's [`Rules`] once and caches them.
-//! It then applies them to messages, presence and IQs in both directions, before any other hook, and also to presence broadcasts,
-//! offline messages and fan-out. Stanzas within the account, and between it and its own server, are not filtered.
+//! A filter works in two steps, so that the check itself never waits. The engine loads an account's [`Rules`] once and
+//! caches them. It then applies them to messages, presence and IQs in both directions, before any other hook, and also
+//! to presence broadcasts, offline messages and fan-out. Stanzas within the account, and between it and its own server,
+//! are not filtered.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -35,7 +36,8 @@ pub enum FilterDecision {
     Pass,
     /// The stanza is dropped silently.
     Drop,
-    /// The stanza is dropped, and its sender gets this error. The error is not sent for stanzas that the server made or stored.
+    /// The stanza is dropped, and its sender gets this error. The error is not sent for stanzas that the server made or
+    /// stored.
     Refuse(Box<Envelope>),
 }
 
@@ -50,7 +52,8 @@ pub struct FilterScope<'a> {
 }
 
 impl FilterScope<'_> {
-    /// The roster item of `peer`, merged with the shared groups. It is blank for a stranger. Needs [`Rules::uses_roster`].
+    /// The roster item of `peer`, merged with the shared groups. It is blank for a stranger. Needs
+    /// [`Rules::uses_roster`].
     pub fn contact(&self, peer: &Jid) -> Item {
         let peer = Jid::from(peer.to_bare());
         let own = self.roster.and_then(|it| it.get(&peer)).and_then(RosterItem::to_client_item);
@@ -79,19 +82,20 @@ pub trait Rules: Debug + Send + Sync {
         Vec::new()
     }
 
-    /// The local accounts that the rules may treat differently from the rest of their domain. With `None`, a broadcast to a whole domain
-    /// has to read and check each of its accounts.
+    /// The local accounts that the rules may treat differently from the rest of their domain. With `None`, a broadcast
+    /// to a whole domain has to read and check each of its accounts.
     fn named_accounts(&self) -> Option<Vec<Jid>> {
         None
     }
 
-    /// The domains, bare JIDs and full JIDs whose stanzas the rules may stop. With `None`, an inbox has to read and check each of its
-    /// conversations.
+    /// The domains, bare JIDs and full JIDs whose stanzas the rules may stop. With `None`, an inbox has to read and
+    /// check each of its conversations.
     fn filtered_addresses(&self) -> Option<Vec<&str>> {
         None
     }
 
-    /// The approximate memory use, which counts against `storage.cache_size` while the account is offline. Must be cheap to call.
+    /// The approximate memory use, which counts against `storage.cache_size` while the account is offline. Must be
+    /// cheap to call.
     fn size_bytes(&self) -> usize {
         1024
     }
@@ -224,10 +228,12 @@ pub trait Watcher: Send + Sync {
     /// Whether to watch the context's account. Called when the account's filter rules are loaded.
     async fn watches(&self, context: &mut Context<'_>) -> Result<bool, StoreError>;
 
-    /// Called after a message has been delivered or stored offline. Not called for broadcasts to an active session. Called for each
-    /// [feed message](crate::feed) with visible content from another author, whether or not the account has sessions.
+    /// Called after a message has been delivered or stored offline. Not called for broadcasts to an active session.
+    /// Called for each [feed message](crate::feed) with visible content from another author, whether or not the account
+    /// has sessions.
     async fn message(&self, context: &mut Context<'_>, stanza: &Envelope);
 
-    /// Called when an active client has left an ack request unanswered (XEP-0198). Its session counts as inactive until it answers.
+    /// Called when an active client has left an ack request unanswered (XEP-0198). Its session counts as inactive until
+    /// it answers.
     async fn client_unresponsive(&self, _context: &mut Context<'_>, _session: &Session) {}
 }

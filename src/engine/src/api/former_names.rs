@@ -1,5 +1,5 @@
-//! Keeps a renamed account's archive ids. An id is derived from the owner's address, so each message keeps using the address that the account
-//! had when the message was stored.
+//! Keeps a renamed account's archive ids. An id is derived from the owner's address, so each message keeps using the
+//! address that the account had when the message was stored.
 
 use vesta_xmpp::payload::stanza_id::StanzaId;
 use vesta_xmpp::{BareJid, Envelope, ns};
@@ -15,7 +15,8 @@ const FORMER_NAMES_KEY: &str = "former-names";
 struct FormerNames(Vec<(StoredId, BareJid)>);
 
 impl Context<'_> {
-    /// Loads the account's former addresses. Call it in each event that uses the archive ids of an account's earlier messages.
+    /// Loads the account's former addresses. Call it in each event that uses the archive ids of an account's earlier
+    /// messages.
     pub async fn load_former_names(&mut self) -> Result<(), StoreError> {
         if self.former_names().is_empty()
             && let Some(value) = self.read_value(FORMER_NAMES_KEY).await?
@@ -39,7 +40,8 @@ impl Context<'_> {
         self.former_names().iter().find(|(last, _)| id <= *last).map(|(_, name)| name)
     }
 
-    /// The change that adds the account's current address to its former ones. `None` if no message was stored under that address.
+    /// The change that adds the account's current address to its former ones. `None` if no message was stored under
+    /// that address.
     pub(crate) async fn former_name_change(&mut self) -> Result<Option<Change>, StoreError> {
         self.load_former_names().await?;
         let last = self.ports.yield_if_fenced(self.store().log_state(self.fence(), &self.account.jid, 1).await)?.last;

@@ -1,7 +1,8 @@
 //! Groups that appear in rosters. A user who sees a group, its *viewer*, is subscribed to the presence of its members.
 //!
-//! A membership is stored once, by the [`GroupSource`], and a group's members are shared in memory. The engine merges them into the
-//! roster when it is read or pushed, and sends presence to them by fan-out, which skips those who are offline.
+//! A membership is stored once, by the [`GroupSource`], and a group's members are shared in memory. The engine merges
+//! them into the roster when it is read or pushed, and sends presence to them by fan-out, which skips those who are
+//! offline.
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,8 +32,8 @@ pub struct Group {
     pub is_hidden: bool,
 }
 
-/// Finds an account's shared roster groups. After a group changes, the module calls [`Context::groups_changed`] in the context of each
-/// member that has a session.
+/// Finds an account's shared roster groups. After a group changes, the module calls [`Context::groups_changed`] in the
+/// context of each member that has a session.
 #[async_trait]
 pub trait GroupSource: Send + Sync {
     /// The groups that `account` is a member of, as they are now.
@@ -73,8 +74,8 @@ pub struct GroupView {
 static EMPTY_VIEW: GroupView = GroupView { shown: Vec::new(), viewers: Vec::new(), viewer_domain: None, version: 0 };
 
 impl GroupView {
-    /// The account's roster shows the groups in `shown`. The members of `viewers` see the account, and so do all accounts of
-    /// `viewer_domain`.
+    /// The account's roster shows the groups in `shown`. The members of `viewers` see the account, and so do all
+    /// accounts of `viewer_domain`.
     pub fn new(shown: Vec<Arc<Group>>, viewers: Vec<Arc<Group>>, viewer_domain: Option<String>) -> Self {
         let mut parts = Vec::from_iter(shown.iter().map(|group| group.version.as_bytes()));
         parts.push(viewer_domain.as_deref().unwrap_or("-").as_bytes());
@@ -137,8 +138,8 @@ impl GroupView {
         if self.is_empty() { personal.to_string() } else { format!("{personal}-{:x}", self.version) }
     }
 
-    /// Merges the user's own roster item for `contact` with the shared groups, and returns the item that the client sees. A viewer
-    /// whom the account does not see gets no item for that.
+    /// Merges the user's own roster item for `contact` with the shared groups, and returns the item that the client
+    /// sees. A viewer whom the account does not see gets no item for that.
     pub(crate) fn merge_roster_item(&self, contact: &Jid, mut item: Option<Item>) -> Option<Item> {
         for group in self.shown.iter().filter(|group| group.members.contains(contact)) {
             show_in_group(item.get_or_insert_with(|| Item::new(contact.clone())), group);

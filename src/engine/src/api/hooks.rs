@@ -1,18 +1,23 @@
 //! The extension points at which the engine calls XEP modules. Modules register through the methods of [`Hooks`].
 //!
 //! ```text
-//! every stanza from or to an account ──► filter                         detached, resumed, (in)active ──► session_activity
+//! every stanza from or to an account ──► filter
 //! client ──► outbound_message ──► routing ──► inbound_message ──► delivery ──► message_delivered
 //!                 └─ archived, if it is ──► message_sent  │ └─ archived, if it is, before delivery
 //!                                                         └─ no resource accepts it ──► undeliverable_message
-//! client ──► presence ──► session_available, session_unavailable        end of a session ──► session_ended
-//! IQ to the server or to an account ──► iq_get, iq_set                  end of an account ──► account_removed
-//! anything to a domain of its own ──► service                           end of another account ──► grantee_removed
-//!                                                                       new password, lock, revoked device ──► access_ended
+//! client ──► presence ──► session_available, session_unavailable
+//! IQ to the server or to an account ──► iq_get, iq_set
+//! anything to a domain of its own ──► service
+//!
+//! detached, resumed, (in)active ──► session_activity
+//! end of a session ──► session_ended
+//! end of an account ──► account_removed
+//! end of another account ──► grantee_removed
+//! new password, lock, revoked device ──► access_revoked
 //! ```
 //!
-//! Each virtual host has one [`Hooks`], which its enabled modules fill once at start-up. An extension point without handlers costs one
-//! emptiness check and no allocation.
+//! Each virtual host has one [`Hooks`], which its enabled modules fill once at start-up. An extension point without
+//! handlers costs one emptiness check and no allocation.
 
 use std::sync::Arc;
 
@@ -52,7 +57,8 @@ pub enum Flow {
     Reject(StanzaError),
 }
 
-/// The phase in which a handler runs at its extension point. Within a phase, handlers run in the order of the module list.
+/// The phase in which a handler runs at its extension point. Within a phase, handlers run in the order of the module
+/// list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Order {
     /// Decides whether the stanza is processed at all: blocking, privacy, limits.
@@ -68,8 +74,8 @@ pub enum Order {
 /// A handler for events of type `E`. A module implements it once for each event type that it handles.
 #[async_trait]
 pub trait Hook<E: Send>: Send + Sync {
-    /// Whether to call [`Hook::on`] for this event. Returning `false` saves the allocation of its future, which matters for frequent
-    /// events.
+    /// Whether to call [`Hook::on`] for this event. Returning `false` saves the allocation of its future, which matters
+    /// for frequent events.
     fn applies(&self, _event: &E) -> bool {
         true
     }
@@ -88,7 +94,8 @@ pub trait Interceptor: Send + Sync {
     async fn take(&self, context: &mut Context<'_>, stanza: &vesta_xmpp::Envelope) -> bool;
 }
 
-/// The rights that a module's configuration gives an account at its host, named after the equivalent administrative role.
+/// The rights that a module's configuration gives an account at its host, named after the equivalent administrative
+/// role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Privilege {
@@ -103,10 +110,12 @@ pub enum Privilege {
 /// Keeps what settings grant to an account from passing to the next owner of its name.
 #[async_trait]
 pub trait NameGuard: Send + Sync {
-    /// Revokes the grants to the name of a removed or renamed account. It must be idempotent. The name stays taken until it succeeds.
+    /// Revokes the grants to the name of a removed or renamed account. It must be idempotent. The name stays taken
+    /// until it succeeds.
     async fn release(&self, name: &BareJid) -> Result<(), AccountError>;
 
-    /// Whether the name still has a former owner's grants. Registration and providers cannot create an account of such a name.
+    /// Whether the name still has a former owner's grants. Registration and providers cannot create an account of such
+    /// a name.
     async fn is_retired(&self, name: &BareJid) -> Result<bool, AccountError>;
 }
 
@@ -172,8 +181,8 @@ pub struct Hooks {
     pub roster_observers: Vec<vesta_xmpp::Jid>,
     /// The handlers that are offered each IQ request to the server before the ordinary IQ handlers.
     pub deferred: Vec<Arc<dyn DeferredIq>>,
-    /// The features that a client can enable with Bind 2 (XEP-0386): the namespace of each `<enable/>`, and the per-session module state
-    /// (`Slot`) that it sets.
+    /// The features that a client can enable with Bind 2 (XEP-0386): the namespace of each `<enable/>`, and the
+    /// per-session module state (`Slot`) that it sets.
     pub bind_features: Vec<(&'static str, crate::data::session::Slot)>,
     stream_features: Vec<Element>,
     iq_handlers: HashMap<&'static str, Vec<IqEntry>>,
@@ -253,8 +262,8 @@ impl Hooks {
         self.iq_responders.push((namespace, responder));
     }
 
-    /// Answers an administrator's requests in `namespace` to the host or to one of its accounts, as `vesta ctl` sends them. If the
-    /// namespace begins with `urn:vesta:any-owner:`, also those to service entities such as rooms.
+    /// Answers an administrator's requests in `namespace` to the host or to one of its accounts, as `vesta ctl` sends
+    /// them. If the namespace begins with `urn:vesta:any-owner:`, also those to service entities such as rooms.
     pub fn admin(&mut self, namespace: &'static str, handler: Arc<dyn IqHandler>) {
         self.admin_handlers.push((namespace, handler));
     }
@@ -316,19 +325,20 @@ impl Hooks {
         self.iq_handlers.entry(namespace).or_default().push(entry);
     }
 
-    /// Sets the handler for registration requests before authentication, and makes streams offer registration. The last handler set wins.
+    /// Sets the handler for registration requests before authentication, and makes streams offer registration. The last
+    /// handler set wins.
     pub fn registration(&mut self, handler: Arc<dyn RegistrationHandler>) {
         self.registration_handler = Some(handler);
     }
 
-    /// Registers a [service](crate::service) that handles stanzas to `domain` and to the addresses under it, such as rooms. A domain that
-    /// already has another owner is a [collision](crate::host::DomainCollision).
+    /// Registers a [service](crate::service) that handles stanzas to `domain` and to the addresses under it, such as
+    /// rooms. A domain that already has another owner is a [collision](crate::host::DomainCollision).
     pub fn service(&mut self, domain: String, service: Arc<dyn Service>) {
         self.services.push((domain, service));
     }
 
-    /// Serves `GET` or `POST` at `/modules/HOST` followed by `path` on the public web listener. A path that ends with a slash also
-    /// matches the paths below it.
+    /// Serves `GET` or `POST` at `/modules/HOST` followed by `path` on the public web listener. A path that ends with a
+    /// slash also matches the paths below it.
     pub fn add_http_route(&mut self, method: &'static str, path: &'static str, handler: Arc<dyn HttpHandler>) {
         self.http_routes.push((method, path, handler));
     }
@@ -358,8 +368,8 @@ impl Hooks {
         self.address_policies.iter().all(|it| it.admits(&self.host.domain, address))
     }
 
-    /// Fires when a session is detached or resumed, or its client becomes inactive or active. An event can be repeated or lost when the
-    /// shard's leader changes, and is dropped if the account's queue is full.
+    /// Fires when a session is detached or resumed, or its client becomes inactive or active. An event can be repeated
+    /// or lost when the shard's leader changes, and is dropped if the account's queue is full.
     pub fn session_activity(&mut self, order: Order, handler: Arc<dyn Hook<SessionActivity>>) {
         self.session_activity.add(order, handler);
     }
@@ -369,32 +379,34 @@ impl Hooks {
         self.outbound_message.add(order, handler);
     }
 
-    /// Fires for a message to an existing account, unless RFC 6121 §8 bounces it. Handlers may change the stanza. The target sessions are
-    /// chosen later, once the message is durable. Does not fire again when a message is rerouted because its session has ended.
+    /// Fires for a message to an existing account, unless RFC 6121 §8 bounces it. Handlers may change the stanza. The
+    /// target sessions are chosen later, once the message is durable. Does not fire again when a message is rerouted
+    /// because its session has ended.
     pub fn inbound_message(&mut self, order: Order, handler: Arc<dyn Hook<InboundMessage>>) {
         self.inbound_message.add(order, handler);
     }
 
-    /// Fires instead of `inbound_message` for a `groupchat` message whose sender is neither a local room nor one that the session has
-    /// joined. Anybody can send such a message to a full JID, so a policy on senders must check it. It is never archived.
+    /// Fires instead of `inbound_message` for a `groupchat` message whose sender is neither a local room nor one that
+    /// the session has joined. Anybody can send such a message to a full JID, so a policy on senders must check it. It
+    /// is never archived.
     pub fn unsolicited_groupchat(&mut self, order: Order, handler: Arc<dyn Hook<InboundMessage>>) {
         self.unsolicited_groupchat.add(order, handler);
     }
 
-    /// Fires for a `chat` or `normal` message that no resource accepts. If no handler stores it offline or returns [`Flow::Handled`], and
-    /// it is not archived, the sender gets `service-unavailable` (RFC 6121 §8.5.2.2.1).
+    /// Fires for a `chat` or `normal` message that no resource accepts. If no handler stores it offline or returns
+    /// [`Flow::Handled`], and it is not archived, the sender gets `service-unavailable` (RFC 6121 §8.5.2.2.1).
     pub fn undeliverable_message(&mut self, order: Order, handler: Arc<dyn Hook<UndeliverableMessage>>) {
         self.undeliverable_message.add(order, handler);
     }
 
-    /// Fires after a message from the account has been routed to another entity and, if it is archived, is durable. Fires in send order,
-    /// and only if the account has other sessions to notify.
+    /// Fires after a message from the account has been routed to another entity and, if it is archived, is durable.
+    /// Fires in send order, and only if the account has other sessions to notify.
     pub fn message_sent(&mut self, order: Order, handler: Arc<dyn Hook<MessageSent>>) {
         self.message_sent.add(order, handler);
     }
 
-    /// Fires after a message has been delivered to sessions of the account, or is pending for them while other sessions decline it (RFC
-    /// 6121 §8.5.2.1.1).
+    /// Fires after a message has been delivered to sessions of the account, or is pending for them while other sessions
+    /// decline it (RFC 6121 §8.5.2.1.1).
     pub fn message_delivered(&mut self, order: Order, handler: Arc<dyn Hook<MessageDelivered>>) {
         self.message_delivered.add(order, handler);
     }
@@ -404,8 +416,8 @@ impl Hooks {
         self.archive_retention_ms = Some(milliseconds);
     }
 
-    /// Fires after a session's available presence has been recorded and broadcast to its contacts. The returned [`Flow`] only decides
-    /// whether later handlers run.
+    /// Fires after a session's available presence has been recorded and broadcast to its contacts. The returned
+    /// [`Flow`] only decides whether later handlers run.
     pub fn session_available(&mut self, order: Order, handler: Arc<dyn Hook<SessionAvailable>>) {
         self.session_available.add(order, handler);
     }
@@ -430,35 +442,37 @@ impl Hooks {
         self.account_removed.add(order, handler);
     }
 
-    /// Fires when all of the account's earlier logins, or those of one device, are revoked. A module must revoke the credentials that it
-    /// issued to those logins. The session that caused the event, if any, stays open. [`Flow::Reject`] reports a failure to the requester.
+    /// Fires when all of the account's earlier logins, or those of one device, are revoked. A module must revoke the
+    /// credentials that it issued to those logins. The session that caused the event, if any, stays open.
+    /// [`Flow::Reject`] reports a failure to the requester.
     pub fn access_revoked(&mut self, order: Order, handler: Arc<dyn Hook<AccessRevoked>>) {
         self.access_revoked.add(order, handler);
     }
 
-    /// Fires after the removal of an account that holds a [grant](crate::grants), such as a roster item, from the context's account, room
-    /// or other service entity. The engine then deletes the grants, so only a module with other state to update needs this. After
-    /// [`Flow::Reject`] the event is retried later.
+    /// Fires after the removal of an account that holds a [grant](crate::grants), such as a roster item, from the
+    /// context's account, room or other service entity. The engine then deletes the grants, so only a module with other
+    /// state to update needs this. After [`Flow::Reject`] the event is retried later.
     pub fn grantee_removed(&mut self, order: Order, handler: Arc<dyn Hook<GranteeRemoved>>) {
         self.grantee_removed.add(order, handler);
     }
 
-    /// Fires in a renamed account, and in each account or service entity that refers to it, possibly more than once. The engine then moves
-    /// the [grants](crate::grants) that are left, so only a module that notifies somebody or has a cache outside the account needs this.
-    /// After [`Flow::Reject`] the event is retried later.
+    /// Fires in a renamed account, and in each account or service entity that refers to it, possibly more than once.
+    /// The engine then moves the [grants](crate::grants) that are left, so only a module that notifies somebody or has
+    /// a cache outside the account needs this. After [`Flow::Reject`] the event is retried later.
     pub fn account_renamed(&mut self, order: Order, handler: Arc<dyn Hook<Rename>>) {
         self.account_renamed.add(order, handler);
     }
 
-    /// Registers a function that replaces a renamed account's address inside stored values. It runs after the grants' keys have moved, also
-    /// while the module is disabled: for the account itself, for the holders of its grants, and wherever the value under `searched_key`
-    /// contains the old address.
+    /// Registers a function that replaces a renamed account's address inside stored values. It runs after the grants'
+    /// keys have moved, also while the module is disabled: for the account itself, for the holders of its grants, and
+    /// wherever the value under `searched_key` contains the old address.
     pub fn add_rename_rewriter(&mut self, searched_key: Option<&'static str>, rewriter: Rewriter) {
         self.rename_rewriters.push((searched_key, rewriter));
     }
 
-    /// Declares that the entities of a service's domain keep addresses only in grants, or update them on [`Hooks::account_renamed`]. A
-    /// rename then reads only the renamed account's grants there, and passes only those to the rewriters.
+    /// Declares that the entities of a service's domain keep addresses only in grants, or update them on
+    /// [`Hooks::account_renamed`]. A rename then reads only the renamed account's grants there, and passes only those
+    /// to the rewriters.
     pub fn rename_only_grants(&mut self, domain: &str) {
         self.domains_renaming_only_grants.push(domain.to_owned());
     }
@@ -468,14 +482,14 @@ impl Hooks {
         self.rename_rewriters.iter().filter_map(|(key, _)| *key)
     }
 
-    /// Declares that a stored value is a ban if its key starts with `prefix` and `is_ban` returns `true` for it. Unlike a value that grants
-    /// access, a ban is kept when the account that it names is removed.
+    /// Declares that a stored value is a ban if its key starts with `prefix` and `is_ban` returns `true` for it. Unlike
+    /// a value that grants access, a ban is kept when the account that it names is removed.
     pub fn add_ban_predicate(&mut self, prefix: &'static str, is_ban: fn(&[u8]) -> bool) {
         self.ban_predicates.push((prefix, is_ban));
     }
 
-    /// Declares that the configuration gives an account special rights at this host. An administrator with fewer rights then cannot change
-    /// the account, no identity provider takes it over at login, and nobody can register its name.
+    /// Declares that the configuration gives an account special rights at this host. An administrator with fewer rights
+    /// then cannot change the account, no identity provider takes it over at login, and nobody can register its name.
     pub fn grant_privilege(&mut self, account: BareJid, privilege: Privilege) {
         self.privileges.push((account, privilege));
     }
@@ -485,8 +499,8 @@ impl Hooks {
         self.name_guards.push(guard);
     }
 
-    /// Registers a disabled module. Its privileges, its bans and the ownership of its services' data stay in force, because it may be
-    /// enabled again. None of its handlers runs.
+    /// Registers a disabled module. Its privileges, its bans and the ownership of its services' data stay in force,
+    /// because it may be enabled again. None of its handlers runs.
     pub fn add_disabled_module(&mut self, module: Arc<dyn crate::api::module::Module>) {
         let mut declared = Self::new(self.host.clone());
         declared.add_module(module);

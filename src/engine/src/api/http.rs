@@ -1,7 +1,7 @@
 //! Modules' routes on the public web listener ([`Hooks::add_http_route`](super::hooks::Hooks::add_http_route)).
 //!
-//! A connection manager passes the HTTP request to the leader of the virtual host's shard, which handles it in sequence with the host's
-//! other work. So a route is for small pages and forms. Anybody can call a route.
+//! A connection manager passes the HTTP request to the leader of the virtual host's shard, which handles it in sequence
+//! with the host's other work. So a route is for small pages and forms. Anybody can call a route.
 
 use async_trait::async_trait;
 use vesta_requests::Encoded;
@@ -48,8 +48,8 @@ impl HttpResponse {
 /// Answers the requests of a route.
 #[async_trait]
 pub trait HttpHandler: Send + Sync {
-    /// Answers a request. The context's account is the virtual host's bare JID. `item-not-found` becomes 404, `bad-request` 400,
-    /// `conflict` 409, and most other errors 503.
+    /// Answers a request. The context's account is the virtual host's bare JID. `item-not-found` becomes 404,
+    /// `bad-request` 400, `conflict` 409, and most other errors 503.
     async fn respond(&self, context: &mut Context<'_>, request: HttpRequest) -> Result<HttpResponse, StanzaError>;
 }
 

@@ -1,7 +1,7 @@
 //! Indexers: modules that keep values about an archive, such as unread counts.
 //!
-//! An indexer's changes are part of the message's own write. They need no commit of their own, are durable when the message is, and are not
-//! repeated for a retransmission.
+//! An indexer's changes are part of the message's own write. They need no commit of their own, are durable when the
+//! message is, and are not repeated for a retransmission.
 
 use async_trait::async_trait;
 use vesta_xmpp::{Envelope, Jid};
@@ -29,16 +29,19 @@ pub struct ArchivedMessage<'a> {
 /// Adds changes to the write of each archived message.
 #[async_trait]
 pub trait Indexer: Send + Sync {
-    /// Returns the changes for a message. The writes of earlier messages may be pending, so an indexer works on a cache, and calls
-    /// [`Context::wait_for_writes`] before it fills that. An error refuses the message, except for an outage at its sender's copy.
+    /// Returns the changes for a message. The writes of earlier messages may be pending, so an indexer works on a
+    /// cache, and calls [`Context::wait_for_writes`] before it fills that. An error refuses the message, except for an
+    /// outage at its sender's copy.
     async fn index(&self, context: &mut Context<'_>, message: &ArchivedMessage<'_>) -> Result<Vec<Change>, StoreError>;
 
-    /// Returns the changes for a message that has bounced although its write was committed, and is now deleted. The call can be repeated.
+    /// Returns the changes for a message that has bounced although its write was committed, and is now deleted. The
+    /// call can be repeated.
     async fn remove(&self, _: &mut Context<'_>, _: &ArchivedMessage<'_>) -> Result<Vec<Change>, StoreError> {
         Ok(Vec::new())
     }
 
-    /// Returns the changes for a sent message that was stored without those from [`Indexer::index`]. The cache may already count it.
+    /// Returns the changes for a sent message that was stored without those from [`Indexer::index`]. The cache may
+    /// already count it.
     async fn restore(&self, _: &mut Context<'_>, _: &ArchivedMessage<'_>) -> Result<Vec<Change>, StoreError> {
         Ok(Vec::new())
     }
@@ -48,7 +51,8 @@ pub trait Indexer: Send + Sync {
 }
 
 impl Context<'_> {
-    /// Waits until reads of the store see all earlier writes of the account, including those of messages and of earlier leaders.
+    /// Waits until reads of the store see all earlier writes of the account, including those of messages and of earlier
+    /// leaders.
     pub async fn wait_for_writes(&self) -> Result<(), StoreError> {
         let messages = &self.account.message_store;
         if messages.has_pending_writes() || (!messages.is_loaded() && self.store().is_distributed()) {

@@ -1,5 +1,5 @@
-//! Reports accepted messages to webhooks, once each: in the recipient's account, in the room, or in the sender's account if the recipient
-//! is at another server.
+//! Reports accepted messages to webhooks, once each: in the recipient's account, in the room, or in the sender's
+//! account if the recipient is at another server.
 
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};

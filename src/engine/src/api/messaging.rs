@@ -1,4 +1,5 @@
-//! The methods by which a module sends stanzas to sessions and other addresses, and signals to its own handlers in other accounts.
+//! The methods by which a module sends stanzas to sessions and other addresses, and signals to its own handlers in
+//! other accounts.
 
 use std::sync::Arc;
 
@@ -15,8 +16,8 @@ use crate::data::ports::OutcomeUnknown;
 use crate::data::session::SessionKey;
 use crate::data::store::StoreError;
 
-/// A signal (a message between modules) travels as an IQ result between two bare JIDs. No client can send such a stanza, and routers of
-/// release 0.1.0 ignore it.
+/// A signal (a message between modules) travels as an IQ result between two bare JIDs. No client can send such a
+/// stanza, and routers of release 0.1.0 ignore it.
 const SIGNAL_NAMESPACE: &str = "urn:vesta:signal";
 const ACCOUNTS_PAGE_SIZE: u32 = 5_000;
 
@@ -31,13 +32,15 @@ impl Context<'_> {
         self.ports.deliver(&self.account.jid, targets, Arc::new(stanza));
     }
 
-    /// Sends a stanza without `to` to each of these addresses. The account's filters do not apply, but the recipients' do.
+    /// Sends a stanza without `to` to each of these addresses. The account's filters do not apply, but the recipients'
+    /// do.
     pub fn send(&self, class: DeliveryClass, stanza: Envelope, to: &[Jid]) {
         self.ports.send(class, &Arc::new(stanza), to);
     }
 
-    /// Sends an administrator's IQ set to a service entity, such as a room, and awaits the result. The recipient must never wait for the
-    /// caller in turn: accounts may wait for groups, and both for rooms. Returns `None` if the entity does not exist.
+    /// Sends an administrator's IQ set to a service entity, such as a room, and awaits the result. The recipient must
+    /// never wait for the caller in turn: accounts may wait for groups, and both for rooms. Returns `None` if the
+    /// entity does not exist.
     pub async fn send_admin_iq(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
         self.ports.administer(entity, payload).await
     }
@@ -58,8 +61,9 @@ impl Context<'_> {
         is_unfiltered || self.account.rules_allow(Direction::Outbound, &stanza.clone().with_to(to.clone()))
     }
 
-    /// Sends `stanza`, a state update that has no `to` attribute, to each address in `to`. Uses one frame per shard and per connection
-    /// manager. Skips local accounts that have no session, and recipients that the sending account's filters block.
+    /// Sends `stanza`, a state update that has no `to` attribute, to each address in `to`. Uses one frame per shard and
+    /// per connection manager. Skips local accounts that have no session, and recipients that the sending account's
+    /// filters block.
     pub fn fan_out(&self, mut stanza: Envelope, to: &[Jid]) {
         let is_allowed = |to: &&Jid| self.may_send(&stanza, to) && self.domain_kind(to.domain()).is_some();
         if matches!(to, [only] if only.is_full() && is_allowed(&only)) {
@@ -114,8 +118,8 @@ impl Context<'_> {
         self.fan_out_to_audience(signal, &Audience { domain: to.domain, exceptions: local.into_iter().collect() }).await
     }
 
-    /// Sends a [`Signal`] to local accounts or service entities, such as rooms, whether or not they have sessions. The sender's and the
-    /// recipients' filters apply.
+    /// Sends a [`Signal`] to local accounts or service entities, such as rooms, whether or not they have sessions. The
+    /// sender's and the recipients' filters apply.
     pub fn signal(&self, name: &'static str, topic: &str, body: Bytes, to: &[Jid]) {
         let (signal, mut to) = self.signal_stanza(name, topic, body, to);
         to.retain(|to| self.may_send(&signal, to));

@@ -1,16 +1,15 @@
 //! The module API: the hooks that a module registers, and the context in which they run.
 //!
-//! | file | subject |
-//! |---|---|
-//! | `module`, `hooks`, `event`, `filter`, `iq_handlers`, `disco` | a module, and the extension points at which the engine calls it |
-//! | `context`, `messaging`, `timers`, `extensions` | the operations available to a module during an event |
-//! | `account`, `stored_keys`, `groups`, `contacts` | the caches of the event's account |
-//! | `service` | domains with entities, such as rooms |
-//! | `actor` | the account behind a stanza |
-//! | `indexer` | values that are written together with archived messages |
-//! | `http` | routes on the web listener |
-//! | `deployment` | the virtual hosts with their hooks |
-//! | `former_names` | the archive ids of a renamed account |
+//! - `module`, `hooks`, `event`, `filter`, `iq_handlers`, `disco`: a module, and the extension points at which the
+//!   engine calls it
+//! - `context`, `messaging`, `timers`, `extensions`: the operations available to a module during an event
+//! - `account`, `stored_keys`, `groups`, `contacts`: the caches of the event's account
+//! - `service`: domains with entities, such as rooms
+//! - `actor`: the account behind a stanza
+//! - `indexer`: values that are written together with archived messages
+//! - `http`: routes on the web listener
+//! - `deployment`: the virtual hosts with their hooks
+//! - `former_names`: the archive ids of a renamed account
 
 pub mod account;
 mod account_limits;

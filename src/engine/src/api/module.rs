@@ -1,8 +1,8 @@
 //! The trait that a XEP module implements to list its specifications and register its hooks.
 //!
-//! A module is one file of the crate `modules`. It is instantiated once for each virtual host that enables it, with that host's
-//! configuration, and registers itself on that host's [`Hooks`]. All its I/O goes through the [`Context`](crate::hooks::Context) that its
-//! handlers receive.
+//! A module is one file of the crate `modules`. It is instantiated once for each virtual host that enables it, with
+//! that host's configuration, and registers itself on that host's [`Hooks`]. All its I/O goes through the
+//! [`Context`](crate::hooks::Context) that its handlers receive.
 
 use std::sync::Arc;
 

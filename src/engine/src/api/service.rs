@@ -1,12 +1,13 @@
 //! The API for *services*, which serve addresses that are not accounts, such as rooms, under their own domain.
 //!
-//! Each address in a service's domain, such as a room, is an *entity*. Shards treat an entity like an account: its bare JID determines its
-//! shard, its events are processed sequentially, the store keeps its data and messages under its JID, and the leader caches it in an
-//! [`Account`](crate::Account). An entity has no password and no sessions. Instead it has *records*: named values that the shard's replicas
-//! hold, so that they survive a leader change. A room's occupants are records, for example.
+//! Each address in a service's domain, such as a room, is an *entity*. Shards treat an entity like an account: its bare
+//! JID determines its shard, its events are processed sequentially, the store keeps its data and messages under its
+//! JID, and the leader caches it in an [`Account`](crate::Account). An entity has no password and no sessions. Instead
+//! it has *records*: named values that the shard's replicas hold, so that they survive a leader change. A room's
+//! occupants are records, for example.
 //!
-//! The stanzas of a service entity, such as a room, are sent in the order in which it produced them, even if some must become durable
-//! first. All recipients therefore see the same order.
+//! The stanzas of a service entity, such as a room, are sent in the order in which it produced them, even if some must
+//! become durable first. All recipients therefore see the same order.
 
 use std::sync::Arc;
 
@@ -23,50 +24,51 @@ use crate::data::replay::Replay;
 use crate::data::session::SessionKey;
 use crate::data::store::{Change, Credentials, StoreError};
 
-/// The database key that marks a service entity, such as a room, for removal once it has no replicated records, such as occupants. If the
-/// records are lost with the whole cluster, the shard's leader finds the entity by this key and sends it a presence probe, so that the
-/// entity checks whether it is empty.
+/// The database key that marks a service entity, such as a room, for removal once it has no replicated records, such as
+/// occupants. If the records are lost with the whole cluster, the shard's leader finds the entity by this key and sends
+/// it a presence probe, so that the entity checks whether it is empty.
 pub const REMOVE_WHEN_EMPTY_KEY: &str = "until-empty";
 
 /// Serves an additional domain of a virtual host.
 #[async_trait]
 pub trait Service: Send + Sync + 'static {
-    /// Handles a stanza to a service entity, such as a room, or to the service itself if the context's account is the domain. The stanza's
-    /// `from` identifies the sender.
+    /// Handles a stanza to a service entity, such as a room, or to the service itself if the context's account is the
+    /// domain. The stanza's `from` identifies the sender.
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>);
 
-    /// Handles an administrator's IQ to the service or to one of its entities, such as a room. The request is made in the service's name
-    /// and has full privileges.
+    /// Handles an administrator's IQ to the service or to one of its entities, such as a room. The request is made in
+    /// the service's name and has full privileges.
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer;
 
-    /// Handles a connection manager's own request to the service or to an address in its domain. No client can send such a request. It may
-    /// be repeated when the shard's leader changes.
+    /// Handles a connection manager's own request to the service or to an address in its domain. No client can send
+    /// such a request. It may be repeated when the shard's leader changes.
     async fn call(&self, _context: &mut Context<'_>, _request: &Element) -> IqAnswer {
         Err(Condition::ServiceUnavailable.into())
     }
 
-    /// For a stanza to the service's domain, returns the localpart of the address that processes it, or `None` for the service itself. This
-    /// distributes objects that have no JID of their own, such as pubsub nodes, across the shards. The result must depend only on the
-    /// stanza.
+    /// For a stanza to the service's domain, returns the localpart of the address that processes it, or `None` for the
+    /// service itself. This distributes objects that have no JID of their own, such as pubsub nodes, across the shards.
+    /// The result must depend only on the stanza.
     fn locate(&self, _stanza: &Envelope) -> Option<String> {
         None
     }
 
-    /// Whether the service itself handles this IQ or presence without its caches, records, timers and writes. A local client's stanza then
-    /// runs on its sender's shard, and does not queue behind those of other users.
+    /// Whether the service itself handles this IQ or presence without its caches, records, timers and writes. A local
+    /// client's stanza then runs on its sender's shard, and does not queue behind those of other users.
     fn is_stateless(&self, _stanza: &Envelope) -> bool {
         false
     }
 
-    /// Lets a recipient that is behind read an entity's messages from the store, so that they need not be queued. The filter must remove
-    /// whatever the `stored_form` of [`Context::store_and_send`] has added. Return one only if each stored message is for all of the
-    /// entity's recipients at that time.
+    /// Lets a recipient that is behind read an entity's messages from the store, so that they need not be queued. The
+    /// filter must remove whatever the `stored_form` of [`Context::store_and_send`] has added. Return one only if each
+    /// stored message is for all of the entity's recipients at that time.
     fn replay(&self) -> Option<Replay> {
         None
     }
 
-    /// Delivers the stored messages that a session lacks between its newest one, `after`, and the entity's `groupchat` message `next`. Runs
-    /// in the context of the session's account. It is not called for a service with a [`Service::replay`].
+    /// Delivers the stored messages that a session lacks between its newest one, `after`, and the entity's `groupchat`
+    /// message `next`. Runs in the context of the session's account. It is not called for a service with a
+    /// [`Service::replay`].
     ///
     /// # Errors
     /// The store failed. `next` is held back and tried again.
@@ -80,8 +82,8 @@ pub trait Service: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Revokes the rights that a removed account has in the rooms or other service entities under `domain`. Runs in the account's context,
-    /// and is retried until it succeeds. Until then, the account's name cannot be registered again.
+    /// Revokes the rights that a removed account has in the rooms or other service entities under `domain`. Runs in the
+    /// account's context, and is retried until it succeeds. Until then, the account's name cannot be registered again.
     ///
     /// # Errors
     /// The revocation failed, so the account may still have some rights.
@@ -95,8 +97,8 @@ impl Context<'_> {
         self.ports.records(&self.account.jid)
     }
 
-    /// Changes the Raft-replicated records of this service entity, such as a room's occupants, and returns once the changes are applied. A
-    /// small batch is atomic; a very large one is split.
+    /// Changes the Raft-replicated records of this service entity, such as a room's occupants, and returns once the
+    /// changes are applied. A small batch is atomic; a very large one is split.
     ///
     /// # Errors
     /// The shard has a new leader, which will handle the event. All cached state is invalid.
@@ -104,8 +106,8 @@ impl Context<'_> {
         self.ports.change_records(&self.account.jid, changes).await
     }
 
-    /// Creates this service entity, such as a room, in the store, so that it can have data and stored messages. Returns `false` if it
-    /// already existed.
+    /// Creates this service entity, such as a room, in the store, so that it can have data and stored messages. Returns
+    /// `false` if it already existed.
     ///
     /// # Errors
     /// The store failed.

@@ -1,5 +1,5 @@
-//! Caches the keys under which modules have stored values for an account. Most keys have no value, so one query for the key list serves all
-//! modules.
+//! Caches the keys under which modules have stored values for an account. Most keys have no value, so one query for the
+//! key list serves all modules.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,8 +9,8 @@ use crate::data::inbox_index::UNLISTED_KEY_PREFIX;
 /// The cached set of keys is reloaded each time it has grown by this many keys, because it does not notice removals.
 const NEW_KEYS_PER_RELOAD: usize = 256;
 
-/// The sorted hashes of the keys, or `None` until they are loaded. The lock is never contended: it lets a write record its keys through a
-/// shared reference.
+/// The sorted hashes of the keys, or `None` until they are loaded. The lock is never contended: it lets a write record
+/// its keys through a shared reference.
 #[derive(Debug, Default)]
 pub(super) struct StoredKeys(Mutex<Option<Vec<u64>>>);
 

@@ -134,7 +134,8 @@ impl Hook<AccountRemoved> for RecordingModule {
     }
 }
 
-/// Returns a test world with one `RecordingModule` per name and hook order, and a function that takes the calls recorded so far.
+/// Returns a test world with one `RecordingModule` per name and hook order, and a function that takes the calls
+/// recorded so far.
 fn world_with_spies(spies: &[(&'static str, Order)]) -> (World, impl Fn() -> Vec<String>) {
     let calls: Arc<Mutex<Vec<String>>> = Arc::default();
     let spy = |&(name, order): &_| Arc::new(RecordingModule { name, order, calls: calls.clone() }) as Arc<dyn Module>;

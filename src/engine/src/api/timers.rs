@@ -1,5 +1,5 @@
-//! Timers and outgoing IQ requests of modules. Both are kept only in the shard leader's memory, so after a leader change their handlers are
-//! never called.
+//! Timers and outgoing IQ requests of modules. Both are kept only in the shard leader's memory, so after a leader
+//! change their handlers are never called.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -58,8 +58,8 @@ impl Context<'_> {
         self.start_timer(delay, PendingTimer::Timer(handler))
     }
 
-    /// Sends an IQ from the account's bare JID. `handler` is called once, with the response or after `timeout`, in this account's event
-    /// queue. Only a response from `to` counts.
+    /// Sends an IQ from the account's bare JID. `handler` is called once, with the response or after `timeout`, in this
+    /// account's event queue. Only a response from `to` counts.
     ///
     /// # Errors
     /// `resource-constraint` if the account has too many timers.

@@ -1,10 +1,11 @@
 //! Decides whether an account may be used, and whether a credential derived from an earlier login is still valid (T20).
 //!
-//! Streams, FAST tokens, push registrations, console sessions and API tokens record the account's [`CredentialGeneration`]. Everything that
-//! accepts one of them calls [`AccountAccess::check_credential`] at that moment.
+//! Streams, FAST tokens, push registrations, console sessions and API tokens record the account's
+//! [`CredentialGeneration`]. Everything that accepts one of them calls [`AccountAccess::check_credential`] at that
+//! moment.
 //!
-//! A bound session is not checked again. The leader that raises the generation closes the sessions in the same event, and a check per
-//! stanza would slow every message.
+//! A bound session is not checked again. The leader that raises the generation closes the sessions in the same event,
+//! and a check per stanza would slow every message.
 
 use bytes::Bytes;
 use vesta_xmpp::StanzaError;
@@ -24,14 +25,15 @@ pub(crate) const ANONYMOUS_PROVIDER: &str = "anonymous";
 /// The key of the stored value that marks an account as self-registered, which means that its user chose the name.
 pub const SELF_REGISTERED_KEY: &str = "identity:self-registered";
 
-/// An account's credential generation. It rises when the account is locked, when its password, role or owning identity provider changes,
-/// and when that provider disables the user. The first value is derived from the creation time, so a later account of the same name never
-/// has the same generation.
+/// An account's credential generation. It rises when the account is locked, when its password, role or owning identity
+/// provider changes, and when that provider disables the user. The first value is derived from the creation time, so a
+/// later account of the same name never has the same generation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CredentialGeneration(pub u64);
 
 impl CredentialGeneration {
-    /// The credential generation of an account that an earlier release has imported or created, and has not changed since.
+    /// The credential generation of an account that an earlier release has imported or created, and has not changed
+    /// since.
     const INITIAL: Self = Self(0);
 
     /// The credential generation of a new account.
@@ -85,10 +87,12 @@ pub struct AccountAccess {
 }
 
 impl AccountAccess {
-    /// The provider that owns the account. `None` until a provider is linked: a stored password alone does not set an owner.
+    /// The provider that owns the account. `None` until a provider is linked: a stored password alone does not set an
+    /// owner.
     ///
-    /// An account can be linked to several providers: to single sign-on in addition to its owner or, if an earlier release stored the
-    /// links, to any providers. The owner is then chosen by priority: `internal` first, `jwt` and `oidc` last, and the others by name.
+    /// An account can be linked to several providers: to single sign-on in addition to its owner or, if an earlier
+    /// release stored the links, to any providers. The owner is then chosen by priority: `internal` first, `jwt` and
+    /// `oidc` last, and the others by name.
     pub fn owning_provider(&self) -> Option<&str> {
         let providers = self.provider_links.iter().filter(|(key, _)| key != SELF_REGISTERED_KEY);
         let providers = providers
@@ -120,8 +124,8 @@ impl AccountAccess {
             .is_some_and(|link| Identity::is_disabled(link))
     }
 
-    /// Decides whether a credential may be used now. `issued` is the credential generation under which it was issued: `None` for a fresh
-    /// login, and for a credential of an earlier release.
+    /// Decides whether a credential may be used now. `issued` is the credential generation under which it was issued:
+    /// `None` for a fresh login, and for a credential of an earlier release.
     ///
     /// # Errors
     /// The account is locked or disabled, or the credential is revoked.
@@ -132,8 +136,8 @@ impl AccountAccess {
         if self.is_disabled() {
             return Err(AccessDenial::Disabled);
         }
-        // An account at the initial generation accepts any generation, because an imported account brings credentials that another server
-        // issued.
+        // An account at the initial generation accepts any generation, because an imported account brings credentials
+        // that another server issued.
         let is_current = |issued| issued == self.generation || self.generation == CredentialGeneration::INITIAL;
         if !issued.is_none_or(is_current) {
             return Err(AccessDenial::Revoked);

@@ -5,8 +5,8 @@ use vesta_xmpp::{BareJid, Envelope};
 
 use super::time::Timestamp;
 
-/// 32 random hexadecimal digits. An account from before release 0.1.3, a guest and a remote user have their bare JID as their id instead, so
-/// their occupant ids are those that clients already know.
+/// 32 random hexadecimal digits. An account from before release 0.1.3, a guest and a remote user have their bare JID as
+/// their id instead, so their occupant ids are those that clients already know.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AccountId(Box<str>);
 

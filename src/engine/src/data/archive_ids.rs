@@ -1,10 +1,12 @@
-//! The ids by which clients know archived messages. XEP-0313 §3 requires them to be unpredictable, while a [`StoredId`] is a timestamp.
+//! The ids by which clients know archived messages. XEP-0313 §3 requires them to be unpredictable, while a [`StoredId`]
+//! is a timestamp.
 //!
-//! An opaque id is the [`StoredId`] encrypted with a key of the deployment, so no second id is stored or indexed. It has 32 hexadecimal
-//! digits: a 64-bit MAC of owner and [`StoredId`], then the [`StoredId`] masked with a keyed hash of that MAC. Both use SipHash-2-4.
+//! An opaque id is the [`StoredId`] encrypted with a key of the deployment, so no second id is stored or indexed. It
+//! has 32 hexadecimal digits: a 64-bit MAC of owner and [`StoredId`], then the [`StoredId`] masked with a keyed hash of
+//! that MAC. Both use SipHash-2-4.
 //!
-//! Messages without [`StoredId::is_opaque`] were stored before the cluster reached feature level 6. Clients hold their plain ids, so those
-//! never change.
+//! Messages without [`StoredId::is_opaque`] were stored before the cluster reached feature level 6. Clients hold their
+//! plain ids, so those never change.
 
 use std::fmt;
 use std::hash::Hasher;
@@ -83,7 +85,8 @@ impl dyn Ports + '_ {
         Ok(*self.archive_ids_cache().get_or_init(|| ArchiveIds::new(*key)))
     }
 
-    /// The cached codec. The caller must have called [`Account::load_message_store`](crate::Account::load_message_store).
+    /// The cached codec. The caller must have called
+    /// [`Account::load_message_store`](crate::Account::load_message_store).
     pub(crate) fn archive_ids(&self) -> ArchiveIds {
         *self.archive_ids_cache().get().expect("loading a message store loads the archive id key")
     }

@@ -43,7 +43,8 @@ impl Audience {
         };
     }
 
-    /// A set operation. `includes` is given whether an address is in each of the two sets, and must be false if it is in neither.
+    /// A set operation. `includes` is given whether an address is in each of the two sets, and must be false if it is
+    /// in neither.
     #[must_use]
     pub fn combine(&self, other: &Self, includes: impl Fn(bool, bool) -> bool) -> Self {
         let has_domain = includes(self.domain.is_some(), other.domain.is_some());

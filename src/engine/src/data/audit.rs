@@ -1,8 +1,8 @@
-//! The parts of a stored message that clients do not see: its author in a room and its content before a retraction, which are for audited
-//! reads by administrators, and an arrival time that its id does not tell.
+//! The parts of a stored message that clients do not see: its author in a room and its content before a retraction,
+//! which are for audited reads by administrators, and an arrival time that its id does not tell.
 //!
-//! They are children of the stored stanza, so they expire and are erased with it. [`StoredMessage::read`](super::message_store::StoredMessage::read)
-//! removes them.
+//! They are children of the stored stanza, so they expire and are erased with it.
+//! [`StoredMessage::read`](super::message_store::StoredMessage::read) removes them.
 
 use std::sync::Arc;
 

@@ -1,8 +1,10 @@
-//! Catalogs, by which a service's rooms, nodes or groups are paged, sorted, searched and counted without reading them all.
+//! Catalogs, by which a service's rooms, nodes or groups are paged, sorted, searched and counted without reading them
+//! all.
 //!
-//! A catalog has an entry for each value under one key in one domain. The database's triggers name the keys. They mark an entry as stale
-//! when its value is written, which covers imports and earlier releases, and the module's job then fills it in. A reader derives the stale
-//! entries from their values, so its result is always current. In a store without catalogs, all entries are stale.
+//! A catalog has an entry for each value under one key in one domain. The database's triggers name the keys. They mark
+//! an entry as stale when its value is written, which covers imports and earlier releases, and the module's job then
+//! fills it in. A reader derives the stale entries from their values, so its result is always current. In a store
+//! without catalogs, all entries are stale.
 
 use bytes::Bytes;
 use vesta_xmpp::BareJid;
@@ -36,7 +38,8 @@ pub struct GroupDetails {
     pub properties: Option<String>,
 }
 
-/// The data that a module derives from a value. A change of its format needs a migration that marks the entries as stale.
+/// The data that a module derives from a value. A change of its format needs a migration that marks the entries as
+/// stale.
 #[derive(Clone, Debug, Default)]
 pub struct CatalogEntry {
     /// Unique in the catalog, and constant for an owner.

@@ -27,7 +27,8 @@ pub struct Verifier {
     pub stored_key: Secret,
     /// The SCRAM `ServerKey`, which signs the server's final message.
     pub server_key: Secret,
-    /// Keys for the password as other clients prepare it, with the same salt and iteration count. Empty for an ASCII password.
+    /// Keys for the password as other clients prepare it, with the same salt and iteration count. Empty for an ASCII
+    /// password.
     pub alternatives: Vec<Keys>,
 }
 
@@ -39,14 +40,15 @@ impl Verifier {
     }
 }
 
-/// The changes that are stored atomically with an account's next [`CredentialGeneration`](crate::login::CredentialGeneration).
+/// The changes that are stored atomically with an account's next
+/// [`CredentialGeneration`](crate::login::CredentialGeneration).
 #[derive(Clone, Debug, Default)]
 pub struct AccessChange {
     /// Replaces the verifiers.
     pub credentials: Option<Credentials>,
     /// Changes to the stored values that link the account to identity providers.
     pub value_changes: Vec<Change>,
-    /// The provider's name and the time, if a provider takes the account over without an administrator's command. The store records the
-    /// takeover in the audit log.
+    /// The provider's name and the time, if a provider takes the account over without an administrator's command. The
+    /// store records the takeover in the audit log.
     pub takeover_audit_entry: Option<(String, Timestamp)>,
 }

@@ -1,5 +1,6 @@
-//! Deduplicates retransmitted stanzas (P2). A stanza is retransmitted when a link breaks before it is acked, when a shard changes leader,
-//! and when a client starts a new session and resends the stanzas that were unacked in the old one.
+//! Deduplicates retransmitted stanzas (P2). A stanza is retransmitted when a link breaks before it is acked, when a
+//! shard changes leader, and when a client starts a new session and resends the stanzas that were unacked in the old
+//! one.
 //!
 //! The shard's leader holds one table for all accounts of the shard, so an idle account uses no memory:
 //!
@@ -7,16 +8,17 @@
 //! |---|---|---|
 //! | messages | the account and one of the message's deduplication keys | the engine, before it stores them |
 //! | all other stanzas | the account and the ingress id | the router, before it passes them to the engine |
-//! | messages that an earlier leader may have sent to a session | the session and the message store entry | the router, before it sends them |
+//! | an earlier leader's messages to a session | the session and the store entry | the router, before it sends them |
 //!
 //! **The deduplication window** covers at least the last [`ROTATION_INTERVAL`], and at most twice that. More than
-//! [`KEYS_PER_ROTATION_MAX`] keys in that time (a few hundred messages per second and shard) shorten it. The window does not depend on an
-//! account's own traffic.
+//! [`KEYS_PER_ROTATION_MAX`] keys in that time (a few hundred messages per second and shard) shorten it. The window
+//! does not depend on an account's own traffic.
 //!
-//! Keys that a new leader loads from the message store are *inherited*: the message was stored, but only the previous leader knew whether
-//! it was delivered. The first retransmission of such a message is delivered to the sessions that lack it
-//! ([`vesta_xmpp::Flags::MAYBE_DELIVERED`]). Unstored messages and requests to clients are deduplicated by the sessions that received them
-//! ([`vesta_xmpp::DedupKey`]). All other stanzas are known only to the leader that processed them.
+//! Keys that a new leader loads from the message store are *inherited*: the message was stored, but only the previous
+//! leader knew whether it was delivered. The first retransmission of such a message is delivered to the sessions that
+//! lack it ([`vesta_xmpp::Flags::MAYBE_DELIVERED`]). Unstored messages and requests to clients are deduplicated by the
+//! sessions that received them ([`vesta_xmpp::DedupKey`]). All other stanzas are known only to the leader that
+//! processed them.
 
 use std::hash::{BuildHasher, Hash};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -28,10 +30,11 @@ use vesta_xmpp::hash::{HashMap, RandomState};
 use super::message_store::{DedupHash, StoredId};
 use super::time::Timestamp;
 
-/// The interval at which to call [`DedupTable::rotate`]. It equals the default resumption timeout, after which a client resends its
-/// unacked stanzas.
+/// The interval at which to call [`DedupTable::rotate`]. It equals the default resumption timeout, after which a client
+/// resends its unacked stanzas.
 pub const ROTATION_INTERVAL: Duration = Duration::from_secs(300);
-/// The maximum number of keys kept since the last rotation (P7), at 17 bytes each. The previous period holds as many again.
+/// The maximum number of keys kept since the last rotation (P7), at 17 bytes each. The previous period holds as many
+/// again.
 pub const KEYS_PER_ROTATION_MAX: usize = 114_688;
 
 /// The deduplication table of one shard.
@@ -53,8 +56,8 @@ struct KeyWindow {
     previous: HashMap<u64, u64>,
 }
 
-/// The bit that marks a message id as loaded from a previous leader's writes. The timestamp in an id will not reach this bit for more than
-/// a hundred years.
+/// The bit that marks a message id as loaded from a previous leader's writes. The timestamp in an id will not reach
+/// this bit for more than a hundred years.
 const FROM_PREVIOUS_LEADER_BIT: u64 = 1 << 63;
 
 impl KeyWindow {
@@ -123,8 +126,8 @@ impl DedupTable {
 /// The deduplication keys of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DedupHashes {
-    /// The key that the server gives all copies of a message. It derives from the ingress id or, for a room's private message, from the
-    /// recipient's account and the origin id.
+    /// The key that the server gives all copies of a message. It derives from the ingress id or, for a room's private
+    /// message, from the recipient's account and the origin id.
     pub(crate) server_key: Option<DedupHash>,
     /// The key derived from the sender's origin id.
     pub(crate) origin_id_hash: Option<DedupHash>,
@@ -152,7 +155,8 @@ impl AccountDedup<'_> {
         stored.iter().all(|(id, ..)| *id >= StoredId::first_at_or_after(since))
     }
 
-    /// Adds the keys that a new leader has loaded from the message store. Keys already in the table are newer and stay unchanged.
+    /// Adds the keys that a new leader has loaded from the message store. Keys already in the table are newer and stay
+    /// unchanged.
     pub(crate) fn insert_from_previous_leader(
         self,
         stored: &[(StoredId, Option<DedupHash>, Option<DedupHash>)],
@@ -168,15 +172,16 @@ impl AccountDedup<'_> {
         }
     }
 
-    /// The id of an earlier message with one of these keys, if there is one. The id is 0 if that message was not stored.
+    /// The id of an earlier message with one of these keys, if there is one. The id is 0 if that message was not
+    /// stored.
     pub(crate) fn find(self, hashes: DedupHashes) -> Option<StoredId> {
         self.key_hashes(hashes)
             .find_map(|key| self.table.keys().get(key))
             .map(|entry| StoredId(entry & !FROM_PREVIOUS_LEADER_BIT))
     }
 
-    /// Returns whether the message's keys were loaded from an earlier leader's writes, and clears that flag. The caller then becomes
-    /// responsible for delivering the message.
+    /// Returns whether the message's keys were loaded from an earlier leader's writes, and clears that flag. The caller
+    /// then becomes responsible for delivering the message.
     pub(crate) fn claim_from_previous_leader(self, hashes: DedupHashes) -> bool {
         let mut is_inherited = false;
         for key in self.key_hashes(hashes) {

@@ -7,11 +7,11 @@ use vesta_xmpp::{Envelope, MessageType, PresenceType, StanzaType};
 pub enum DeliveryClass {
     /// The stanza is delivered exactly once and in its sender's order (P1 to P3). Used for messages and IQs.
     Durable,
-    /// Delivered once, in the same order for all recipients, who must be sessions. It is sent once per shard and once per connection
-    /// manager. For room traffic.
+    /// Delivered once, in the same order for all recipients, who must be sessions. It is sent once per shard and once
+    /// per connection manager. For room traffic.
     OrderedBroadcast,
-    /// The stanza is not lost, but it may be duplicated, or superseded by its sender's next update. Used for presence and other
-    /// notifications of a state that the client can also fetch.
+    /// The stanza is not lost, but it may be duplicated, or superseded by its sender's next update. Used for presence
+    /// and other notifications of a state that the client can also fetch.
     StateUpdate,
     /// Sent without waiting for an ack. The stanza may be lost, and is dropped and counted under load.
     BestEffort,

@@ -1,4 +1,5 @@
-//! The outputs of a service [entity](crate::service), such as a room: changes to its replicated records, and outgoing stanzas.
+//! The outputs of a service [entity](crate::service), such as a room: changes to its replicated records, and outgoing
+//! stanzas.
 
 use std::sync::Arc;
 

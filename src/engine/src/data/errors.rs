@@ -1,4 +1,5 @@
-//! Errors of account changes, and the conversion of internal errors to stanza errors. The conversion logs the details, once.
+//! Errors of account changes, and the conversion of internal errors to stanza errors. The conversion logs the details,
+//! once.
 
 use vesta_xmpp::StanzaError;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
@@ -7,10 +8,12 @@ use super::ports::OutcomeUnknown;
 use super::store::StoreError;
 
 impl From<StoreError> for StanzaError {
-    /// `wait / resource-constraint` while the database or the shard is unavailable, `cancel / internal-server-error` for a bug.
+    /// `wait / resource-constraint` while the database or the shard is unavailable, `cancel / internal-server-error`
+    /// for a bug.
     fn from(error: StoreError) -> Self {
         match error {
-            // The sender never gets this error, because the next leader handles the stanza (`StorePorts::yield_to_next`).
+            // The sender never gets this error, because the next leader handles the stanza
+            // (`StorePorts::yield_to_next`).
             StoreError::Fenced => tracing::debug!(%error, "leadership lost; the next leader handles the stanza"),
             _ => tracing::warn!(%error, "cannot process a stanza; its sender gets an error. Check the database"),
         }
@@ -34,8 +37,8 @@ impl From<OutcomeUnknown> for StanzaError {
 }
 
 impl From<AccountError> for StanzaError {
-    /// `conflict` for a name that is taken, `not-acceptable` for an unusable password (XEP-0077 §3.1), `registration-required` if the
-    /// account does not exist.
+    /// `conflict` for a name that is taken, `not-acceptable` for an unusable password (XEP-0077 §3.1),
+    /// `registration-required` if the account does not exist.
     fn from(error: AccountError) -> Self {
         match error {
             AccountError::Exists => Condition::Conflict.into(),

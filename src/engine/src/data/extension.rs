@@ -1,5 +1,5 @@
-//! The traits through which the engine calls plug-ins, webhooks and filter rules. If none is configured, a stanza or an event costs only
-//! one check for `None`.
+//! The traits through which the engine calls plug-ins, webhooks and filter rules. If none is configured, a stanza or an
+//! event costs only one check for `None`.
 
 use std::fmt::Debug;
 use std::pin::Pin;
@@ -19,20 +19,21 @@ pub enum Decision {
 /// A decision that may have to wait for another process.
 pub type PendingDecision = Pin<Box<dyn Future<Output = Decision> + Send>>;
 
-/// Sees each stanza from a client, another server or a component once, where it enters the cluster. It runs outside the accounts' event
-/// queues, so a wait delays only the sender's later stanzas to the same recipient.
+/// Sees each stanza from a client, another server or a component once, where it enters the cluster. It runs outside the
+/// accounts' event queues, so a wait delays only the sender's later stanzas to the same recipient.
 pub trait Inspector: Debug + Send + Sync {
     /// Starts inspecting a stanza. `None` if no rule or plug-in applies to it, so that it continues without a delay.
     fn inspect(self: Arc<Self>, stanza: &Arc<Envelope>) -> Option<PendingDecision>;
 
-    /// Sees a stanza again when a service is about to pass it on to `recipient`, as a room does with a private message. It runs in the
-    /// service's event.
+    /// Sees a stanza again when a service is about to pass it on to `recipient`, as a room does with a private message.
+    /// It runs in the service's event.
     fn inspect_relayed(&self, stanza: Arc<Envelope>, _recipient: &Jid) -> Decision {
         Decision::Pass(stanza)
     }
 
-    /// Sees a stanza that nobody has sent, but whose effect a request would have, such as the join that a room subscription replaces.
-    /// `relayed_to` are the users to whom a service would pass it on. It runs in the service's event.
+    /// Sees a stanza that nobody has sent, but whose effect a request would have, such as the join that a room
+    /// subscription replaces. `relayed_to` are the users to whom a service would pass it on. It runs in the service's
+    /// event.
     fn inspect_implied(&self, stanza: Arc<Envelope>, _relayed_to: &[Jid]) -> Decision {
         Decision::Pass(stanza)
     }
@@ -174,7 +175,8 @@ pub fn file_url_of(message: &Element) -> Option<String> {
     Some(message.child(ns::OUT_OF_BAND, "x")?.child(ns::OUT_OF_BAND, "url")?.text().trim().to_owned())
 }
 
-/// The individual users to whom a room would forward a stanza: the occupant JID of a private message or request, or the invitees.
+/// The individual users to whom a room would forward a stanza: the occupant JID of a private message or request, or the
+/// invitees.
 pub fn relay_targets(stanza: &Envelope) -> Vec<Jid> {
     use vesta_xmpp::{MessageType, StanzaType};
     /// The maximum number of invitees to check. Rooms have a lower limit on the invitations in one message.

@@ -1,7 +1,8 @@
 //! Feeds: the messages that a service entity, such as a room, sends to subscribed accounts.
 //!
-//! A feed message ([`Flags::FEED`]) is stored only by its source. It names the id of the source's previous message, so a subscriber's shard
-//! detects a gap from the session's high-water mark, and has it filled from the source's message store.
+//! A feed message ([`Flags::FEED`]) is stored only by its source. It names the id of the source's previous message, so
+//! a subscriber's shard detects a gap from the session's high-water mark, and has it filled from the source's message
+//! store.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -12,7 +13,8 @@ use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Flags, Jid, MessageType, 
 
 use super::message_store::StoredId;
 
-/// The bare JIDs that get a feed. Clones share the list and its grouping by shard, so a source keeps the value until the list changes.
+/// The bare JIDs that get a feed. Clones share the list and its grouping by shard, so a source keeps the value until
+/// the list changes.
 #[derive(Clone, Debug, Default)]
 pub struct Subscribers(Arc<SubscriberList>);
 
@@ -48,7 +50,8 @@ impl Subscribers {
         self.0.accounts.is_empty()
     }
 
-    /// Groups the subscribers by shard, once. The result stays valid because resharding ends the leadership that caches the source.
+    /// Groups the subscribers by shard, once. The result stays valid because resharding ends the leadership that caches
+    /// the source.
     pub fn by_shard(&self, shard_of: impl Fn(&Jid) -> Option<u32>) -> &[SubscriberGroup] {
         self.0.groups.get_or_init(|| {
             let mut groups = BTreeMap::<_, Vec<Jid>>::new();

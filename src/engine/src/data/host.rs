@@ -95,8 +95,8 @@ pub enum DomainOwner {
     Service,
 }
 
-/// Gives each claimed domain to at most one service. A claim is a domain, the claiming host and its service. Every router gets the
-/// same result, whatever the order of the hosts.
+/// Gives each claimed domain to at most one service. A claim is a domain, the claiming host and its service. Every
+/// router gets the same result, whatever the order of the hosts.
 pub(crate) fn assign_domains<'a, S>(
     hosts: impl Iterator<Item = &'a str>,
     components: impl Iterator<Item = &'a str>,
@@ -156,7 +156,8 @@ impl RouteTable {
         self.kind(domain).is_some_and(DomainKind::is_local)
     }
 
-    /// The key to which a sender's stanzas are charged in limits: its bare JID, or its domain if it is on a remote server.
+    /// The key to which a sender's stanzas are charged in limits: its bare JID, or its domain if it is on a remote
+    /// server.
     pub fn sender_quota_key<'a>(&self, sender: &'a vesta_xmpp::Jid) -> &'a str {
         match self.kind(sender.domain()) {
             Some(DomainKind::Remote) => sender.domain(),

@@ -1,5 +1,5 @@
-//! A user as an identity provider describes them, and an account's link to that provider. The link is stored with the account under the key
-//! `identity:PROVIDER`.
+//! A user as an identity provider describes them, and an account's link to that provider. The link is stored with the
+//! account under the key `identity:PROVIDER`.
 
 use bytes::Bytes;
 use vesta_xmpp::sasl::{Hash, encode_base64};
@@ -12,8 +12,8 @@ use super::provider::Outcome;
 /// The namespace of administrators' account requests, such as `<provision/>`.
 pub const NAMESPACE: &str = "urn:vesta:account";
 pub(crate) const LINK_KEY_PREFIX: &str = "identity:";
-/// Precedes the second value in [`Identity::subject`] and [`Identity::password_stamp`], because the released struct cannot gain fields.
-/// XML cannot hold this character, so no stored value contains it.
+/// Precedes the second value in [`Identity::subject`] and [`Identity::password_stamp`], because the released struct
+/// cannot gain fields. XML cannot hold this character, so no stored value contains it.
 const SEPARATOR: char = '\0';
 
 fn split_values(field: &str) -> (&str, Option<&str>) {
@@ -39,8 +39,8 @@ pub struct Identity {
     pub provider: String,
     /// The user's account.
     pub account: BareJid,
-    /// The provider's permanent id of the user. Once it is stored, the account refuses logins with a different id. May be empty.
-    /// [`Identity::with_shared_id`] appends a second id.
+    /// The provider's permanent id of the user. Once it is stored, the account refuses logins with a different id. May
+    /// be empty. [`Identity::with_shared_id`] appends a second id.
     pub subject: String,
     /// A value that changes with the user's password. A change ends the user's sessions and tokens. May be empty.
     /// [`Identity::with_key_stamp`] appends a second value.
@@ -81,7 +81,8 @@ impl Identity {
         self
     }
 
-    /// Adds a value that changes with the user's Kerberos keys. Its appearance ends no sessions, because release 0.1.1 omits it.
+    /// Adds a value that changes with the user's Kerberos keys. Its appearance ends no sessions, because release 0.1.1
+    /// omits it.
     #[must_use]
     pub fn with_key_stamp(mut self, stamp: Option<&str>) -> Self {
         set_second_value(&mut self.password_stamp, stamp);
@@ -113,8 +114,8 @@ impl Identity {
         Element::parse(link).is_ok_and(|link| self.updated_link(&link).is_some())
     }
 
-    /// The link that replaces `link`, or `None` if that is another user's. The stored subject never changes, because routers of earlier
-    /// releases compare nothing else.
+    /// The link that replaces `link`, or `None` if that is another user's. The stored subject never changes, because
+    /// routers of earlier releases compare nothing else.
     pub(crate) fn updated_link(&self, link: &Element) -> Option<Element> {
         let mut merged = self.clone();
         if self.is_stamp_withheld() {
@@ -134,7 +135,8 @@ impl Identity {
         is_same_user.then(|| merged.to_stored_element())
     }
 
-    /// Serializes the provider link that is stored with the account. If the stored link equals the result, the account is up to date.
+    /// Serializes the provider link that is stored with the account. If the stored link equals the result, the account
+    /// is up to date.
     pub fn to_stored_bytes(&self) -> Bytes {
         self.to_stored_element().to_bytes("")
     }
@@ -186,7 +188,8 @@ pub struct DirectoryLookup {
 }
 
 impl DirectoryLookup {
-    /// Adds the answer to a request from [`Identity::to_request`]. An accepted user must first be provisioned by a separate request.
+    /// Adds the answer to a request from [`Identity::to_request`]. An accepted user must first be provisioned by a
+    /// separate request.
     pub fn add_to(&self, request: Element) -> Element {
         let status = match self.outcome {
             Outcome::Accepted(_) => "enabled",
@@ -214,8 +217,8 @@ impl DirectoryLookup {
             Outcome::Accepted(_) => true,
             Outcome::Rejected => owner == Some(INTERNAL_PROVIDER),
             Outcome::Unknown => owner != Some(&self.provider),
-            // The directory is unavailable. If a provider owns the account, the last directory synchronization decides. An account without
-            // an owner may belong to the directory.
+            // The directory is unavailable. If a provider owns the account, the last directory synchronization decides.
+            // An account without an owner may belong to the directory.
             Outcome::Unavailable if owner.is_some() || (access.is_some() && provider == CERTIFICATE_PROVIDER) => true,
             Outcome::Unavailable => return Err(OutcomeUnknown),
         })

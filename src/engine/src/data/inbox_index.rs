@@ -1,6 +1,7 @@
 //! The store's index of each account's one-to-one conversations, which lets the inbox read only those that it needs.
 //!
-//! The store derives the index from the values under [`KEY_PREFIX`]. Each is a list of hexadecimal numbers with spaces between them:
+//! The store derives the index from the values under [`KEY_PREFIX`]. Each is a list of hexadecimal numbers with spaces
+//! between them:
 //!
 //! | place, from 0 | meaning |
 //! |---|---|

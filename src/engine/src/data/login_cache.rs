@@ -1,9 +1,10 @@
-//! Caches a login's verifier between the two steps of SASL, so that a login reads the database only once. The verifier is read for the
-//! salt and kept until the proof arrives. The credential generation of an accepted login is likewise kept until its stream requests a
-//! session.
+//! Caches a login's verifier between the two steps of SASL, so that a login reads the database only once. The verifier
+//! is read for the salt and kept until the proof arrives. The credential generation of an accepted login is likewise
+//! kept until its stream requests a session.
 //!
-//! An entry is valid only under the leader term (fence) in which it was cached, because another leader may have changed the password since.
-//! The engine's own changes invalidate the cache, and a read that overlapped such a change is not cached.
+//! An entry is valid only under the leader term (fence) in which it was cached, because another leader may have changed
+//! the password since. The engine's own changes invalidate the cache, and a read that overlapped such a change is not
+//! cached.
 
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -14,15 +15,16 @@ use vesta_xmpp::{BareJid, Secret};
 use super::access::CredentialGeneration;
 use super::store::{Fence, Verifier};
 
-/// The minimum number of cached logins. At twice this number the older half is evicted, and those logins read the store again (P7: about
-/// 250 bytes each).
+/// The minimum number of cached logins. At twice this number the older half is evicted, and those logins read the store
+/// again (P7: about 250 bytes each).
 const CACHED_LOGINS_MIN: usize = 2_048;
 
 /// A verifier, and whether a login may succeed with it.
 #[derive(Clone, Debug)]
 pub(crate) struct LoginVerifier {
     pub(crate) verifier: Verifier,
-    /// The account's credential generation. `None` for a decoy verifier, which hides that the account is missing or cannot log in.
+    /// The account's credential generation. `None` for a decoy verifier, which hides that the account is missing or
+    /// cannot log in.
     pub(crate) generation: Option<CredentialGeneration>,
 }
 
@@ -89,7 +91,8 @@ impl LoginCache {
         (cached_fence == fence).then_some(found)
     }
 
-    /// Caches the credential generation of an accepted login, unless an account has changed since `change_count` was taken.
+    /// Caches the credential generation of an accepted login, unless an account has changed since `change_count` was
+    /// taken.
     pub(crate) fn record_accepted_login(
         &self,
         change_count: ChangeCount,
@@ -113,7 +116,8 @@ impl LoginCache {
         (cached_fence == fence).then_some(generation)
     }
 
-    /// Drops an account's entries and invalidates reads in flight. Call it when the account's verifiers or access may have changed.
+    /// Drops an account's entries and invalidates reads in flight. Call it when the account's verifiers or access may
+    /// have changed.
     pub(crate) fn invalidate(&self, account: &BareJid) {
         let mut state = self.state();
         state.change_count += 1;

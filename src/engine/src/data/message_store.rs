@@ -1,9 +1,10 @@
-//! The types of an account's message store. Archived messages (XEP-0313) and offline messages (XEP-0160) are entries of the same store, so
-//! no message is stored twice.
+//! The types of an account's message store. Archived messages (XEP-0313) and offline messages (XEP-0160) are entries of
+//! the same store, so no message is stored twice.
 //!
-//! An entry's id is its arrival time, made unique and increasing. Paging by time is therefore the same as paging by id, and a clock that
-//! goes backwards cannot place a new entry before one that was already read. After a clock was ahead, the ids stay ahead until the time
-//! has caught up, so those entries [name their arrival time](super::audit::arrival_time).
+//! An entry's id is its arrival time, made unique and increasing. Paging by time is therefore the same as paging by id,
+//! and a clock that goes backwards cannot place a new entry before one that was already read. After a clock was ahead,
+//! the ids stay ahead until the time has caught up, so those entries
+//! [name their arrival time](super::audit::arrival_time).
 
 use std::fmt;
 
@@ -20,8 +21,8 @@ use super::time::Timestamp;
 
 /// The number of low bits of an id that hold the counter. The higher bits hold the milliseconds.
 const COUNTER_BITS: u32 = 20;
-/// Marks a message id that clients see only in encrypted (opaque) form. It is the highest bit of the id's counter, which never counts that
-/// high.
+/// Marks a message id that clients see only in encrypted (opaque) form. It is the highest bit of the id's counter,
+/// which never counts that high.
 const OPAQUE_ID_BIT: u64 = 1 << (COUNTER_BITS - 1);
 
 /// The id of a stored message. Strictly increasing within an account.
@@ -55,8 +56,8 @@ impl StoredId {
         Timestamp(self.0 >> COUNTER_BITS)
     }
 
-    /// Adds the entry's arrival time (XEP-0203) to a message that is delivered late to `owner`, unless it already has a delay stamp from
-    /// the owner's domain.
+    /// Adds the entry's arrival time (XEP-0203) to a message that is delivered late to `owner`, unless it already has a
+    /// delay stamp from the owner's domain.
     pub fn add_delay_stamp(self, stanza: &mut Envelope, owner: &BareJid, reason: Option<&str>) {
         add_delay_stamp(self.arrival_time(), stanza, owner, reason);
     }
@@ -86,15 +87,16 @@ impl fmt::Display for StoredId {
 pub struct DedupHash(pub u128);
 
 impl DedupHash {
-    /// The deduplication key of the `part`th stanza that resulted from frame `sequence` of a client's session. The cluster's
-    /// `incarnation` is included, because each incarnation numbers its sessions from the start.
+    /// The deduplication key of the `part`th stanza that resulted from frame `sequence` of a client's session. The
+    /// cluster's `incarnation` is included, because each incarnation numbers its sessions from the start.
     pub fn ingress(incarnation: u64, shard: u32, session: u64, sequence: u64, part: u32) -> Self {
         let numbers = [incarnation, u64::from(shard), session, sequence, u64::from(part)].map(u64::to_be_bytes);
         Self(digest128(&[b"ingress", numbers.as_flattened()]))
     }
 
-    /// The deduplication key of a message with an origin id (XEP-0359); `None` without one. Clients reuse origin ids, so the key also
-    /// covers sender, recipient, type and content. It leaves out the elements that a retransmission or the server adds.
+    /// The deduplication key of a message with an origin id (XEP-0359); `None` without one. Clients reuse origin ids,
+    /// so the key also covers sender, recipient, type and content. It leaves out the elements that a retransmission or
+    /// the server adds.
     pub fn origin(sender: &str, recipient: &str, message: &Envelope) -> Option<Self> {
         if !message.flags.has(Flags::ORIGIN_ID) {
             return None;
@@ -104,8 +106,8 @@ impl DedupHash {
         let is_added = |child: &Element| child.is(ns::STANZA_ID, "stanza-id") || child.is(ns::DELAY, "delay");
         let mut content = Vec::with_capacity(message.content.len());
         element.retain_children(|child| !is_added(child));
-        // If the stanza has extra attributes, serialize the children together. Otherwise each would repeat the stanza's namespace prefix
-        // declarations.
+        // If the stanza has extra attributes, serialize the children together. Otherwise each would repeat the stanza's
+        // namespace prefix declarations.
         if message.attributes.is_empty() {
             element.children().for_each(|child| child.write(&mut content, ns::CLIENT))
         } else {
@@ -125,7 +127,8 @@ pub struct MessageEntry {
     pub id: StoredId,
     /// The other party of the conversation, as given in the stanza: a bare or a full JID.
     pub peer: Jid,
-    /// The deduplication key derived from the message's ingress id, which identifies the client frame that brought it in.
+    /// The deduplication key derived from the message's ingress id, which identifies the client frame that brought it
+    /// in.
     pub ingress: Option<DedupHash>,
     /// The deduplication key derived from the message's origin id ([`DedupHash::origin`]).
     pub origin: Option<DedupHash>,
@@ -170,7 +173,8 @@ pub struct StoredQuery {
     pub before: Option<StoredId>,
     /// Only entries with these ids.
     pub ids: Option<Vec<StoredId>>,
-    /// The maximum number of entries: the first matches, or the last with [`StoredQuery::backwards`]. Results are always in id order.
+    /// The maximum number of entries: the first matches, or the last with [`StoredQuery::backwards`]. Results are
+    /// always in id order.
     pub limit: u32,
     /// Whether to return the last matches instead of the first.
     pub backwards: bool,
@@ -205,16 +209,16 @@ impl StoredMessage {
         add_delay_stamp(self.arrival_time(), stanza, owner, reason);
     }
 
-    /// The stanza as its owner may see it, with its archive id if it is archived (XEP-0313 §3.2). `None` if the stored bytes are not a
-    /// stanza.
+    /// The stanza as its owner may see it, with its archive id if it is archived (XEP-0313 §3.2). `None` if the stored
+    /// bytes are not a stanza.
     pub fn read(&self, owner: &BareJid, ids: ArchiveIds) -> Option<Envelope> {
         let mut stanza = super::audit::remove(Envelope::read_standalone(&self.stanza).ok()?)?;
         attach_stanza_id(&mut stanza, owner, ids, self.id, self.archived);
         Some(stanza)
     }
 
-    /// Like [`StoredMessage::read`], but replaces a message that is too large to deliver with a notice, because it would end every
-    /// session that gets it. Earlier releases have stored such messages.
+    /// Like [`StoredMessage::read`], but replaces a message that is too large to deliver with a notice, because it
+    /// would end every session that gets it. Earlier releases have stored such messages.
     pub fn parse_with_size_limit(&self, owner: &BareJid, ids: ArchiveIds, limits: Limits) -> Option<Envelope> {
         const ID_ATTRIBUTE_BYTES_MAX: usize = 256;
         let stanza = self.read(owner, ids)?;
@@ -232,8 +236,8 @@ impl StoredMessage {
     }
 }
 
-/// Tags the owner's copy of a message with its id in the message store. An archived message also gets a stanza id for clients (XEP-0313
-/// §3.2, XEP-0359). Only the owner sees the id.
+/// Tags the owner's copy of a message with its id in the message store. An archived message also gets a stanza id for
+/// clients (XEP-0313 §3.2, XEP-0359). Only the owner sees the id.
 pub(crate) fn attach_stanza_id(stanza: &mut Envelope, owner: &BareJid, ids: ArchiveIds, id: StoredId, archived: bool) {
     if archived {
         stanza.append(&StanzaId { id: ids.format(owner, id), by: owner.clone().into() }.to_element());

@@ -1,22 +1,23 @@
 //! The engine's data types, and the traits (ports) through which it does I/O. Nothing here depends on the XEP modules.
 //!
-//! | file | subject |
-//! |---|---|
-//! | `ports`, `store`, `extension`, `provider`, `push` | the ports: to the cluster, the database, plug-ins, identity providers and push services |
-//! | `store_change`, `store_records`, `store_error`, `fence` | the store's writes, results, errors and fencing token |
-//! | `credentials`, `retention` | an account's stored verifiers; an entity's own retention period |
-//! | `settings`, `host`, `delivery_class` | the operator's settings; the route table; the guarantees that a sender can choose from |
-//! | `session`, `entity` | a bound session; an entity's record changes and outgoing stanzas |
-//! | `roster`, `subscription_state`, `audience` | a roster; the tables of RFC 6121 appendix A; sets of recipients |
-//! | `message_store`, `writes`, `dedup`, `archive_ids` | stored messages, pending writes, deduplication, and the ids that clients see |
-//! | `access`, `identity`, `passwords`, `login_cache` | who may use an account; the cache between SCRAM's two steps |
-//! | `inbox_index` | the order and the totals of an account's conversations |
-//! | `audit`, `retraction` | the parts of a stored message that only administrators see; the XML of retractions |
-//! | `catalog` | the sorted lists of a service's rooms or nodes |
-//! | `feed`, `replay` | an entity's messages to subscribed accounts; those for a recipient that is behind |
-//! | `account_id`, `rename` | an account's permanent id; its change of name |
-//! | `submission` | messages that a command sends in the name of an account or a room |
-//! | `errors`, `secrets`, `time` | errors as senders see them; shared keys; timestamps |
+//! - `ports`, `store`, `extension`, `provider`, `push`: the ports: to the cluster, the database, plug-ins, identity
+//!   providers and push services
+//! - `store_change`, `store_records`, `store_error`, `fence`: the store's writes, results, errors and fencing token
+//! - `credentials`, `retention`: an account's stored verifiers; an entity's own retention period
+//! - `settings`, `host`, `delivery_class`: the operator's settings; the route table; the guarantees that a sender can
+//!   choose from
+//! - `session`, `entity`: a bound session; an entity's record changes and outgoing stanzas
+//! - `roster`, `subscription_state`, `audience`: a roster; the tables of RFC 6121 appendix A; sets of recipients
+//! - `message_store`, `writes`, `dedup`, `archive_ids`: stored messages, pending writes, deduplication, and the ids
+//!   that clients see
+//! - `access`, `identity`, `passwords`, `login_cache`: who may use an account; the cache between SCRAM's two steps
+//! - `inbox_index`: the order and the totals of an account's conversations
+//! - `audit`, `retraction`: the parts of a stored message that only administrators see; the XML of retractions
+//! - `catalog`: the sorted lists of a service's rooms or nodes
+//! - `feed`, `replay`: an entity's messages to subscribed accounts; those for a recipient that is behind
+//! - `account_id`, `rename`: an account's permanent id; its change of name
+//! - `submission`: messages that a command sends in the name of an account or a room
+//! - `errors`, `secrets`, `time`: errors as senders see them; shared keys; timestamps
 
 pub(crate) mod access;
 pub mod account_id;

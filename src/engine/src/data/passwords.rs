@@ -1,8 +1,8 @@
 //! Computes the normalized forms of a password that different clients may use to log in.
 //!
-//! With SCRAM the client prepares the password, and clients disagree on how: most apply SASLprep (RFC 5802 §2.2), some apply its
-//! successor OpaqueString (RFC 8265), and some use the bytes as typed. The forms differ for characters such as `µ`, `ﬁ` and `½`. A
-//! verifier therefore holds keys for each distinct form.
+//! With SCRAM the client prepares the password, and clients disagree on how: most apply SASLprep (RFC 5802 §2.2), some
+//! apply its successor OpaqueString (RFC 8265), and some use the bytes as typed. The forms differ for characters such
+//! as `µ`, `ﬁ` and `½`. A verifier therefore holds keys for each distinct form.
 
 use stringprep::tables::{commonly_mapped_to_nothing, non_ascii_space_character, unassigned_code_point};
 use unicode_normalization::UnicodeNormalization;
@@ -40,7 +40,8 @@ impl PasswordForms {
 }
 
 impl Credentials {
-    /// The verifiers of a password that is already in use, so that no rule for new passwords applies. Takes milliseconds.
+    /// The verifiers of a password that is already in use, so that no rule for new passwords applies. Takes
+    /// milliseconds.
     pub fn from_existing_password(password: &Secret, salts: [Vec<u8>; 3], iterations: u32) -> Self {
         let as_typed = |_| PasswordForms { primary: password.clone(), alternatives: Vec::new() };
         password_forms(password).unwrap_or_else(as_typed).derive_credentials(salts, iterations)
@@ -86,15 +87,16 @@ pub(crate) fn password_forms(typed: &Secret) -> Result<PasswordForms, Notice> {
 
 /// SASLprep (RFC 4013), or `None` where it fails.
 ///
-/// SASLprep is defined on Unicode 3.2. Newer characters, such as emoji, pass unless normalization changes them: clients would then
-/// disagree on the result, depending on their Unicode version.
+/// SASLprep is defined on Unicode 3.2. Newer characters, such as emoji, pass unless normalization changes them: clients
+/// would then disagree on the result, depending on their Unicode version.
 pub(crate) fn saslprep(password: &Secret) -> Option<Secret> {
     let text = std::str::from_utf8(password.expose()).ok()?;
     let is_stable = |character: char| character.nfkc().eq([character]);
     if text.chars().any(|character| unassigned_code_point(character) && !is_stable(character)) {
         return None;
     }
-    // The library refuses characters newer than Unicode 3.2, so it checks a copy that has a neutral character in their place.
+    // The library refuses characters newer than Unicode 3.2, so it checks a copy that has a neutral character in their
+    // place.
     let known: String =
         text.chars().map(|character| if unassigned_code_point(character) { '?' } else { character }).collect();
     stringprep::saslprep(&known).ok()?;

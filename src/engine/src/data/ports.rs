@@ -1,5 +1,5 @@
-//! The traits through which the engine does all I/O during an event. The router implements them on the cluster, and tests implement
-//! them in memory.
+//! The traits through which the engine does all I/O during an event. The router implements them on the cluster, and
+//! tests implement them in memory.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -23,8 +23,8 @@ use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Jid, MessageType, StreamE
 /// An account's sessions, usually one or two.
 pub type Sessions = SmallVec<[Arc<Session>; 2]>;
 
-/// All I/O operations that the engine can perform during one event. Each event gets its own instance, so that the router can tell when all
-/// work caused by the event is done. Modules use [`Context`](crate::hooks::Context) instead.
+/// All I/O operations that the engine can perform during one event. Each event gets its own instance, so that the
+/// router can tell when all work caused by the event is done. Modules use [`Context`](crate::hooks::Context) instead.
 pub trait Ports: ClockPorts + SessionPorts + RoutingPorts + OfflinePorts + StorePorts + Send + Sync {}
 
 impl<T: ClockPorts + SessionPorts + RoutingPorts + OfflinePorts + StorePorts + Send + Sync> Ports for T {}
@@ -38,7 +38,8 @@ pub trait ClockPorts {
     /// A random 128-bit identifier that is safe to use in an XML attribute.
     fn random_id(&self) -> String;
 
-    /// Calls [`Engine::handle_timer`](crate::Engine::handle_timer) with `id` after `delay`, unless the leadership ends first.
+    /// Calls [`Engine::handle_timer`](crate::Engine::handle_timer) with `id` after `delay`, unless the leadership ends
+    /// first.
     fn set_timer(&self, account: &BareJid, delay: Duration, id: u64);
 
     /// Counts a module's event in the metrics.
@@ -48,7 +49,8 @@ pub trait ClockPorts {
     async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>);
 }
 
-/// Access to the replicated state of the account being processed: its sessions or, for a service entity such as a room, its records.
+/// Access to the replicated state of the account being processed: its sessions or, for a service entity such as a room,
+/// its records.
 #[async_trait]
 pub trait SessionPorts {
     /// The account's sessions, in the order of binding.
@@ -71,7 +73,8 @@ pub trait SessionPorts {
     /// Delivers a stanza to sessions, in the order of the calls. Without `to`, each gets it with its own full JID.
     fn deliver(&self, account: &BareJid, targets: &[SessionKey], stanza: Arc<Envelope>);
 
-    /// Delivers a response to the session that sent the current stanza, once all the work that the stanza caused is done.
+    /// Delivers a response to the session that sent the current stanza, once all the work that the stanza caused is
+    /// done.
     fn answer(&self, account: &BareJid, session: SessionKey, answer: Arc<Envelope>);
 
     /// The session's state: [`Activity::Detached`], [`Activity::Inactive`] or [`Activity::Active`].
@@ -91,8 +94,8 @@ pub trait SessionPorts {
     /// A service [entity's](crate::service) replicated records, such as a room's occupants, sorted by name.
     fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)>;
 
-    /// Changes a service entity's replicated records, such as a room's occupants, and waits for the commit. Changes of up to 256 KiB are
-    /// atomic.
+    /// Changes a service entity's replicated records, such as a room's occupants, and waits for the commit. Changes of
+    /// up to 256 KiB are atomic.
     ///
     /// # Errors
     /// The leadership has ended, and the event goes to the next leader.
@@ -105,24 +108,25 @@ pub trait RoutingPorts {
     /// The domain's owner in the route table. Without one, a stanza's sender gets `remote-server-not-found`.
     fn domain_kind(&self, domain: &str) -> Option<DomainKind>;
 
-    /// Routes a stanza to its `to`. Stanzas to one address arrive in the order of the calls. One that cannot be routed is bounced.
+    /// Routes a stanza to its `to`. Stanzas to one address arrive in the order of the calls. One that cannot be routed
+    /// is bounced.
     fn route(&self, class: DeliveryClass, stanza: Arc<Envelope>);
 
     /// Routes a stanza without `to` to each of these addresses.
     fn send(&self, class: DeliveryClass, stanza: &Arc<Envelope>, to: &[Jid]);
 
-    /// Sends a state update, such as presence, to these addresses, with one copy per shard. The stanza has no `to`. Local accounts without
-    /// a session are skipped.
+    /// Sends a state update, such as presence, to these addresses, with one copy per shard. The stanza has no `to`.
+    /// Local accounts without a session are skipped.
     fn fan_out(&self, stanza: Arc<Envelope>, to: &[Jid]);
 
-    /// Sends an idempotent request without `to` to each of these addresses, whether or not they have sessions. The local accounts of one
-    /// shard share a frame.
+    /// Sends an idempotent request without `to` to each of these addresses, whether or not they have sessions. The
+    /// local accounts of one shard share a frame.
     fn fan_out_request(&self, stanza: Envelope, to: Vec<Jid>) {
         self.send(DeliveryClass::StateUpdate, &Arc::new(stanza), &to);
     }
 
-    /// Like [`RoutingPorts::fan_out`], to all accounts of `domain` but those in `except`. Returns `false`, and sends nothing, if the
-    /// routers need a list of the recipients.
+    /// Like [`RoutingPorts::fan_out`], to all accounts of `domain` but those in `except`. Returns `false`, and sends
+    /// nothing, if the routers need a list of the recipients.
     fn fan_out_to_domain(&self, _stanza: &Envelope, _domain: &str, _except: &[Jid]) -> bool {
         false
     }
@@ -164,8 +168,9 @@ pub trait RoutingPorts {
         vec![0]
     }
 
-    /// Sends an administrator's IQ set with this payload to a service entity such as a room, on whichever router leads its shard, and
-    /// awaits the result. An entity that does not exist is no error. The recipient must never wait for the caller in turn.
+    /// Sends an administrator's IQ set with this payload to a service entity such as a room, on whichever router leads
+    /// its shard, and awaits the result. An entity that does not exist is no error. The recipient must never wait for
+    /// the caller in turn.
     ///
     /// # Errors
     /// The recipient refused or could not be reached. It may have processed the request.
@@ -174,13 +179,14 @@ pub trait RoutingPorts {
     /// The deduplication key of the event's stanza. `None` for stanzas that the server generates.
     fn ingress(&self) -> Option<DedupHash>;
 
-    /// The deduplication keys of the stanzas that the same client may have sent while the event's stanza was unacknowledged.
+    /// The deduplication keys of the stanzas that the same client may have sent while the event's stanza was
+    /// unacknowledged.
     fn later_ingress_keys(&self) -> Vec<DedupHash> {
         Vec::new()
     }
 
-    /// Marks the event's stanza as a duplicate of the stored message `entry`. The sender's ack is delayed until the original has
-    /// reached the managers of the account's sessions.
+    /// Marks the event's stanza as a duplicate of the stored message `entry`. The sender's ack is delayed until the
+    /// original has reached the managers of the account's sessions.
     fn await_entry(&self, account: &BareJid, entry: StoredId);
 
     /// Like [`RoutingPorts::await_entry`], but for a duplicate of a message that is not stored.
@@ -196,8 +202,8 @@ pub trait RoutingPorts {
 /// Flow control for offline messages.
 #[async_trait]
 pub trait OfflinePorts {
-    /// Returns, in order, the messages to the bare JID that only detached sessions hold, so that another session can receive them. From now
-    /// on each message counts as sent to one more session.
+    /// Returns, in order, the messages to the bare JID that only detached sessions hold, so that another session can
+    /// receive them. From now on each message counts as sent to one more session.
     fn share(&self, account: &BareJid) -> Vec<Arc<Envelope>>;
 
     /// Whether one of these sessions is connected and has capacity for more messages.
@@ -218,12 +224,13 @@ pub trait OfflinePorts {
         false
     }
 
-    /// Whether each message has reached the connection manager of at least one of its sessions. `delivered_to` lists the sessions per
-    /// message. If they are all detached and no manager holds them, one of the `recipients` must be connected instead.
+    /// Whether each message has reached the connection manager of at least one of its sessions. `delivered_to` lists
+    /// the sessions per message. If they are all detached and no manager holds them, one of the `recipients` must be
+    /// connected instead.
     async fn have_taken(&self, recipients: &[SessionKey], delivered_to: &[Vec<SessionKey>]) -> bool;
 
-    /// Calls [`Engine::flush_offline`](crate::Engine::flush_offline) when the sessions in `delivered_to` have received their messages
-    /// and have capacity, or when the set of available sessions changes.
+    /// Calls [`Engine::flush_offline`](crate::Engine::flush_offline) when the sessions in `delivered_to` have received
+    /// their messages and have capacity, or when the set of available sessions changes.
     fn flush_offline_later(&self, account: &BareJid, delivered_to: Vec<Vec<SessionKey>>);
 }
 
@@ -234,8 +241,9 @@ pub trait StorePorts {
     fn store(&self) -> &dyn Store;
 
     /// Submits changes to the store without waiting. When they complete, `continuation` is passed to
-    /// [`Engine::handle_write_completed`](crate::Engine::handle_write_completed), in the order of the calls and ahead of later events. The ack to the
-    /// event's sender waits for that too. With no changes, the continuation only waits for earlier writes.
+    /// [`Engine::handle_write_completed`](crate::Engine::handle_write_completed), in the order of the calls and ahead
+    /// of later events. The ack to the event's sender waits for that too. With no changes, the continuation only waits
+    /// for earlier writes.
     fn log(&self, account: &BareJid, changes: Vec<Change>, continuation: WriteContinuation);
 
     /// The fencing token for this leader's writes.
@@ -244,13 +252,15 @@ pub trait StorePorts {
     /// Waits until no write of an earlier leader can still arrive, so that reads may be cached.
     async fn fence_off(&self, account: &BareJid) -> Result<(), StoreError>;
 
-    /// Abandons the event because the store has seen a newer leader, which will handle it. This leader sends nothing more for the event.
+    /// Abandons the event because the store has seen a newer leader, which will handle it. This leader sends nothing
+    /// more for the event.
     fn yield_to_next(&self);
 
     /// The process's cache of the deployment's archive id codec.
     fn archive_ids_cache(&self) -> &OnceLock<ArchiveIds>;
 
-    /// Whether newly stored messages get opaque (encrypted) archive ids, which requires that every router of the cluster can read them.
+    /// Whether newly stored messages get opaque (encrypted) archive ids, which requires that every router of the
+    /// cluster can read them.
     fn issues_opaque_ids(&self) -> bool;
 }
 

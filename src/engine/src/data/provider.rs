@@ -32,7 +32,8 @@ pub trait Authenticator: Debug + Send + Sync {
         Outcome::Unknown
     }
 
-    /// Checks the status of a user who has logged in by other means. `None` if the provider cannot tell without the user's credential.
+    /// Checks the status of a user who has logged in by other means. `None` if the provider cannot tell without the
+    /// user's credential.
     async fn look_up(&self, _account: &BareJid) -> Option<Outcome> {
         None
     }
@@ -183,7 +184,8 @@ impl Policy {
         self.providers.iter().map(Provider::name).find(|name| [first, second].contains(name)) == Some(first)
     }
 
-    /// The only provider whose password is accepted for an account. `None`: the first provider that knows the user decides.
+    /// The only provider whose password is accepted for an account. `None`: the first provider that knows the user
+    /// decides.
     pub fn sole_password_provider<'a>(&self, access: &'a AccountAccess, is_privileged: bool) -> Option<&'a str> {
         access.owning_provider().or((access.has_role || is_privileged).then_some(INTERNAL_PROVIDER))
     }
@@ -193,8 +195,9 @@ impl Policy {
         self.check_password_with_providers(None, account, password, internal).await.0
     }
 
-    /// Asks the providers in order. If the account has a [`Policy::sole_password_provider`], only its answer counts. The others are still asked,
-    /// and the caller always computes the stored verifiers' answer `internal`, so that timing does not reveal who decided (T14).
+    /// Asks the providers in order. If the account has a [`Policy::sole_password_provider`], only its answer counts.
+    /// The others are still asked, and the caller always computes the stored verifiers' answer `internal`, so that
+    /// timing does not reveal who decided (T14).
     ///
     /// Also returns whether every provider that was asked has answered.
     pub async fn check_password_with_providers(
@@ -221,7 +224,8 @@ impl Policy {
         .await
     }
 
-    /// Asks the host's directory, if it has one, about a user who has logged in with a certificate or by single sign-on.
+    /// Asks the host's directory, if it has one, about a user who has logged in with a certificate or by single
+    /// sign-on.
     pub async fn look_up(&self, account: &BareJid) -> Option<DirectoryLookup> {
         for provider in &self.providers {
             if let Provider::External(authenticator) = provider
@@ -253,8 +257,8 @@ impl Policy {
         }
     }
 
-    /// Asks the providers in order until one decides. After an unavailable provider, a later one can accept, but a refusal is reported as
-    /// `Unavailable`.
+    /// Asks the providers in order until one decides. After an unavailable provider, a later one can accept, but a
+    /// refusal is reported as `Unavailable`.
     async fn first_decision<F: Future<Output = Outcome>>(
         providers: Vec<Provider>,
         query: impl Fn(Provider) -> F,

@@ -16,7 +16,8 @@ pub struct Rename {
     pub new: BareJid,
 }
 
-/// A rename whose account has moved, while other data may still have its old address. The old name stays taken meanwhile.
+/// A rename whose account has moved, while other data may still have its old address. The old name stays taken
+/// meanwhile.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PendingRename {
     /// The two addresses.
@@ -35,14 +36,15 @@ pub type Rewriter = fn(&Rename, &BareJid, &mut StoredValues);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RenameStep {
-    /// To the old address: closes its sessions. Answers `<busy/>` until they have ended and their unacked messages are stored.
+    /// To the old address: closes its sessions. Answers `<busy/>` until they have ended and their unacked messages are
+    /// stored.
     Drain,
     /// To the old address: moves the account in one transaction, unless the new name is taken.
     Move,
     /// To the new address: loads the moved account, and revokes its derived credentials.
     Adopt,
-    /// To any account or service entity: replaces the old address in its roster and values. With the attribute `holder`, the recipient does
-    /// that for an address that no shard serves.
+    /// To any account or service entity: replaces the old address in its roster and values. With the attribute
+    /// `holder`, the recipient does that for an address that no shard serves.
     Update,
     /// To the new address: replaces its subscriptions with contacts on other servers.
     Resubscribe,

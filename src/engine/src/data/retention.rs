@@ -2,7 +2,8 @@
 
 use super::time::Timestamp;
 
-/// The data key of a service entity, such as a room, whose messages expire sooner than its domain's. The value is a number of days.
+/// The data key of a service entity, such as a room, whose messages expire sooner than its domain's. The value is a
+/// number of days.
 pub const RETENTION_DAYS_KEY: &str = "retention-days";
 
 /// Parses a value of [`RETENTION_DAYS_KEY`].

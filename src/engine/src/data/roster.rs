@@ -40,8 +40,8 @@ pub struct RosterItem {
     pub pending_in: Option<Bytes>,
     /// The user has pre-approved the contact (RFC 6121 §3.4).
     pub approved: bool,
-    /// Whether the user has added the contact to the roster. An item that exists only for `Pending In` or `approved` is hidden from
-    /// clients (RFC 6121 §3.1.3).
+    /// Whether the user has added the contact to the roster. An item that exists only for `Pending In` or `approved` is
+    /// hidden from clients (RFC 6121 §3.1.3).
     pub listed: bool,
 }
 
@@ -187,8 +187,8 @@ pub(crate) fn is_subscribed_to_contact(item: &RosterItem) -> bool {
     matches!(item.subscription, Subscription::To | Subscription::Both)
 }
 
-/// Whether a stanza in a session's queue is a push from the server, such as a roster push. It is dropped if the session does not get it,
-/// because the next session fetches the current state.
+/// Whether a stanza in a session's queue is a push from the server, such as a roster push. It is dropped if the session
+/// does not get it, because the next session fetches the current state.
 pub fn is_server_push(stanza: &Envelope) -> bool {
     let Some(from) = &stanza.from else { return true };
     stanza.kind == StanzaType::Iq(IqType::Set)

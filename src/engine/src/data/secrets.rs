@@ -20,7 +20,8 @@ pub(crate) fn hmac(key: &Secret, message: &[u8]) -> Vec<u8> {
     scram::server_signature(Hash::Sha256, key, message)
 }
 
-/// [`Ports::run_blocking`] for work that returns a value. Fails if the work did not run because the process is shutting down.
+/// [`Ports::run_blocking`] for work that returns a value. Fails if the work did not run because the process is shutting
+/// down.
 pub(crate) async fn run_blocking<T: Send + 'static>(
     ports: &dyn Ports,
     work: impl FnOnce() -> T + Send + 'static,

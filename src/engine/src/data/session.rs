@@ -30,8 +30,8 @@ pub struct SessionKey {
     pub epoch: u32,
 }
 
-/// A *connected resource* in the sense of RFC 6121 §1.4. With [`Session::available`] it is an *available resource*, with
-/// [`Session::interested`] an *interested resource*.
+/// A *connected resource* in the sense of RFC 6121 §1.4. With [`Session::available`] it is an *available resource*,
+/// with [`Session::interested`] an *interested resource*.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Session {
     /// The session's number and epoch.
@@ -46,11 +46,11 @@ pub struct Session {
     pub interested: bool,
     /// The values that modules keep with the session.
     pub slots: Slots,
-    /// The id of the newest stored message when the client last read the archive, if it has. Offline messages (XEP-0160) that the client
-    /// can find in the archive are not sent to it.
+    /// The id of the newest stored message when the client last read the archive, if it has. Offline messages
+    /// (XEP-0160) that the client can find in the archive are not sent to it.
     pub reads_archive: Option<StoredId>,
-    /// The entities outside the roster that got directed presence (RFC 6121 §4.6). They get unavailable presence when the session ends.
-    /// Bounded by [`DIRECTED_PRESENCE_RECIPIENTS_MAX`], or by the account's own limit.
+    /// The entities outside the roster that got directed presence (RFC 6121 §4.6). They get unavailable presence when
+    /// the session ends. Bounded by [`DIRECTED_PRESENCE_RECIPIENTS_MAX`], or by the account's own limit.
     pub directed: BTreeSet<Jid>,
 }
 
@@ -87,21 +87,25 @@ pub enum SessionChange {
     RemoveDirected(Jid),
 }
 
-/// The key of a value that a module stores in a session's replicated record. By convention it is the number of the module's XEP.
+/// The key of a value that a module stores in a session's replicated record. By convention it is the number of the
+/// module's XEP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Slot(pub u16);
 
 impl Slot {
-    /// The key of the session value that records how the session logged in: see [`SessionLogin`](crate::login::SessionLogin).
+    /// The key of the session value that records how the session logged in: see
+    /// [`SessionLogin`](crate::login::SessionLogin).
     pub const LOGIN: Slot = Slot(388);
-    /// Set, with any value, if a push notification can wake the session's client. The session then stays resumable for days.
+    /// Set, with any value, if a push notification can wake the session's client. The session then stays resumable for
+    /// days.
     pub const WAKEABLE_BY_PUSH: Slot = Slot(198);
-    /// Set, with any value, if the client fetches offline messages itself. No session of the account is then sent them (XEP-0013).
+    /// Set, with any value, if the client fetches offline messages itself. No session of the account is then sent them
+    /// (XEP-0013).
     pub const FETCHES_OFFLINE_MESSAGES: Slot = Slot(13);
     /// Set by the router while the session is behind, so that the next leader continues to deliver its backlog.
     pub const BEHIND: Slot = Slot(0);
-    /// The maximum size of a value that a module keeps with a session. Every router of the shard holds the value for as long as the session
-    /// lasts.
+    /// The maximum size of a value that a module keeps with a session. Every router of the shard holds the value for as
+    /// long as the session lasts.
     pub const BYTES_MAX: usize = 256;
 }
 
@@ -166,7 +170,8 @@ impl Session {
         }
     }
 
-    /// Whether the session accepts messages to the bare JID: it is available with a non-negative priority (RFC 6121 §8.5.2.1.1).
+    /// Whether the session accepts messages to the bare JID: it is available with a non-negative priority (RFC
+    /// 6121 §8.5.2.1.1).
     pub fn accepts_messages(&self) -> bool {
         self.priority().is_some_and(|priority| priority >= 0)
     }

@@ -11,12 +11,12 @@ use super::provider::Policy;
 /// The engine's operator settings.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The maximum number of contacts in a roster, and separately of pending subscription requests. An item uses a few hundred bytes of
-    /// router memory while its account is cached. Over the limit, a client gets `policy-violation` and requests are dropped silently.
-    /// Default 3,000.
+    /// The maximum number of contacts in a roster, and separately of pending subscription requests. An item uses a few
+    /// hundred bytes of router memory while its account is cached. Over the limit, a client gets `policy-violation` and
+    /// requests are dropped silently. Default 3,000.
     pub roster_items_max: usize,
-    /// The SCRAM iteration count for new passwords. The client pays this cost at each login, and with PLAIN the server does (about 5 ms
-    /// for 10,000). At least [`SCRAM_ITERATIONS_MIN`], which is the default.
+    /// The SCRAM iteration count for new passwords. The client pays this cost at each login, and with PLAIN the server
+    /// does (about 5 ms for 10,000). At least [`SCRAM_ITERATIONS_MIN`], which is the default.
     pub scram_iterations: u32,
     /// The settings for federation and external components.
     pub peers: PeerSettings,
@@ -83,8 +83,9 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// The maximum size of a message that is stored or delivered, after modules have changed it. It is at least 960 KiB, just under the 1
-    /// MiB that `vesta-client` reads, so that lowering the stanza limit does not hide stored messages of an ordinary size.
+    /// The maximum size of a message that is stored or delivered, after modules have changed it. It is at least 960
+    /// KiB, just under the 1 MiB that `vesta-client` reads, so that lowering the stanza limit does not hide stored
+    /// messages of an ordinary size.
     pub fn message_bytes_max(&self) -> usize {
         const SERVER_ADDED_BYTES: usize = 64 << 10;
         (self.stanza_bytes_max + SERVER_ADDED_BYTES).max((1 << 20) - SERVER_ADDED_BYTES)

@@ -1,4 +1,5 @@
-//! The trait through which the engine accesses durable data. The crate `storage` implements it on SQL, and tests use an in-memory version.
+//! The trait through which the engine accesses durable data. The crate `storage` implements it on SQL, and tests use an
+//! in-memory version.
 
 use std::ops::{Range, RangeInclusive};
 
@@ -24,15 +25,15 @@ pub use super::store_records::{
     AccountRecord, Grant, GroupChanges, GroupLogPosition, ItemEntry, StoredRoster, ValuesByAccount,
 };
 
-/// The durable data store. Reads may run at any time. The leader of an account's shard is the only writer, so it caches the data that it
-/// reads.
+/// The durable data store. Reads may run at any time. The leader of an account's shard is the only writer, so it caches
+/// the data that it reads.
 #[async_trait]
 pub trait Store: Send + Sync + 'static {
     /// An account's verifier for a hash function; `None` if the verifier or the account does not exist.
     async fn verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError>;
 
-    /// The verifier that a login may use, with the account's credential generation at the time of the read. `None` also if the account is
-    /// locked or another provider owns it.
+    /// The verifier that a login may use, with the account's credential generation at the time of the read. `None` also
+    /// if the account is locked or another provider owns it.
     async fn login_verifier(
         &self,
         account: &BareJid,
@@ -48,8 +49,8 @@ pub trait Store: Send + Sync + 'static {
         Err(StoreError::Broken("this store keeps no credential generations".into()))
     }
 
-    /// Atomically stores a change, increments the account's credential generation, and deletes its console sessions and API tokens. Returns
-    /// `false` if the account does not exist.
+    /// Atomically stores a change, increments the account's credential generation, and deletes its console sessions and
+    /// API tokens. Returns `false` if the account does not exist.
     async fn increment_credential_generation(
         &self,
         _: Fence,
@@ -59,14 +60,15 @@ pub trait Store: Send + Sync + 'static {
         Err(StoreError::Broken("this store keeps no credential generations".into()))
     }
 
-    /// The [grants](crate::grants) to an account, such as room affiliations, sorted by grantor, for at most `limit` grantors after `after`.
-    /// A roster item that has only a name is not a grant.
+    /// The [grants](crate::grants) to an account, such as room affiliations, sorted by grantor, for at most `limit`
+    /// grantors after `after`. A roster item that has only a name is not a grant.
     async fn grants_to(&self, _: &BareJid, _after: Option<&BareJid>, _limit: u32) -> Result<Vec<Grant>, StoreError> {
         Err(StoreError::Broken("this store has no index of grants".into()))
     }
 
-    /// The values whose key is `key_prefix` followed by the account's JID: at most `limit`, sorted by their owners. In a database, the cost
-    /// does not depend on the account's other grants. A [distributed](Store::is_distributed) store may return an outdated read position.
+    /// The values whose key is `key_prefix` followed by the account's JID: at most `limit`, sorted by their owners. In
+    /// a database, the cost does not depend on the account's other grants. A [distributed](Store::is_distributed) store
+    /// may return an outdated read position.
     async fn values_granted_to(
         &self,
         account: &BareJid,
@@ -123,8 +125,8 @@ pub trait Store: Send + Sync + 'static {
         Ok(None)
     }
 
-    /// [`Store::data_keys`] and the account's stored id, in one query. The [inbox's keys](super::inbox_index::UNLISTED_KEY_PREFIX) may be
-    /// left out.
+    /// [`Store::data_keys`] and the account's stored id, in one query. The
+    /// [inbox's keys](super::inbox_index::UNLISTED_KEY_PREFIX) may be left out.
     async fn data_keys_and_id(&self, account: &BareJid) -> Result<(Vec<String>, Option<AccountId>), StoreError> {
         Ok((self.data_keys(account).await?, None))
     }
@@ -140,8 +142,8 @@ pub trait Store: Send + Sync + 'static {
     /// Removes an account and all its data. `false`: there is no such account.
     async fn remove_account(&self, fence: Fence, account: &BareJid) -> Result<bool, StoreError>;
 
-    /// Like [`Store::remove_account`], and in the same transaction records the removal as pending: services still refer to the
-    /// account.
+    /// Like [`Store::remove_account`], and in the same transaction records the removal as pending: services still refer
+    /// to the account.
     async fn begin_removal(&self, fence: Fence, account: &BareJid) -> Result<bool, StoreError>;
 
     /// Ends the account's pending removal, if it has one.
@@ -153,9 +155,9 @@ pub trait Store: Send + Sync + 'static {
     /// At most `limit` accounts whose removal is pending, in the order of their JIDs, starting after `after`.
     async fn pending_removals(&self, after: Option<&BareJid>, limit: u32) -> Result<Vec<BareJid>, StoreError>;
 
-    /// Atomically moves an account to a new name and a new credential generation, applies `changes` to it, and records the rename and the
-    /// removal of the old name as pending. Returns `false`, and changes nothing, if the account is missing or still being renamed, or the
-    /// name is taken.
+    /// Atomically moves an account to a new name and a new credential generation, applies `changes` to it, and records
+    /// the rename and the removal of the old name as pending. Returns `false`, and changes nothing, if the account is
+    /// missing or still being renamed, or the name is taken.
     async fn begin_rename(
         &self,
         _: Fence,
@@ -175,8 +177,8 @@ pub trait Store: Send + Sync + 'static {
     async fn accounts(&self, host: &str, after: Option<&BareJid>, limit: u32)
     -> Result<Vec<AccountRecord>, StoreError>;
 
-    /// Like [`Store::accounts`], but may skip each account whose user name, and names and email addresses in its vCard, lack a word of
-    /// `text`. The caller checks the remaining accounts.
+    /// Like [`Store::accounts`], but may skip each account whose user name, and names and email addresses in its vCard,
+    /// lack a word of `text`. The caller checks the remaining accounts.
     async fn search_accounts(
         &self,
         host: &str,
@@ -191,19 +193,19 @@ pub trait Store: Send + Sync + 'static {
     /// The account's roster; empty if none is stored.
     async fn roster(&self, account: &BareJid) -> Result<StoredRoster, StoreError>;
 
-    /// The state that a leader needs before it appends to an account's message store, with the deduplication keys of the newest `recent`
-    /// entries. The read is fenced: no write of an older leader can commit after it.
+    /// The state that a leader needs before it appends to an account's message store, with the deduplication keys of
+    /// the newest `recent` entries. The read is fenced: no write of an older leader can commit after it.
     async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<MessageStoreState, StoreError>;
 
-    /// Makes the store reject the writes of a shard's earlier leaders. This needs no account's part of a [distributed](Store::is_distributed)
-    /// store.
+    /// Makes the store reject the writes of a shard's earlier leaders. This needs no account's part of a
+    /// [distributed](Store::is_distributed) store.
     async fn advance_fence(&self, fence: Fence) -> Result<(), StoreError> {
         let nobody = BareJid::parse("fence.invalid").expect("a valid domain");
         self.log_state(fence, &nobody, 0).await.map(drop)
     }
 
-    /// The newest `limit` entries of [`MessageStoreState::recent`] from the id `since` on. Call [`Store::log_state`] first, which fences
-    /// earlier leaders.
+    /// The newest `limit` entries of [`MessageStoreState::recent`] from the id `since` on. Call [`Store::log_state`]
+    /// first, which fences earlier leaders.
     async fn dedup_keys_since(
         &self,
         fence: Fence,
@@ -216,7 +218,8 @@ pub trait Store: Send + Sync + 'static {
         Ok(recent)
     }
 
-    /// The stored messages that match `query`, in id order. The cost does not depend on their position in the message store.
+    /// The stored messages that match `query`, in id order. The cost does not depend on their position in the message
+    /// store.
     async fn log_page(&self, account: &BareJid, query: &StoredQuery) -> Result<Vec<StoredMessage>, StoreError>;
 
     /// The number of stored messages that match `query`, ignoring its limit. The cost is proportional to that number.
@@ -225,17 +228,18 @@ pub trait Store: Send + Sync + 'static {
     /// The subset of `accounts` that have offline messages.
     async fn log_waits(&self, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError>;
 
-    /// Deletes at most `limit` of a host's stored messages: those older than `before` that are not offline messages, and those left by
-    /// removed accounts. Returns the number deleted; fewer than `limit` means that none remain.
+    /// Deletes at most `limit` of a host's stored messages: those older than `before` that are not offline messages,
+    /// and those left by removed accounts. Returns the number deleted; fewer than `limit` means that none remain.
     async fn log_prune(&self, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError>;
 
-    /// Like [`Store::log_prune`], for the messages of a service's entities that have expired by their [`RETENTION_DAYS_KEY`].
+    /// Like [`Store::log_prune`], for the messages of a service's entities that have expired by their
+    /// [`RETENTION_DAYS_KEY`].
     async fn prune_entities(&self, _service: &str, _now: Timestamp, _limit: u32) -> Result<u64, StoreError> {
         Ok(0)
     }
 
-    /// The ids of the archived messages that contain all words of `text`, within the bounds, peer, direction and limit of `query`.
-    /// `None` if the store has no search index.
+    /// The ids of the archived messages that contain all words of `text`, within the bounds, peer, direction and limit
+    /// of `query`. `None` if the store has no search index.
     async fn log_search(
         &self,
         _: &BareJid,
@@ -248,7 +252,8 @@ pub trait Store: Send + Sync + 'static {
     /// Reads the value that a module has stored for the account under `key`.
     async fn data(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError>;
 
-    /// Like [`Store::data`], but fails quickly if only this account's part of a [distributed](Store::is_distributed) store is unavailable.
+    /// Like [`Store::data`], but fails quickly if only this account's part of a [distributed](Store::is_distributed)
+    /// store is unavailable.
     async fn data_without_waiting(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {
         self.data(account, key).await
     }
@@ -256,8 +261,8 @@ pub trait Store: Send + Sync + 'static {
     /// All module values of an account, in key order.
     async fn all_data(&self, account: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError>;
 
-    /// The values that a host's accounts have under `key`: at most `limit`, in JID order, starting after `after`. Accounts without a value
-    /// are skipped.
+    /// The values that a host's accounts have under `key`: at most `limit`, in JID order, starting after `after`.
+    /// Accounts without a value are skipped.
     async fn data_by_account(
         &self,
         host: &str,
@@ -274,11 +279,12 @@ pub trait Store: Send + Sync + 'static {
     /// The keys of all values that modules have stored for an account.
     async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError>;
 
-    /// An account's stored values whose keys start with `prefix`, in the order of their keys. The prefix must end with `:`. A store
-    /// with an [inbox index](Store::inbox_totals) also accepts `/`.
+    /// An account's stored values whose keys start with `prefix`, in the order of their keys. The prefix must end with
+    /// `:`. A store with an [inbox index](Store::inbox_totals) also accepts `/`.
     async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError>;
 
-    /// The totals of an account's conversations. `None` if the store has no complete [index](super::inbox_index) of them.
+    /// The totals of an account's conversations. `None` if the store has no complete [index](super::inbox_index) of
+    /// them.
     async fn inbox_totals(&self, _: &BareJid) -> Result<Option<Totals>, StoreError> {
         Ok(None)
     }
@@ -294,8 +300,8 @@ pub trait Store: Send + Sync + 'static {
         Ok(Vec::new())
     }
 
-    /// The indexed conversation that a new one displaces from a full inbox. An accepted one displaces the oldest accepted one. A stranger
-    /// displaces the oldest stranger of the domains that have the most, counting the new one.
+    /// The indexed conversation that a new one displaces from a full inbox. An accepted one displaces the oldest
+    /// accepted one. A stranger displaces the oldest stranger of the domains that have the most, counting the new one.
     async fn inbox_displaced_chat(
         &self,
         _: &BareJid,
@@ -345,7 +351,8 @@ pub trait Store: Send + Sync + 'static {
         Ok(self.data_in_range(std::slice::from_ref(account), keys).await?.into_values().flatten().take(limit).collect())
     }
 
-    /// The groups of a service that have changed since a position. There is no list without a position or a log, or if it would be long.
+    /// The groups of a service that have changed since a position. There is no list without a position or a log, or if
+    /// it would be long.
     async fn group_changes(
         &self,
         _service: &str,
@@ -364,8 +371,8 @@ pub trait Store: Send + Sync + 'static {
         Ok(found)
     }
 
-    /// Pairs each of these groups' names with the groups that are shared with it, and possibly with others. The empty name stands for
-    /// everybody.
+    /// Pairs each of these groups' names with the groups that are shared with it, and possibly with others. The empty
+    /// name stands for everybody.
     async fn groups_shown_to(&self, service: &str, viewers: &[String]) -> Result<Vec<(String, BareJid)>, StoreError> {
         let mut found = Vec::new();
         for name in viewers {
@@ -423,7 +430,8 @@ pub trait Store: Send + Sync + 'static {
     /// The entries of a collection, in order.
     async fn item_index(&self, account: &BareJid, collection: &str) -> Result<Vec<ItemEntry>, StoreError>;
 
-    /// Deletes all data and messages of a service entity, and stores these values and items in their place. A database does so atomically.
+    /// Deletes all data and messages of a service entity, and stores these values and items in their place. A database
+    /// does so atomically.
     async fn replace_entity(
         &self,
         fence: Fence,
@@ -436,8 +444,8 @@ pub trait Store: Send + Sync + 'static {
         self.write(fence, entity, changes).await
     }
 
-    /// Atomically creates the entity `new` with `changes`, and moves the messages of `entity` to it. Returns `false`, and changes nothing,
-    /// if `new` exists or the store cannot move messages.
+    /// Atomically creates the entity `new` with `changes`, and moves the messages of `entity` to it. Returns `false`,
+    /// and changes nothing, if `new` exists or the store cannot move messages.
     async fn move_messages(
         &self,
         _: Fence,
@@ -467,15 +475,16 @@ pub trait Store: Send + Sync + 'static {
         limit: u32,
     ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError>;
 
-    /// The total size of the items in all collections of an account. Each counts with its key and its collection's name.
+    /// The total size of the items in all collections of an account. Each counts with its key and its collection's
+    /// name.
     async fn item_bytes(&self, account: &BareJid) -> Result<u64, StoreError>;
 
     /// Writes the changes atomically. They are durable on return.
     async fn write(&self, fence: Fence, account: &BareJid, changes: Vec<Change>) -> Result<(), StoreError>;
 
-    /// Like [`Store::write`], but returns at once and calls `done` when the changes are durable or have failed. One account's writes are
-    /// applied in call order. `done` is called in that order too, on any thread, and must not block. If the queue is full, the write fails
-    /// before this returns.
+    /// Like [`Store::write`], but returns at once and calls `done` when the changes are durable or have failed. One
+    /// account's writes are applied in call order. `done` is called in that order too, on any thread, and must not
+    /// block. If the queue is full, the write fails before this returns.
     fn submit(
         &self,
         fence: Fence,
@@ -498,19 +507,21 @@ pub trait Store: Send + Sync + 'static {
     /// Checks that the database responds, for the readiness probe.
     async fn ping(&self) -> Result<(), StoreError>;
 
-    /// Whether the database failed to respond to the most recent request. Callers that can do without it can then avoid waiting.
+    /// Whether the database failed to respond to the most recent request. Callers that can do without it can then avoid
+    /// waiting.
     fn is_away(&self) -> bool;
 
-    /// Whether each account's messages and inbox are stored apart from the other data. They then have their own fence, which only
-    /// [`Store::log_state`], a change to them or an empty write advances.
+    /// Whether each account's messages and inbox are stored apart from the other data. They then have their own fence,
+    /// which only [`Store::log_state`], a change to them or an empty write advances.
     fn is_distributed(&self) -> bool {
         false
     }
 
-    /// Returns a number greater than any that this call has returned before on this database. It is the generation for Raft groups whose
-    /// log is in memory.
+    /// Returns a number greater than any that this call has returned before on this database. It is the generation for
+    /// Raft groups whose log is in memory.
     async fn next_generation(&self) -> Result<u64, StoreError>;
 
-    /// The deployment's 32-byte random secret under `name`, which is the same on all nodes. The first call stores `initial_value`.
+    /// The deployment's 32-byte random secret under `name`, which is the same on all nodes. The first call stores
+    /// `initial_value`.
     async fn deployment_secret(&self, name: &str, initial_value: [u8; 32]) -> Result<Secret, StoreError>;
 }

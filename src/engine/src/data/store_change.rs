@@ -25,8 +25,8 @@ pub enum Change {
         /// The contact.
         contact: Jid,
     },
-    /// Appends to the account's message store. The id must be greater than all earlier ids of the account, unless the entry is
-    /// unarchived or has no deduplication keys. An existing entry stays unchanged.
+    /// Appends to the account's message store. The id must be greater than all earlier ids of the account, unless the
+    /// entry is unarchived or has no deduplication keys. An existing entry stays unchanged.
     Log(MessageEntry),
     /// Replaces the entry's stanza. Does nothing if the entry does not exist.
     LogReplace {
@@ -37,7 +37,8 @@ pub enum Change {
     },
     /// Marks the entry as an offline message.
     LogWait(StoredId),
-    /// Clears the offline flag of the entries from `from` to `up_to` inclusive, and deletes those that are not archived.
+    /// Clears the offline flag of the entries from `from` to `up_to` inclusive, and deletes those that are not
+    /// archived.
     LogSettle {
         /// The first id of the range.
         from: StoredId,

@@ -3,7 +3,8 @@
 /// Why a store operation failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
-    /// The database is unavailable or too slow. No write is known to have happened, and a retry may succeed: `wait / resource-constraint`.
+    /// The database is unavailable or too slow. No write is known to have happened, and a retry may succeed:
+    /// `wait / resource-constraint`.
     #[error("the database does not answer: {0}")]
     Unavailable(String),
     /// A newer leader has written for the shard. This leader must stop writing and step down.

@@ -26,7 +26,8 @@ pub struct AccountRecord {
     pub created_at: Timestamp,
 }
 
-/// A reader's position in the log of [`Store::group_changes`](crate::Store::group_changes). Changes may commit out of order.
+/// A reader's position in the log of [`Store::group_changes`](crate::Store::group_changes). Changes may commit out of
+/// order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupLogPosition {
     /// The changes from this number on are unread.

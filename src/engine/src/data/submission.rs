@@ -1,12 +1,14 @@
 //! *Submitted* messages, which an administration command sends in the name of an account or a room, without a session.
 //!
-//! The command takes a message through the stages of a client's message, and awaits each one, so that it can report a bounce:
+//! The command takes a message through the stages of a client's message, and awaits each one, so that it can report a
+//! bounce:
 //!
 //! 1. [`Context::check_outbound`](crate::hooks::Context::check_outbound) in the sender's account, which stores nothing.
 //! 2. [`Step::Deliver`] in the recipient's account, room or federation queue.
 //! 3. [`Step::RecordSent`] in the sender's account.
 //!
-//! The router derives the deduplication key from the message's id, so a step may be repeated within the [window](crate::dedup).
+//! The router derives the deduplication key from the message's id, so a step may be repeated within the
+//! [window](crate::dedup).
 //!
 //! The sender's copy comes last, so a refused message is stored nowhere.
 
@@ -14,8 +16,8 @@ use vesta_xmpp::{Element, Envelope, StanzaError, ns};
 
 use super::host::RouteTable;
 
-/// The namespace of the administrative requests that carry a submitted message, and of the `<nick/>` with which such a message asks a room
-/// for a nickname.
+/// The namespace of the administrative requests that carry a submitted message, and of the `<nick/>` with which such a
+/// message asks a room for a nickname.
 pub const NAMESPACE: &str = "urn:vesta:submission";
 /// The start of a submitted message's id.
 pub const ID_PREFIX: &str = "api-";

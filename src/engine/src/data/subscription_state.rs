@@ -1,7 +1,7 @@
 //! The subscription states of RFC 6121 appendix A, and their transitions for each subscription stanza, as tables.
 //!
-//! The tables follow the appendix row by row. The side effects (pre-approval, sending or withdrawing presence, roster pushes) are in
-//! `rfc6121::roster::subscribing`.
+//! The tables follow the appendix row by row. The side effects (pre-approval, sending or withdrawing presence, roster
+//! pushes) are in `rfc6121::roster::subscribing`.
 
 use super::roster::{RosterItem, Subscription};
 
@@ -81,8 +81,8 @@ const OUTBOUND_UNSUBSCRIBE_TRANSITIONS: TransitionTable = [
     (Both, Yes, From),
 ];
 
-/// The transitions for an outbound `subscribed` (RFC 6121 §A.2.3). In the states without `From`, a stanza that is not forwarded is a
-/// pre-approval (§3.4).
+/// The transitions for an outbound `subscribed` (RFC 6121 §A.2.3). In the states without `From`, a stanza that is not
+/// forwarded is a pre-approval (§3.4).
 const OUTBOUND_SUBSCRIBED_TRANSITIONS: TransitionTable = [
     (None, No, None),
     (NonePendingOut, No, NonePendingOut),
@@ -95,7 +95,8 @@ const OUTBOUND_SUBSCRIBED_TRANSITIONS: TransitionTable = [
     (Both, No, Both),
 ];
 
-/// The transitions for an outbound `unsubscribed` (RFC 6121 §A.2.4). A stanza that is not forwarded cancels a pre-approval (§3.4).
+/// The transitions for an outbound `unsubscribed` (RFC 6121 §A.2.4). A stanza that is not forwarded cancels a
+/// pre-approval (§3.4).
 const OUTBOUND_UNSUBSCRIBED_TRANSITIONS: TransitionTable = [
     (None, No, None),
     (NonePendingOut, No, NonePendingOut),
@@ -108,8 +109,8 @@ const OUTBOUND_UNSUBSCRIBED_TRANSITIONS: TransitionTable = [
     (Both, Yes, To),
 ];
 
-/// The transitions for an inbound `subscribe` (RFC 6121 §A.3.1). If the contact is already subscribed (`From`), the server answers
-/// `subscribed` itself.
+/// The transitions for an inbound `subscribe` (RFC 6121 §A.3.1). If the contact is already subscribed (`From`), the
+/// server answers `subscribed` itself.
 const INBOUND_SUBSCRIBE_TRANSITIONS: TransitionTable = [
     (None, Yes, NonePendingIn),
     (NonePendingOut, Yes, NonePendingOutIn),
@@ -255,8 +256,8 @@ mod tests {
         }
     }
 
-    /// RFC 6121 appendix A restated as rules: each stanza concerns one direction, and changes only that direction's subscription and
-    /// pending flags.
+    /// RFC 6121 appendix A restated as rules: each stanza concerns one direction, and changes only that direction's
+    /// subscription and pending flags.
     fn expected_outbound(before: StateFlags, request: Request) -> (ShouldForward, StateFlags) {
         match request {
             Subscribe => (Yes, StateFlags { pending_out: !before.subscribed_to, ..before }),

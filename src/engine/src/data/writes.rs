@@ -1,9 +1,9 @@
 //! Tracks an account's pending writes to the message store, and the step that follows each write.
 //!
-//! A stored message is delivered and acknowledged once it is durable, but the account's other events do not wait for that. The engine
-//! submits the entry with a [`WriteContinuation`], which comes back as a separate event. Only then are the recipients chosen. Writes and
-//! their events keep their order. A stanza from the same full JID that needs no entry is queued as an empty write, so that it is not
-//! reordered (P3).
+//! A stored message is delivered and acknowledged once it is durable, but the account's other events do not wait for
+//! that. The engine submits the entry with a [`WriteContinuation`], which comes back as a separate event. Only then are
+//! the recipients chosen. Writes and their events keep their order. A stanza from the same full JID that needs no entry
+//! is queued as an empty write, so that it is not reordered (P3).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,21 +18,23 @@ use super::message_store::{MessageEntry, MessageStoreState, StoredId};
 use super::time::Timestamp;
 use crate::data::store::Change;
 
-/// The maximum number of one sender's pending writes to an account (P7). The limit for all senders together is twice that. Further messages
-/// are refused with `resource-constraint`. For stanzas that are only queued behind the writes, both limits are four times higher.
+/// The maximum number of one sender's pending writes to an account (P7). The limit for all senders together is twice
+/// that. Further messages are refused with `resource-constraint`. For stanzas that are only queued behind the writes,
+/// both limits are four times higher.
 pub const PENDING_WRITES_PER_SENDER_MAX: usize = 1_024;
 
-/// The maximum number of offline messages that are sent before the store marks them as delivered. A leader change may repeat this many, so
-/// connection managers must remember as many to drop the duplicates (P2).
+/// The maximum number of offline messages that are sent before the store marks them as delivered. A leader change may
+/// repeat this many, so connection managers must remember as many to drop the duplicates (P2).
 pub const OFFLINE_FLUSH_MESSAGES_MAX: u32 = 32;
 
 /// The number of an account's newest stored messages whose deduplication keys a leader loads first.
 pub(crate) const INITIAL_DEDUP_ENTRIES: u32 = 64;
-/// The number of stored messages whose keys a leader loads if the first `INITIAL_DEDUP_ENTRIES` do not cover the [deduplication
-/// window](crate::dedup).
+/// The number of stored messages whose keys a leader loads if the first `INITIAL_DEDUP_ENTRIES` do not cover the
+/// [deduplication window](crate::dedup).
 pub(crate) const DEDUP_ENTRIES_MAX: u32 = 8_192;
 
-/// The step to run after a message store write. The router passes it to [`Engine::handle_write_completed`](crate::Engine::handle_write_completed).
+/// The step to run after a message store write. The router passes it to
+/// [`Engine::handle_write_completed`](crate::Engine::handle_write_completed).
 #[derive(Debug)]
 pub struct WriteContinuation {
     /// The write's number from [`MessageStoreCache::begin_write`].
@@ -42,7 +44,8 @@ pub struct WriteContinuation {
 
 #[derive(Debug)]
 pub(crate) enum AfterWriteStep {
-    /// An inbound message is stored and can be delivered. `was_unacked_at_session_end`: it was first sent to a session that ended without acking it.
+    /// An inbound message is stored and can be delivered. `was_unacked_at_session_end`: it was first sent to a session
+    /// that ended without acking it.
     Received { stanza: Arc<Envelope>, entry: StoredEntry, was_unacked_at_session_end: bool },
     /// An outbound message is stored. It was routed already.
     Sent { stanza: Arc<Envelope>, entry: StoredEntry },
@@ -50,14 +53,15 @@ pub(crate) enum AfterWriteStep {
     DeferredCopyStored { stanza: Arc<Envelope>, entry: StoredEntry },
     /// An inbound stanza was queued behind earlier writes, which have now completed.
     Queued { stanza: Arc<Envelope> },
-    /// An outbound message was routed already, and its copies for the account's other sessions were queued behind earlier writes.
+    /// An outbound message was routed already, and its copies for the account's other sessions were queued behind
+    /// earlier writes.
     SentQueued { stanza: Arc<Envelope> },
     /// A duplicate was queued behind the write of the first copy.
     Duplicate { stanza: Arc<Envelope>, dedup_hashes: DedupHashes },
     /// An entry was marked as offline.
     MarkedOffline { stanza: Arc<Envelope> },
-    /// The stanzas of a service entity, such as a room, were queued behind earlier writes. `triggering_stanza` is the stanza that triggered
-    /// them.
+    /// The stanzas of a service entity, such as a room, were queued behind earlier writes. `triggering_stanza` is the
+    /// stanza that triggered them.
     EntityStanzasQueued { outgoing: Vec<Outgoing>, triggering_stanza: Arc<Envelope> },
     /// A message of a service entity, such as a room, is stored and can be sent.
     EntityMessageStored {
@@ -87,8 +91,8 @@ impl WriteContinuation {
         Self { write_number: 0, step: AfterWriteStep::SentQueued { stanza } }
     }
 
-    /// Whether the write may be delayed by some milliseconds. That holds if it stores a receipt, a read marker, or the sender's copy of a
-    /// message (delivery does not wait for that copy).
+    /// Whether the write may be delayed by some milliseconds. That holds if it stores a receipt, a read marker, or the
+    /// sender's copy of a message (delivery does not wait for that copy).
     pub fn is_deferrable(&self) -> bool {
         let AfterWriteStep::Received { stanza, .. } = &self.step else {
             return matches!(self.step, AfterWriteStep::Sent { .. });
@@ -273,8 +277,8 @@ impl MessageStoreCache {
         !self.pending_writes.is_empty()
     }
 
-    /// Whether a sender may add a pending write. The quota is per [party](crate::RouteTable::sender_quota_key): the sender's account, or
-    /// its domain if it is remote.
+    /// Whether a sender may add a pending write. The quota is per [party](crate::RouteTable::sender_quota_key): the
+    /// sender's account, or its domain if it is remote.
     pub(crate) fn has_write_capacity(&self, party: impl FnOnce() -> Option<String>) -> bool {
         self.is_within_quota(PENDING_WRITES_PER_SENDER_MAX, party)
     }
@@ -284,8 +288,8 @@ impl MessageStoreCache {
         self.is_within_quota(4 * PENDING_WRITES_PER_SENDER_MAX, party)
     }
 
-    /// Whether a sender's party (its account or remote domain) is within its quota of pending writes. The total capacity is twice `quota`,
-    /// and a party may use half of the capacity that the other parties leave free.
+    /// Whether a sender's party (its account or remote domain) is within its quota of pending writes. The total
+    /// capacity is twice `quota`, and a party may use half of the capacity that the other parties leave free.
     fn is_within_quota(&self, quota: usize, party: impl FnOnce() -> Option<String>) -> bool {
         let total = self.pending_writes.len();
         total < quota
@@ -314,7 +318,8 @@ impl MessageStoreCache {
         })
     }
 
-    /// Whether an inbound stanza from this sender is queued without a message store id. It gets one if it is later stored offline.
+    /// Whether an inbound stanza from this sender is queued without a message store id. It gets one if it is later
+    /// stored offline.
     pub(crate) fn has_queued_stanza_without_id(&self, from: &Jid) -> bool {
         let is_from_sender =
             |(other, direction): &(Jid, MessageDirection)| *direction == MessageDirection::In && other == from;
@@ -414,8 +419,8 @@ impl MessageStoreCache {
         }
     }
 
-    /// Zeroes the number of offline messages after a complete flush. This also corrects it for undelivered messages that were counted
-    /// twice.
+    /// Zeroes the number of offline messages after a complete flush. This also corrects it for undelivered messages
+    /// that were counted twice.
     pub(crate) fn reset_offline_count(&mut self) {
         if let Some(loaded) = &mut self.loaded_state {
             loaded.offline_count = 0;

@@ -38,8 +38,8 @@ pub enum AdminCommand {
         /// The resourcepart; `None` for all.
         resource: Option<String>,
     },
-    /// Sends an administrative IQ to an account, a host, or a service entity such as a room. For an entity, the request has the privileges
-    /// of the service itself ([`Service::administer`](crate::service::Service::administer)).
+    /// Sends an administrative IQ to an account, a host, or a service entity such as a room. For an entity, the request
+    /// has the privileges of the service itself ([`Service::administer`](crate::service::Service::administer)).
     Ask {
         /// Whether the request is a `set` rather than a `get`.
         is_set: bool,
@@ -118,7 +118,8 @@ impl Engine {
         self.administer_explained(account, command, ports, &OnceLock::new()).await
     }
 
-    /// Like [`Engine::administer`]. `explanation` receives the first notice that a handler [explains](crate::hooks::Context::explain).
+    /// Like [`Engine::administer`]. `explanation` receives the first notice that a handler
+    /// [explains](crate::hooks::Context::explain).
     pub async fn administer_explained(
         &self,
         account: &mut Account,
@@ -137,10 +138,11 @@ impl Engine {
             AdminCommand::SetPassword { password } => lifecycle::set_password(&mut context, &password).await?,
             AdminCommand::Remove => lifecycle::remove(&mut context).await?,
             AdminCommand::FinishRemoval => lifecycle::finish_removal(&mut context).await?,
-            AdminCommand::CloseSessions { resource } => lifecycle::close_sessions(&context, resource.as_deref())
-                .await
-                .then_some(())
-                .ok_or(AdminError::NotFound("session"))?,
+            AdminCommand::CloseSessions { resource } => {
+                if !lifecycle::close_sessions(&context, resource.as_deref()).await {
+                    return Err(AdminError::NotFound("session"));
+                }
+            }
             AdminCommand::Ask { is_set, payload } => {
                 let kind = if is_set { IqType::Set } else { IqType::Get };
                 let request = Envelope::iq(kind, "administration", Some(&payload)).with_to(context.account.jid.clone());

@@ -51,8 +51,8 @@ pub struct Undelivered {
 }
 
 impl Engine {
-    /// Creates an engine for these virtual hosts, each with its enabled modules in execution order. The caller must check
-    /// [`Engine::domain_collisions`].
+    /// Creates an engine for these virtual hosts, each with its enabled modules in execution order. The caller must
+    /// check [`Engine::domain_collisions`].
     pub fn new(settings: Settings, hosts: impl IntoIterator<Item = (Host, Vec<Arc<dyn Module>>)>) -> Self {
         let hooks = hosts.into_iter().map(|(host, modules)| build_hooks(host, modules));
         Self { deployment: Deployment::new(settings, hooks) }
@@ -79,8 +79,8 @@ impl Engine {
         &self.deployment.collisions
     }
 
-    /// Maps each domain to the virtual host that owns its data. It covers the hosts' own domains and those of their services, enabled or
-    /// not.
+    /// Maps each domain to the virtual host that owns its data. It covers the hosts' own domains and those of their
+    /// services, enabled or not.
     pub fn owning_hosts_by_domain(&self) -> BTreeMap<String, String> {
         self.deployment.owning_hosts_by_domain()
     }
@@ -112,8 +112,8 @@ impl Engine {
         Some(&self.deployment.hooks_for(domain)?.host().domain)
     }
 
-    /// The serialized stream features that a virtual host advertises after authentication, in addition to the stream's own. Empty if the
-    /// host is not served.
+    /// The serialized stream features that a virtual host advertises after authentication, in addition to the stream's
+    /// own. Empty if the host is not served.
     pub fn stream_features(&self, domain: &str) -> Bytes {
         let mut out = Vec::new();
         for feature in self.hooks(domain).map(Hooks::stream_features).unwrap_or_default() {
@@ -133,7 +133,8 @@ impl Engine {
     }
 
     /// The address whose shard processes a stanza: its `to`, the entity (such as a pubsub node) that a service
-    /// [locates](crate::service::Service::locate), or the outgoing queue for a remote server. `None` if there is no route.
+    /// [locates](crate::service::Service::locate), or the outgoing queue for a remote server. `None` if there is no
+    /// route.
     pub fn recipient(&self, stanza: &Envelope) -> Option<Jid> {
         let to = stanza.to.as_ref()?;
         match self.deployment.routes.kind(to.domain())? {
@@ -177,8 +178,8 @@ impl Engine {
         }
     }
 
-    /// Processes a stanza to the account from any source. For a stanza to a virtual host itself, the account is the host's bare JID. A
-    /// stanza to a service's domain goes to that service.
+    /// Processes a stanza to the account from any source. For a stanza to a virtual host itself, the account is the
+    /// host's bare JID. A stanza to a service's domain goes to that service.
     pub async fn handle_inbound(&self, account: &mut Account, stanza: Arc<Envelope>, ports: &dyn Ports) {
         let service = self.deployment.services.get(account.jid.domain());
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
@@ -205,8 +206,9 @@ impl Engine {
         }
     }
 
-    /// Deletes at most `limit` messages of a host or a service: those past the host's archive retention, and those left by removed
-    /// accounts. Returns the number deleted; fewer than `limit` means that none remain for now. Call it periodically.
+    /// Deletes at most `limit` messages of a host or a service: those past the host's archive retention, and those left
+    /// by removed accounts. Returns the number deleted; fewer than `limit` means that none remain for now. Call it
+    /// periodically.
     ///
     /// # Errors
     /// The store failed. Retry later.
@@ -216,7 +218,8 @@ impl Engine {
         store.log_prune(domain, StoredId::first_at_or_after(Timestamp(before)), limit).await
     }
 
-    /// Processes the end of a session, for any reason. `session` is its final state, and is no longer among the account's sessions.
+    /// Processes the end of a session, for any reason. `session` is its final state, and is no longer among the
+    /// account's sessions.
     pub async fn session_ended(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
         let Some(mut context) = self.deployment.context(account, Some(session), ports) else { return };
         // The session's own rules apply to its last presence.
@@ -233,8 +236,8 @@ impl Engine {
         }
     }
 
-    /// Whether the account's cached filters allow a broadcast, so that it can go directly to a session without passing through the
-    /// account's event queue.
+    /// Whether the account's cached filters allow a broadcast, so that it can go directly to a session without passing
+    /// through the account's event queue.
     pub fn admits_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
         let filter_count = self.deployment.filter_count;
         let admits = |account: &Account, rules: &RuleSet| {
@@ -248,8 +251,8 @@ impl Engine {
             })
     }
 
-    /// Whether a module watches this broadcast for the account. If so, the broadcast must pass through the account's event queue unless the
-    /// recipient's session is active.
+    /// Whether a module watches this broadcast for the account. If so, the broadcast must pass through the account's
+    /// event queue unless the recipient's session is active.
     pub fn watches_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
         account.is_some_and(|it| it.has_message_watcher) && stanza.kind == StanzaType::Message(MessageType::Groupchat)
     }
@@ -269,7 +272,8 @@ impl Engine {
         }
     }
 
-    /// Delivers the messages that a session lacks before `next`. See [`Service::fill_gap`](crate::service::Service::fill_gap).
+    /// Delivers the messages that a session lacks before `next`. See
+    /// [`Service::fill_gap`](crate::service::Service::fill_gap).
     ///
     /// # Errors
     /// The store failed. Retry later.
@@ -340,7 +344,8 @@ impl Engine {
         presence::resend_presence(&mut context, session).await;
     }
 
-    /// Whether a client's request of type `set` [stores nothing](crate::hooks::IqHandler::stores_nothing), whoever it is addressed to.
+    /// Whether a client's request of type `set` [stores nothing](crate::hooks::IqHandler::stores_nothing), whoever it
+    /// is addressed to.
     pub fn stores_nothing(&self, request: &Envelope) -> bool {
         let (Some(from), Some(payload)) = (&request.from, &request.payload) else { return false };
         self.hooks(from.domain())
@@ -359,7 +364,8 @@ impl Engine {
         routing::withdrawn::find(&mut context, stanzas).await
     }
 
-    /// Reroutes a stanza that was still unacked when its session ended, following RFC 6121 §8. Call it in the stanzas' original order.
+    /// Reroutes a stanza that was still unacked when its session ended, following RFC 6121 §8. Call it in the stanzas'
+    /// original order.
     pub async fn handle_undelivered(&self, account: &mut Account, undelivered: Undelivered, ports: &dyn Ports) {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         dispatch::handle_undelivered(&mut context, undelivered.stanza, undelivered.is_only).await;
@@ -383,8 +389,8 @@ impl Engine {
         routing::offline::resume_flush(&mut context).await
     }
 
-    /// Resends stored messages to their target session, in order, because an earlier leader may not have delivered them. Messages that the
-    /// session already has are skipped ([`vesta_xmpp::Flags::MAYBE_DELIVERED`]).
+    /// Resends stored messages to their target session, in order, because an earlier leader may not have delivered
+    /// them. Messages that the session already has are skipped ([`vesta_xmpp::Flags::MAYBE_DELIVERED`]).
     ///
     /// # Errors
     /// The store failed. Retry later.
@@ -406,8 +412,8 @@ impl Engine {
         self.authenticate_stream(question, ports).await.0
     }
 
-    /// Like [`Engine::authenticate`], but on success also returns the credential generation, which the stream must present when it binds or
-    /// resumes.
+    /// Like [`Engine::authenticate`], but on success also returns the credential generation, which the stream must
+    /// present when it binds or resumes.
     pub async fn authenticate_stream(
         &self,
         question: CredentialQuery,
@@ -416,16 +422,18 @@ impl Engine {
         internal::answer_sasl_question(&self.deployment, question, ports).await
     }
 
-    /// The credential generation of the login that [`Engine::admit`] has just granted. Call it before the account's next event is
-    /// processed.
+    /// The credential generation of the login that [`Engine::admit`] has just granted. Call it before the account's
+    /// next event is processed.
     pub fn login_credential_generation(&self, account: &Account) -> Option<CredentialGeneration> {
         account.cached::<AccountAccess>().map(|access| access.generation)
     }
 
-    /// Decides whether a stream that has authenticated may bind a resource now. `login` is its value of [`Slot::LOGIN`](crate::Slot).
+    /// Decides whether a stream that has authenticated may bind a resource now. `login` is its value of
+    /// [`Slot::LOGIN`](crate::Slot).
     ///
     /// # Errors
-    /// `not-authorized` if the stream's access has been revoked, or `resource-constraint` if the database is unavailable.
+    /// `not-authorized` if the stream's access has been revoked, or `resource-constraint` if the database is
+    /// unavailable.
     pub async fn check_bind(
         &self,
         account: &mut Account,
@@ -449,8 +457,8 @@ impl Engine {
         }
     }
 
-    /// Decides whether an authenticated stream may resume a session. The check can run outside the account's event queue, because a later
-    /// revocation ends the session anyway.
+    /// Decides whether an authenticated stream may resume a session. The check can run outside the account's event
+    /// queue, because a later revocation ends the session anyway.
     ///
     /// # Errors
     /// As [`Engine::check_bind`].
@@ -463,8 +471,8 @@ impl Engine {
         access_checks::check_stream_access(&self.deployment, account, stream_generation, ports).await
     }
 
-    /// The first step of a login: verifies any kind of credential. It may wait for a provider, so it must not run in an account's event
-    /// queue.
+    /// The first step of a login: verifies any kind of credential. It may wait for a provider, so it must not run in an
+    /// account's event queue.
     pub async fn verify(&self, attempt: Attempt, ports: &dyn Ports) -> Verification {
         verification::verify_login(&self.deployment, attempt, ports).await
     }
@@ -474,7 +482,8 @@ impl Engine {
         verification::verify_kerberos_login(&self.deployment, attempt).await
     }
 
-    /// The second step of a login: checks the account's access, provisions the account if necessary, and records the device.
+    /// The second step of a login: checks the account's access, provisions the account if necessary, and records the
+    /// device.
     pub async fn admit(&self, account: &mut Account, verified: VerifiedLogin, ports: &dyn Ports) -> Verdict {
         match self.deployment.context(account, None, ports) {
             Some(mut context) => admission::admit_login(&self.deployment, &mut context, verified).await,
@@ -487,9 +496,9 @@ impl Engine {
         self.deployment.login_policy(domain)
     }
 
-    /// Answers an in-band registration IQ before authentication (XEP-0077). The account is the one named in the request, or the host's
-    /// bare JID if the request names none. If the account is in a service's domain, the IQ is a connection manager's own request
-    /// ([`Service::call`](crate::service::Service::call)).
+    /// Answers an in-band registration IQ before authentication (XEP-0077). The account is the one named in the
+    /// request, or the host's bare JID if the request names none. If the account is in a service's domain, the IQ is a
+    /// connection manager's own request ([`Service::call`](crate::service::Service::call)).
     pub async fn register(
         &self,
         account: &mut Account,

@@ -1,5 +1,5 @@
-//! An in-memory test environment, the [`World`], for transcript tests, which state who sends what, who receives what, and who receives
-//! nothing.
+//! An in-memory test environment, the [`World`], for transcript tests, which state who sends what, who receives what,
+//! and who receives nothing.
 //!
 //! ```
 //! use vesta_engine::testing::World;
@@ -12,8 +12,8 @@
 //! world.nobody_receives_anything();
 //! ```
 //!
-//! Everything runs synchronously and in order. When `sends` returns, all effects of the stanza have happened, on every account. Time moves
-//! only with [`World::advance`], and there is no randomness and no threading.
+//! Everything runs synchronously and in order. When `sends` returns, all effects of the stanza have happened, on every
+//! account. Time moves only with [`World::advance`], and there is no randomness and no threading.
 
 mod compat;
 mod memory;

@@ -1,7 +1,7 @@
 //! Parses and compares the XML of transcripts.
 //!
-//! A stanza is written as on the wire, without its namespace. In an expected stanza, `*` matches any attribute value. An omitted `to`, the
-//! text of an error and whitespace between elements are not compared.
+//! A stanza is written as on the wire, without its namespace. In an expected stanza, `*` matches any attribute value.
+//! An omitted `to`, the text of an error and whitespace between elements are not compared.
 
 use vesta_xmpp::element::{Element, Node};
 use vesta_xmpp::{Envelope, ns};

@@ -72,7 +72,8 @@ impl World {
         &self.ports.store
     }
 
-    /// Creates an account if it does not exist. It has no credentials: use [`World::administer`] to create one with a password.
+    /// Creates an account if it does not exist. It has no credentials: use [`World::administer`] to create one with a
+    /// password.
     pub fn ensure_account(&self, jid: &str) -> BareJid {
         let jid = BareJid::parse(jid).expect("the test's JID");
         let no_credentials = Credentials { verifiers: BTreeMap::new() };
@@ -128,7 +129,8 @@ impl World {
         self.ports.accounts().remove(&account);
     }
 
-    /// Copies an account's stored module values from another test world, as if the server had been restarted with other modules.
+    /// Copies an account's stored module values from another test world, as if the server had been restarted with other
+    /// modules.
     pub fn copy_values(&self, from: &Self, account: &str) {
         let account = self.ensure_account(account);
         let values = expect_ready(from.ports.store.all_data(&account)).expect("the store works");
@@ -136,7 +138,8 @@ impl World {
         expect_ready(self.ports.store.write(FENCE, &account, changes)).expect("the store works");
     }
 
-    /// Writes an archived offline message directly to the store, unchecked, as an import or an earlier release may have done.
+    /// Writes an archived offline message directly to the store, unchecked, as an import or an earlier release may have
+    /// done.
     pub fn put_offline_message(&self, account: &str, xml: &str) {
         let account = self.ensure_account(account);
         let stanza = parse_stanza(xml);
@@ -259,8 +262,8 @@ impl World {
         self.ports.state().has_slow_clients = true;
     }
 
-    /// From now on newly stored messages get opaque archive ids, as in a real server. By default the ids are predictable, so that tests can
-    /// write them as literals.
+    /// From now on newly stored messages get opaque archive ids, as in a real server. By default the ids are
+    /// predictable, so that tests can write them as literals.
     pub fn use_opaque_ids(&self) {
         self.ports.state().uses_opaque_ids = true;
     }
@@ -304,8 +307,8 @@ impl World {
         self.run_admin_command(account, command).map(drop)
     }
 
-    /// Sends an administrator's IQ, in the service's name, to one of the service's entities, such as a room. `payload` and the result are
-    /// the IQ's child element.
+    /// Sends an administrator's IQ, in the service's name, to one of the service's entities, such as a room. `payload`
+    /// and the result are the IQ's child element.
     ///
     /// # Errors
     /// The engine refused the request or failed to run it.
@@ -530,7 +533,8 @@ impl Actor<'_> {
         self.world.run_until_idle();
     }
 
-    /// Runs [`Engine::resend_stored_messages`]: a new leader resends stored messages that an earlier leader may not have delivered to this session.
+    /// Runs [`Engine::resend_stored_messages`]: a new leader resends stored messages that an earlier leader may not
+    /// have delivered to this session.
     ///
     /// # Errors
     /// The store query failed.

@@ -69,8 +69,8 @@ pub(super) struct State {
     pub(super) lacks_feeds: bool,
     /// The deduplication key of the current event's stanza.
     pub(super) server_key: Option<DedupHash>,
-    /// Whether the current event is a client's stanza. As on a router, only stanzas that such an event routes have an ingress id, which
-    /// identifies retransmissions.
+    /// Whether the current event is a client's stanza. As on a router, only stanzas that such an event routes have an
+    /// ingress id, which identifies retransmissions.
     pub(super) is_client_frame: bool,
     /// The number of stanzas that clients have sent. A retransmission does not increase it.
     pub(super) frames_sent: u64,
@@ -87,7 +87,8 @@ pub(super) struct State {
 }
 
 impl State {
-    /// Removes and returns a flushing account whose sessions have capacity, or that has no session that accepts messages.
+    /// Removes and returns a flushing account whose sessions have capacity, or that has no session that accepts
+    /// messages.
     pub(super) fn next_flushable_account(&mut self) -> Option<BareJid> {
         let has_capacity = |account: &&BareJid| {
             let is_recipient =

@@ -17,8 +17,8 @@ impl Context<'_> {
         }
     }
 
-    /// Reads the account's access from the store, bypassing the cache. Any router may write locks and roles, and notifies the account's
-    /// leader only afterwards.
+    /// Reads the account's access from the store, bypassing the cache. Any router may write locks and roles, and
+    /// notifies the account's leader only afterwards.
     pub(crate) async fn reload_access(&mut self) -> Result<Option<AccountAccess>, StoreError> {
         self.account.forget_cached::<AccountAccess>();
         let access = self.store().access(&self.account.jid).await?;
@@ -26,7 +26,8 @@ impl Context<'_> {
         Ok(access)
     }
 
-    /// Caches the credential generation of a login that was just accepted, so that the login's response and the later bind need no query.
+    /// Caches the credential generation of a login that was just accepted, so that the login's response and the later
+    /// bind need no query.
     pub(super) fn cache_accepted_login(&self, generation: CredentialGeneration) {
         self.login_cache.record_accepted_login(
             self.login_cache.change_count(),
@@ -43,7 +44,8 @@ impl Context<'_> {
     }
 }
 
-/// Checks that a stream that authenticated in this credential generation may still get a session. This usually needs no query.
+/// Checks that a stream that authenticated in this credential generation may still get a session. This usually needs no
+/// query.
 pub(crate) async fn check_stream_access(
     deployment: &Deployment,
     account: &BareJid,

@@ -1,4 +1,5 @@
-//! Administrators' requests to an account or a host, and their XML. They arrive as [`AdminCommand::Ask`](crate::engine::AdminCommand).
+//! Administrators' requests to an account or a host, and their XML. They arrive as
+//! [`AdminCommand::Ask`](crate::engine::AdminCommand).
 
 use vesta_requests::{Child, Children, Each, Encoded, ShardRequest, Text, Whole, encoded, scalar, shard_requests};
 use vesta_xmpp::{BareJid, Element, Jid, Secret};
@@ -12,7 +13,8 @@ use crate::data::time::Timestamp;
 
 shard_requests! {
     pub enum AccountRequest in NAMESPACE;
-    /// Processes a client's `get` as if the account's owner had sent it. Only an [`IqHandler`](crate::hooks::IqHandler) returns a result.
+    /// Processes a client's `get` as if the account's owner had sent it. Only an [`IqHandler`](crate::hooks::IqHandler)
+    /// returns a result.
     get GetAsOwner = "as-owner" { query: Element = Child } -> Element;
     /// Processes a client's `set` as if the account's owner had sent it.
     set SetAsOwner = "as-owner" { query: Element = Child } -> ();
@@ -28,7 +30,8 @@ shard_requests! {
     get ListDevices = "devices" {} -> DeviceList;
     /// Revokes one device.
     set RevokeDevice = "revoke" { id: String = "id" } -> ();
-    /// Ends all sessions and tokens, after the caller has raised the generation. Release 0.1.1 names no cause, and means a lock.
+    /// Ends all sessions and tokens, after the caller has raised the generation. Release 0.1.1 names no cause, and
+    /// means a lock.
     set Revoke = "revoke" { cause: Option<RevocationCause> = "cause" } -> ();
     /// Raises the generation, and ends all sessions and tokens.
     set RevokeTokens = "revoke-tokens" {} -> ();

@@ -1,5 +1,5 @@
-//! The second step of a login, in the account's event queue: checks access, provisions the account, upgrades verifiers and records the
-//! device.
+//! The second step of a login, in the account's event queue: checks access, provisions the account, upgrades verifiers
+//! and records the device.
 
 use std::collections::BTreeMap;
 
@@ -105,7 +105,8 @@ async fn provision_for_login(
         context.count_event("login", "foreign_account", 1);
         return Ok(Some(SaslCondition::NotAuthorized));
     }
-    // A refusal is ignored: if the directory does not own the account, the login's own provider may still be allowed to use it.
+    // A refusal is ignored: if the directory does not own the account, the login's own provider may still be allowed to
+    // use it.
     if let Some(DirectoryLookup { outcome: Outcome::Accepted(Some(directory_identity)), .. }) = lookup {
         provisioning::provision(context, directory_identity, None).await?.ok();
     }
@@ -145,7 +146,8 @@ async fn stored_verifiers(context: &Context<'_>) -> Result<BTreeMap<Hash, Verifi
     Ok(verifiers)
 }
 
-/// Adds the verifier from a SCRAM upgrade task. An existing verifier is never replaced, so a concurrent password change is not undone.
+/// Adds the verifier from a SCRAM upgrade task. An existing verifier is never replaced, so a concurrent password change
+/// is not undone.
 async fn add_verifier(context: &mut Context<'_>, task: &Upgrade, salted_password: &Secret) -> Result<(), AccountError> {
     let mut verifiers = stored_verifiers(context).await?;
     if verifiers.is_empty() || verifiers.contains_key(&task.hash) {

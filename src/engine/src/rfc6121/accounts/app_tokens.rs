@@ -1,8 +1,9 @@
-//! Revokes the JWTs of a host's app. They cannot record a credential generation, so the account stores the time of its last revocation,
-//! in seconds, under the key `tokens-revoked`. Tokens without `iat` can only be refused together, by the key `undated-tokens-revoked`.
+//! Revokes the JWTs of a host's app. They cannot record a credential generation, so the account stores the time of its
+//! last revocation, in seconds, under the key `tokens-revoked`. Tokens without `iat` can only be refused together, by
+//! the key `undated-tokens-revoked`.
 //!
-//! The connection manager turns a JWT in PLAIN into a bearer token. Both mechanisms then take one path, which never reaches a password
-//! provider.
+//! The connection manager turns a JWT in PLAIN into a bearer token. Both mechanisms then take one path, which never
+//! reaches a password provider.
 
 use crate::api::hooks::Context;
 use crate::data::access::JWT_PROVIDER;
@@ -12,8 +13,8 @@ use crate::data::time::Timestamp;
 const REVOKED_KEY: &str = "tokens-revoked";
 const UNDATED_REVOKED_KEY: &str = "undated-tokens-revoked";
 
-/// Revokes the tokens that were issued before the current second. `iat` has no finer resolution, and a token that the app issues right
-/// afterwards must work.
+/// Revokes the tokens that were issued before the current second. `iat` has no finer resolution, and a token that the
+/// app issues right afterwards must work.
 pub(super) async fn revoke_all(context: &mut Context<'_>) -> Result<(), StoreError> {
     if !context.login_policy().has(JWT_PROVIDER) {
         return Ok(());
@@ -23,7 +24,8 @@ pub(super) async fn revoke_all(context: &mut Context<'_>) -> Result<(), StoreErr
     context.write(vec![Change::DataPut { key: REVOKED_KEY.into(), value: second.to_string().into() }]).await
 }
 
-/// Refuses all tokens without `iat`, including future ones. A lock must not do this, or unlocking would not let the user back in.
+/// Refuses all tokens without `iat`, including future ones. A lock must not do this, or unlocking would not let the
+/// user back in.
 pub(super) async fn refuse_undated(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.write(vec![Change::DataPut { key: UNDATED_REVOKED_KEY.into(), value: "true".into() }]).await
 }

@@ -1,8 +1,9 @@
-//! Tracks the clients that have logged in with SASL2, and their FAST tokens (XEP-0484, T19). They are stored under the key `devices`.
+//! Tracks the clients that have logged in with SASL2, and their FAST tokens (XEP-0484, T19). They are stored under the
+//! key `devices`.
 //!
-//! A token is derived from a stored seed and a deployment secret. Each use rotates the token, and the old one becomes invalid as soon as
-//! the new one is used. A token that is bound to the TLS exporter cannot be replayed, so it is rotated only once a day, and its other
-//! logins need no write.
+//! A token is derived from a stored seed and a deployment secret. Each use rotates the token, and the old one becomes
+//! invalid as soon as the new one is used. A token that is bound to the TLS exporter cannot be replayed, so it is
+//! rotated only once a day, and its other logins need no write.
 
 use std::time::Duration;
 
@@ -156,7 +157,8 @@ impl Context<'_> {
         Ok(devices)
     }
 
-    /// Removes a device with its tokens and push registrations, and ends its sessions. Returns `false` if the device does not exist.
+    /// Removes a device with its tokens and push registrations, and ends its sessions. Returns `false` if the device
+    /// does not exist.
     pub async fn revoke_device(&mut self, id: &str) -> Result<bool, StoreError> {
         let mut devices = self.devices().await?;
         if devices.extract_if(.., |device| device.id == id).count() == 0 {
@@ -299,7 +301,8 @@ pub(super) async fn log_in_with_token(
     let Some(index) = device.tokens.iter().position(matches_proof) else { return refused };
     let mut used_token = device.tokens[index].clone();
     let Some(access) = context.access().await? else { return refused };
-    // An earlier release did not revoke the tokens from logins with the stored password when an external provider took the account over.
+    // An earlier release did not revoke the tokens from logins with the stored password when an external provider took
+    // the account over.
     if access.check_credential(used_token.generation).is_err()
         || (device.provider == INTERNAL_PROVIDER && access.is_external())
     {

@@ -1,9 +1,10 @@
-//! Revokes what other accounts and service entities (such as rooms) have granted to a removed account, so that the next account of its name
-//! inherits nothing (T37).
+//! Revokes what other accounts and service entities (such as rooms) have granted to a removed account, so that the next
+//! account of its name inherits nothing (T37).
 //!
-//! **A value whose key ends in `:` and a bare JID is a grant to that account**, and so is a roster item. The store finds the holders by an
-//! index. In each holder's event, modules get [`GranteeRemoved`], and the engine then deletes the grants that are left. So a module
-//! needs no code for this, and the rule also holds while the module is disabled. Only [bans](crate::hooks::Hooks::add_ban_predicate) stay.
+//! **A value whose key ends in `:` and a bare JID is a grant to that account**, and so is a roster item. The store
+//! finds the holders by an index. In each holder's event, modules get [`GranteeRemoved`], and the engine then deletes
+//! the grants that are left. So a module needs no code for this, and the rule also holds while the module is disabled.
+//! Only [bans](crate::hooks::Hooks::add_ban_predicate) stay.
 
 use std::collections::BTreeSet;
 
@@ -30,8 +31,8 @@ fn is_ban(hooks: Option<&Hooks>, key: &str, value: &[u8]) -> bool {
     })
 }
 
-/// Revokes all grants to a removed account, in that account's event. It waits only for the accounts and service entities (such as rooms)
-/// that store grants. A removed account stores none, so two removals cannot deadlock.
+/// Revokes all grants to a removed account, in that account's event. It waits only for the accounts and service
+/// entities (such as rooms) that store grants. A removed account stores none, so two removals cannot deadlock.
 pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError> {
     // A holder that is renamed during one search is found under its new name by the next.
     let mut asked = BTreeSet::new();
@@ -67,8 +68,8 @@ async fn revoke_listed(context: &Context<'_>, asked: &mut BTreeSet<BareJid>) -> 
     }
 }
 
-/// Revokes a grant directly in the store. The account or room that stores it (`holder`) has no leader if its service is disabled or its
-/// host was removed, but may be served again later.
+/// Revokes a grant directly in the store. The account or room that stores it (`holder`) has no leader if its service is
+/// disabled or its host was removed, but may be served again later.
 async fn revoke_in_store(context: &Context<'_>, holder: &BareJid, key: Option<&String>) -> Result<(), AccountError> {
     let ports = context.ports;
     let contact = Jid::from(context.account.jid.clone());
@@ -82,7 +83,8 @@ async fn revoke_in_store(context: &Context<'_>, holder: &BareJid, key: Option<&S
     Ok(ports.yield_if_fenced(ports.store().write(ports.fence(), holder, vec![change]).await)?)
 }
 
-/// Revokes everything that the current account or service entity (such as a room) has granted to the removed account `grantee`.
+/// Revokes everything that the current account or service entity (such as a room) has granted to the removed account
+/// `grantee`.
 pub(crate) async fn revoke_grants_to(context: &mut Context<'_>, grantee: &BareJid) -> Result<(), AccountError> {
     // A delayed request may arrive after the name has been registered again.
     if !context.store().is_removal_pending(grantee).await? {
@@ -112,7 +114,8 @@ pub(crate) async fn revoke_grants_to(context: &mut Context<'_>, grantee: &BareJi
     Ok(())
 }
 
-/// Resets a roster item to its name only. Its groups are removed too, because a roster group can give access to PEP nodes.
+/// Resets a roster item to its name only. Its groups are removed too, because a roster group can give access to PEP
+/// nodes.
 async fn reset_contact(context: &mut Context<'_>, contact: Jid) -> Result<(), AccountError> {
     let Some(RosterItem { name, listed, .. }) = context.roster().await?.get(&contact).cloned() else { return Ok(()) };
     saving::save_item(context, RosterItem { name, listed, ..RosterItem::new(contact) }).await?.send(context);

@@ -1,7 +1,7 @@
 //! Answers SASL requests (RFC 4616, RFC 5802) from the stored verifiers.
 //!
-//! An account that does not exist gets a decoy: verifiers derived from a deployment secret, which are the same on every attempt and match
-//! no password. Real and missing accounts then take the same work and give the same answer (T14).
+//! An account that does not exist gets a decoy: verifiers derived from a deployment secret, which are the same on every
+//! attempt and match no password. Real and missing accounts then take the same work and give the same answer (T14).
 
 use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery, Hash, SaslCondition};
@@ -75,7 +75,8 @@ async fn try_answer_sasl_question(
         CredentialQuery::Salt { account, hash } => {
             let cache_change_count = deployment.login_cache.change_count();
             let found = find_verifier(deployment, &account, hash, ports).await?;
-            // If the account has verifiers only for other hashes, answer `invalid-mechanism`, so that the client tries its next mechanism.
+            // If the account has verifiers only for other hashes, answer `invalid-mechanism`, so that the client tries
+            // its next mechanism.
             if has_partial_verifiers(deployment, &account)
                 && find_plain_verifier(deployment, &account, ports).await?.1.is_real_account()
                 && !found.is_real_account()
@@ -104,7 +105,8 @@ async fn try_answer_sasl_question(
     })
 }
 
-/// Checks a PLAIN password, and its SASLprep form where that differs (RFC 4616 §2). The work depends on the password alone.
+/// Checks a PLAIN password, and its SASLprep form where that differs (RFC 4616 §2). The work depends on the password
+/// alone.
 pub fn verify_password(hash: Hash, verifier: Verifier, password: Secret) -> bool {
     let prepared = passwords::saslprep(&password).filter(|prepared| !prepared.matches(password.expose()));
     let derive = |form: Secret| Keys::derive(hash, &form, &verifier.salt, verifier.iterations);
@@ -125,8 +127,8 @@ pub(super) fn has_partial_verifiers(deployment: &Deployment, account: &BareJid) 
     deployment.login_policy(account.domain()).is_some_and(|policy| policy.partial_verifiers)
 }
 
-/// The verifier that a PLAIN password is compared with. The lookup takes the same number of reads for every account of a host, so timing
-/// reveals nothing.
+/// The verifier that a PLAIN password is compared with. The lookup takes the same number of reads for every account of
+/// a host, so timing reveals nothing.
 async fn find_plain_verifier(
     deployment: &Deployment,
     account: &BareJid,
@@ -259,7 +261,8 @@ mod tests {
         assert!(is_denied(&log_in_by_plain(&world, account, "5um-caf\u{e9}")));
     }
 
-    /// Answers have the same format and error conditions, are stable across attempts, and take the same work (threat T14).
+    /// Answers have the same format and error conditions, are stable across attempts, and take the same work (threat
+    /// T14).
     #[test]
     fn an_unknown_account_is_answered_like_a_known_one() {
         let world = world();

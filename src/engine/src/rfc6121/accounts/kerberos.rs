@@ -1,5 +1,6 @@
-//! Decides whether a Kerberos principal may use the account of its name. Kerberos's provider link records that the principal is the
-//! account's user. It makes Kerberos no owner, so a stored password keeps working, and a directory can take the account over.
+//! Decides whether a Kerberos principal may use the account of its name. Kerberos's provider link records that the
+//! principal is the account's user. It makes Kerberos no owner, so a stored password keeps working, and a directory can
+//! take the account over.
 
 use vesta_xmpp::sasl::SaslCondition;
 

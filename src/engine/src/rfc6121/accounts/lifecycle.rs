@@ -1,6 +1,7 @@
 //! Creates and removes accounts and changes their passwords, for both administrators and modules.
 //!
-//! A password is stored only as SCRAM verifiers (T17), one per hash function. Replacing it ends the access that it granted (T20).
+//! A password is stored only as SCRAM verifiers (T17), one per hash function. Replacing it ends the access that it
+//! granted (T20).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -89,7 +90,8 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
     Ok(())
 }
 
-/// Ends the sessions of a new account that the database has lost. A rollback goes unnoticed if it loses only the last moment's writes.
+/// Ends the sessions of a new account that the database has lost. A rollback goes unnoticed if it loses only the last
+/// moment's writes.
 struct CreationCheck;
 
 impl CreationCheck {
@@ -171,7 +173,8 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     context.account.filter_rules = None;
     let hooks = context.hooks;
     hooks.account_removed.run(context, &mut AccountRemoved).await;
-    // The removal stays marked as pending even if this succeeds, because a stanza from the account may still be in flight to a room.
+    // The removal stays marked as pending even if this succeeds, because a stanza from the account may still be in
+    // flight to a room.
     if let Err(error) = notify_services(context).await.and(notify_name_guards(context).await) {
         tracing::warn!(account = %context.account.jid, %error, "could not revoke a removed account's affiliations; will retry");
     }
@@ -296,7 +299,8 @@ impl Context<'_> {
         register(self, &credentials).await
     }
 
-    /// Checks a name and password like [`Context::create_account`], but only derives the verifiers. The account may exist.
+    /// Checks a name and password like [`Context::create_account`], but only derives the verifiers. The account may
+    /// exist.
     ///
     /// # Errors
     /// See [`AccountError`].
@@ -314,8 +318,8 @@ impl Context<'_> {
         register(self, credentials).await
     }
 
-    /// Replaces the account's password and ends all its sessions except the one that caused the current event (T20). `password` is not yet
-    /// normalized.
+    /// Replaces the account's password and ends all its sessions except the one that caused the current event (T20).
+    /// `password` is not yet normalized.
     ///
     /// # Errors
     /// See [`AccountError`].
@@ -329,8 +333,8 @@ impl Context<'_> {
         set_password(self, password).await
     }
 
-    /// Removes the account and its data, cancels its subscriptions and ends its sessions. The requesting session ends after it gets its
-    /// response.
+    /// Removes the account and its data, cancels its subscriptions and ends its sessions. The requesting session ends
+    /// after it gets its response.
     ///
     /// # Errors
     /// See [`AccountError`].

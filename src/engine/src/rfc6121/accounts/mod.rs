@@ -1,5 +1,5 @@
-//! Accounts and logins. A login attempt is verified outside the account's event queue, so that a slow provider delays no stanza. The
-//! login's changes to the account are then made in that queue.
+//! Accounts and logins. A login attempt is verified outside the account's event queue, so that a slow provider delays
+//! no stanza. The login's changes to the account are then made in that queue.
 //!
 //! | file | subject |
 //! |---|---|

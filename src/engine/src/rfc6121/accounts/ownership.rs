@@ -1,7 +1,8 @@
 //! Decides which identity provider owns an account, and whether a login through another provider may use it (T62).
 //!
-//! Ownership is derived from the account's links to providers (`identity:PROVIDER`). Earlier releases and exports have those links already,
-//! so no migration has to guess. A stored password alone names no owner, because a site must be able to move its users to a directory.
+//! Ownership is derived from the account's links to providers (`identity:PROVIDER`). Earlier releases and exports have
+//! those links already, so no migration has to guess. A stored password alone names no owner, because a site must be
+//! able to move its users to a directory.
 
 use std::collections::BTreeMap;
 
@@ -48,8 +49,8 @@ impl<'a> OwnershipContext<'a> {
     }
 }
 
-/// Decides whether a provider's user may use an existing account. The first matching rule wins. A provider still owns its accounts after it
-/// is removed from the host's providers.
+/// Decides whether a provider's user may use an existing account. The first matching rule wins. A provider still owns
+/// its accounts after it is removed from the host's providers.
 pub(super) fn decide_claim(
     provider: &str,
     access: &AccountAccess,
@@ -62,7 +63,8 @@ pub(super) fn decide_claim(
     let has_password = access.has_password && !access.is_external();
     let is_internal =
         owner == Some(INTERNAL_PROVIDER) || (has_password && policy.provider_precedes(INTERNAL_PROVIDER, provider));
-    // With open registration, anyone may have registered this name, so the provider's user may not be the one who knows the password.
+    // With open registration, anyone may have registered this name, so the provider's user may not be the one who knows
+    // the password.
     let may_share =
         is_sso && policy.provider_precedes(INTERNAL_PROVIDER, provider) && !claim_context.offers_registration;
     let has_rights = access.has_role || claim_context.is_privileged;
@@ -88,8 +90,8 @@ pub(super) fn decide_claim(
     }
 }
 
-/// Builds an empty provider link, which only records that `provider` owns the account. The provider adds the user's details when it first
-/// authenticates the user.
+/// Builds an empty provider link, which only records that `provider` owns the account. The provider adds the user's
+/// details when it first authenticates the user.
 pub(super) fn put_empty_provider_link(context: &Context<'_>, provider: &str) -> Change {
     let value = Identity::new(provider, context.account.jid.clone()).to_stored_bytes();
     Change::DataPut { key: identity_key(provider), value }
@@ -127,7 +129,8 @@ async fn transfer_ownership(
     .await
 }
 
-/// Makes `provider` the account's owner without an administrator's command. The store records the takeover in the audit log.
+/// Makes `provider` the account's owner without an administrator's command. The store records the takeover in the audit
+/// log.
 pub(super) async fn take_over(
     context: &mut Context<'_>,
     access: &AccountAccess,

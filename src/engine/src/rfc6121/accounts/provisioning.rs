@@ -84,16 +84,16 @@ pub(crate) async fn provision(
     save_provider_link(context, provider, &new_link).await.map(Ok)
 }
 
-/// Stores the provider link. Call it after any revocation that the new link causes, so that the next synchronization retries a failed
-/// revocation.
+/// Stores the provider link. Call it after any revocation that the new link causes, so that the next synchronization
+/// retries a failed revocation.
 async fn save_provider_link(context: &mut Context<'_>, provider: &str, link: &Element) -> Result<(), AccountError> {
     let written = context.write(vec![Change::DataPut { key: identity_key(provider), value: link.to_bytes("") }]).await;
     context.invalidate_access();
     Ok(written?)
 }
 
-/// Revokes the access of a user whom the provider no longer admits. The provider takes over an account without an owner, so that the stored
-/// password is revoked too.
+/// Revokes the access of a user whom the provider no longer admits. The provider takes over an account without an
+/// owner, so that the stored password is revoked too.
 pub(crate) async fn disable(
     context: &mut Context<'_>,
     provider: &str,

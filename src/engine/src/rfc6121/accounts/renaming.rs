@@ -1,4 +1,5 @@
-//! The shard leaders' [steps](RenameStep) of a rename. The administration layer sends them in order, so no account waits for another.
+//! The shard leaders' [steps](RenameStep) of a rename. The administration layer sends them in order, so no account
+//! waits for another.
 
 use vesta_requests::Encoded;
 use vesta_xmpp::stanza_error::Condition;
@@ -69,7 +70,8 @@ async fn move_account(context: &mut Context<'_>, rename: &Rename) -> Result<(), 
     if access.is_external() {
         return Err(StanzaError::new(Condition::NotAllowed).with_text("an identity provider owns the account"));
     }
-    // Single sign-on has vouched for the old name only, and a directory's user of the new name must not take the account over.
+    // Single sign-on has vouched for the old name only, and a directory's user of the new name must not take the
+    // account over.
     let links = access.provider_links.into_iter().map(|(key, _)| key);
     let links = links.filter(|key| key != SELF_REGISTERED_KEY && *key != identity_key(INTERNAL_PROVIDER));
     let mut changes = Vec::from_iter(links.map(|key| Change::DataRemove { key }));
@@ -123,7 +125,8 @@ async fn update_references(context: &mut Context<'_>, rename: &Rename) -> Result
     Ok(())
 }
 
-/// Like [`update_references`], for a holder that has no leader, because its service is disabled or its host was removed.
+/// Like [`update_references`], for a holder that has no leader, because its service is disabled or its host was
+/// removed.
 async fn update_in_store(context: &Context<'_>, holder: &BareJid, rename: &Rename) -> Result<(), StoreError> {
     let ports = context.ports;
     let mut changes = value_changes(context, holder, rename).await?;
@@ -163,7 +166,8 @@ async fn value_changes(context: &Context<'_>, holder: &BareJid, rename: &Rename)
     Ok(changes)
 }
 
-/// The items to save in place of `item`. The blank item that deletes the old contact comes last, so an interruption loses nothing.
+/// The items to save in place of `item`. The blank item that deletes the old contact comes last, so an interruption
+/// loses nothing.
 fn replacement_items(item: &RosterItem, rename: &Rename) -> Vec<RosterItem> {
     let request = item.pending_in.as_ref().and_then(|request| rename.apply_to_stanza(request));
     match (rename.apply(item.contact.as_str()), request) {
@@ -176,8 +180,8 @@ fn replacement_items(item: &RosterItem, rename: &Rename) -> Vec<RosterItem> {
     }
 }
 
-/// Ends the old address's subscriptions with other servers and components. The new address asks for those that the account had, and
-/// pre-approves those that it gave.
+/// Ends the old address's subscriptions with other servers and components. The new address asks for those that the
+/// account had, and pre-approves those that it gave.
 async fn resubscribe(context: &mut Context<'_>, rename: &Rename) -> Result<(), StoreError> {
     filter::load(context).await?;
     let routes = context.routes;

@@ -1,7 +1,7 @@
 //! Revokes the sessions, tokens and other credentials that derive from an account's earlier logins (T20).
 //!
-//! The new credential generation is stored first, which invalidates the derived credentials at once. Closing sessions and deleting tokens
-//! follows.
+//! The new credential generation is stored first, which invalidates the derived credentials at once. Closing sessions
+//! and deleting tokens follows.
 
 use vesta_xmpp::StreamError;
 use vesta_xmpp::stream_error::StreamCondition;
@@ -81,7 +81,8 @@ pub(crate) async fn increment_credential_generation(
     revoke_derived_credentials(context, cause).await
 }
 
-/// Revokes the sessions, tokens and module credentials of earlier generations. The session that caused the current event stays open.
+/// Revokes the sessions, tokens and module credentials of earlier generations. The session that caused the current
+/// event stays open.
 pub(crate) async fn revoke_derived_credentials(
     context: &mut Context<'_>,
     cause: RevocationCause,

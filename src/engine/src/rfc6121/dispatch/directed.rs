@@ -1,5 +1,5 @@
-//! Directed presence (RFC 6121 §4.6), which is presence with `to`. The session records the recipients, so that they get unavailable
-//! presence however the session ends.
+//! Directed presence (RFC 6121 §4.6), which is presence with `to`. The session records the recipients, so that they get
+//! unavailable presence however the session ends.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use crate::data::ports::Sessions;
 use crate::data::session::{DIRECTED_PRESENCE_RECIPIENTS_MAX, Session, SessionChange};
 use crate::rfc6121::routing::{Destination, destination};
 
-/// The maximum total size of each thousand directed presence recipients that a session may have. The list is replicated through Raft.
+/// The maximum total size of each thousand directed presence recipients that a session may have. The list is replicated
+/// through Raft.
 const RECIPIENT_JIDS_BYTES_MAX: usize = 128 << 10;
 
 /// Sends available presence to one recipient.
@@ -61,13 +62,15 @@ pub(super) async fn send_unavailable(
     remove_recipient(context, session, to).await
 }
 
-/// Forgets a directed presence recipient that answers with an error. That recipient needs no unavailable presence later.
+/// Forgets a directed presence recipient that answers with an error. That recipient needs no unavailable presence
+/// later.
 pub(crate) async fn remove_recipient_on_error(context: &mut Context<'_>, stanza: &Envelope, targets: &Sessions) {
     if stanza.kind != StanzaType::Presence(PresenceType::Error) {
         return;
     }
     let ([session], Some(from)) = (targets.as_slice(), &stanza.from) else { return };
-    // Keep the recipient after a temporary error: a room sends one to a user who may already be an occupant (XEP-0045 §7.14).
+    // Keep the recipient after a temporary error: a room sends one to a user who may already be an occupant
+    // (XEP-0045 §7.14).
     let is_transient = |stanza: Element| {
         stanza.child(ns::CLIENT, "error").is_some_and(|error| error.attribute("type") == Some("wait"))
     };
@@ -87,8 +90,8 @@ async fn remove_recipient(context: &Context<'_>, session: &Session, entity: &Jid
     Ok(())
 }
 
-/// Whether to record `to` as a directed presence recipient. Recipients that get the unavailable broadcast anyway, and unreachable ones,
-/// need no record.
+/// Whether to record `to` as a directed presence recipient. Recipients that get the unavailable broadcast anyway, and
+/// unreachable ones, need no record.
 async fn must_record_recipient(context: &mut Context<'_>, session: &Session, to: &Jid) -> bool {
     if session.directed.contains(to) || destination(context, Some(to)) != Destination::Elsewhere {
         return false;

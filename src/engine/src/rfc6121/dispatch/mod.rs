@@ -1,7 +1,8 @@
 //! Dispatches a stanza to the logic for its kind, following RFC 6121 §8 and RFC 6120 §10.
 //!
-//! A stanza passes through the engine twice: [`handle_outbound`] in its sender's account, and [`handle_inbound`] in its recipient's. It is routed in
-//! between, unless it is addressed to the sender's own account or server. [`continue_after_write`] resumes processing after a store write.
+//! A stanza passes through the engine twice: [`handle_outbound`] in its sender's account, and [`handle_inbound`] in its
+//! recipient's. It is routed in between, unless it is addressed to the sender's own account or server.
+//! [`continue_after_write`] resumes processing after a store write.
 //!
 //! | file | subject |
 //! |---|---|
@@ -80,7 +81,8 @@ fn stateless_service<'a>(context: &Context<'a>, stanza: &Envelope) -> Option<(Ba
     (is_stateless && service.locate(stanza).is_none()).then(|| (to.to_bare(), service))
 }
 
-/// Lets a service handle a stanza within its sender's event. The response is routed, so the sender's filters apply to it.
+/// Lets a service handle a stanza within its sender's event. The response is routed, so the sender's filters apply to
+/// it.
 async fn handle_on_own_shard(sender: &Context<'_>, address: BareJid, service: &dyn Service, stanza: Arc<Envelope>) {
     let mut account = Account::new(address);
     if let Some(mut context) = sender.deployment.context(&mut account, None, sender.ports) {
@@ -101,7 +103,8 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelo
     }
 }
 
-/// Handles a stanza for the account. The stanza is queued behind its sender's messages that are still being stored (P3).
+/// Handles a stanza for the account. The stanza is queued behind its sender's messages that are still being stored
+/// (P3).
 async fn handle_for_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match stanza.kind {
         StanzaType::Message(_) => message::handle_inbound(context, stanza).await,

@@ -12,7 +12,8 @@ use crate::rfc6121::presence::broadcast;
 use crate::rfc6121::roster::subscribing;
 use crate::rfc6121::routing::bounce;
 
-/// The maximum size of a presence. Every router of the shard and every joined room keeps a copy for as long as it is current.
+/// The maximum size of a presence. Every router of the shard and every joined room keeps a copy for as long as it is
+/// current.
 const PRESENCE_BYTES_MAX: usize = 16 * 1024;
 
 /// Handles a presence stanza from a session's client.

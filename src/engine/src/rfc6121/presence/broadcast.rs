@@ -1,5 +1,5 @@
-//! Broadcasts presence without `to` (RFC 6121 §4.2, §4.4, §4.5) to all subscribers and to the account's available resources, including the
-//! sender.
+//! Broadcasts presence without `to` (RFC 6121 §4.2, §4.4, §4.5) to all subscribers and to the account's available
+//! resources, including the sender.
 
 use std::sync::Arc;
 
@@ -50,8 +50,8 @@ pub(crate) async fn handle_available(
     Ok(())
 }
 
-/// Sends a newly available resource the presence of the account's other resources and of its contacts, and the pending subscription
-/// requests (§4.2.2, §3.1.3).
+/// Sends a newly available resource the presence of the account's other resources and of its contacts, and the pending
+/// subscription requests (§4.2.2, §3.1.3).
 async fn send_initial_state(context: &mut Context<'_>, session: &Arc<Session>) -> Result<(), StanzaError> {
     sync_presence(context, session).await?;
     let roster = context.account.roster(context.ports).await?;
@@ -86,7 +86,8 @@ async fn sync_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Res
         .cloned()
         .collect();
     context.ports.fan_out_request(probe, contacts);
-    // The flag `MAYBE_APPLIED` keeps a member who has just left the shared roster group from answering the probe with `unsubscribed`.
+    // The flag `MAYBE_APPLIED` keeps a member who has just left the shared roster group from answering the probe with
+    // `unsubscribed`.
     let probe = Envelope {
         flags: Flags::BULK | Flags::MAYBE_APPLIED,
         ..Envelope::new(StanzaType::Presence(PresenceType::Probe))
@@ -147,8 +148,8 @@ async fn broadcast_unavailable(context: &mut Context<'_>, session: &Arc<Session>
     }
 }
 
-/// Sends the presence of every available resource to a new subscriber (§3.1.5) or to the sender of a probe (§4.3.2). Returns whether any
-/// resource was visible.
+/// Sends the presence of every available resource to a new subscriber (§3.1.5) or to the sender of a probe (§4.3.2).
+/// Returns whether any resource was visible.
 pub(crate) fn send_presence_to(context: &Context<'_>, entity: &Jid) -> bool {
     let sessions = context.sessions_visible_to(entity);
     for available in sessions.iter().filter_map(|session| session.available.as_ref()) {
@@ -193,14 +194,16 @@ pub(crate) fn group_subscriptions(context: &Context<'_>) -> Vec<Jid> {
     members
 }
 
-/// Loads the roster and the shared roster groups. When the last session has ended, the engine drops the groups again after the event.
+/// Loads the roster and the shared roster groups. When the last session has ended, the engine drops the groups again
+/// after the event.
 async fn load_contacts(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.account.roster(context.ports).await?;
     context.account.groups = Some(groups::get_or_load(context).await?);
     Ok(())
 }
 
-/// Sends presence that the server generates, unless the account's filters stop it. Without a route it is dropped silently.
+/// Sends presence that the server generates, unless the account's filters stop it. Without a route it is dropped
+/// silently.
 pub(crate) fn send_filtered(context: &Context<'_>, stanza: Envelope) {
     if context.account.rules_allow(Direction::Outbound, &stanza) {
         send_unfiltered(context, stanza);

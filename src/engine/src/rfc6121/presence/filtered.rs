@@ -13,8 +13,8 @@ use crate::data::store::StoreError;
 use crate::rfc6121::routing;
 use crate::rfc6121::routing::deliver;
 
-/// Updates presence after a filter change. A newly blocked peer and the account get unavailable presence from each other. A newly unblocked
-/// peer and the account exchange their current presence.
+/// Updates presence after a filter change. A newly blocked peer and the account get unavailable presence from each
+/// other. A newly unblocked peer and the account exchange their current presence.
 fn send_visibility_changes(context: &Context<'_>, before: &RuleSet) {
     let account = &*context.account;
     let sessions = available_sessions(context);
@@ -68,7 +68,8 @@ fn send_visibility_changes(context: &Context<'_>, before: &RuleSet) {
     }
 }
 
-/// Updates the remaining accounts of a domain that sees the account in a group. No rule names them, so one stands for all.
+/// Updates the remaining accounts of a domain that sees the account in a group. No rule names them, so one stands for
+/// all.
 fn update_domain(context: &Context<'_>, before: &RuleSet, except: &[Jid]) {
     let domain = context.account.jid.domain();
     let Ok(unnamed) = Jid::from_parts(Some(&context.random_id()), domain, None) else { return };

@@ -1,4 +1,5 @@
-//! Repeats pending subscription requests after a resource's initial presence: the user's own (RFC 6121 §3.1.2), and the contacts' (§3.1.3).
+//! Repeats pending subscription requests after a resource's initial presence: the user's own (RFC 6121 §3.1.2), and the
+//! contacts' (§3.1.3).
 
 use std::sync::Arc;
 
@@ -11,9 +12,9 @@ use crate::data::roster::Roster;
 /// The maximum total size of the subscription requests that a resource gets when it becomes available.
 const REQUESTS_BYTES_MAX: usize = 2 << 20;
 
-/// The unanswered subscription requests to send to a resource that becomes available. They must fit into the session's outbound queue, so
-/// requests beyond a quarter of `REQUESTS_BYTES_MAX` lose their content, and those beyond the full limit are omitted until others have been
-/// answered.
+/// The unanswered subscription requests to send to a resource that becomes available. They must fit into the session's
+/// outbound queue, so requests beyond a quarter of `REQUESTS_BYTES_MAX` lose their content, and those beyond the full
+/// limit are omitted until others have been answered.
 pub(crate) fn pending_subscription_requests(roster: &Roster) -> Vec<Envelope> {
     let pending = roster.items().filter_map(|item| item.pending_in.as_ref());
     let mut requests = Vec::new();

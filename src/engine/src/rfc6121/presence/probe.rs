@@ -6,8 +6,8 @@ use super::broadcast::{send_filtered, send_presence_to};
 use crate::api::hooks::Context;
 use crate::data::ports::Sessions;
 
-/// Answers an authorized probe with the last presence of each available resource. Other senders learn nothing, not even whether the
-/// account exists (T14, T31).
+/// Answers an authorized probe with the last presence of each available resource. Other senders learn nothing, not even
+/// whether the account exists (T14, T31).
 pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions: &Sessions) {
     let Some(from) = &probe.from else { return };
     let account = context.account.jid.clone();
@@ -18,9 +18,11 @@ pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions
             return;
         }
     };
-    // A retransmitted probe may be stale, and a denial would cancel a subscription request that its sender has made since.
+    // A retransmitted probe may be stale, and a denial would cancel a subscription request that its sender has made
+    // since.
     if !visible && probe.flags.has(Flags::MAYBE_APPLIED) {
-        // A router also probes in place of presence that it could not deliver, such as the unavailable presence that ends a subscription.
+        // A router also probes in place of presence that it could not deliver, such as the unavailable presence that
+        // ends a subscription.
         let has_directed_presence =
             sessions.iter().any(|session| session.directed.iter().any(|to| to.bare_str() == from.bare_str()));
         if !has_directed_presence && !probe.flags.has(Flags::BULK) {

@@ -12,8 +12,8 @@ use crate::data::store::StoreError;
 use crate::rfc6121::presence::send_to_viewers;
 
 impl Context<'_> {
-    /// Reloads the account's shared groups and pushes the roster items of the `affected` contacts. New group members get the account's
-    /// presence, and former ones get unavailable presence.
+    /// Reloads the account's shared groups and pushes the roster items of the `affected` contacts. New group members
+    /// get the account's presence, and former ones get unavailable presence.
     pub async fn groups_changed(&mut self, affected: Vec<Jid>) -> Result<(), StoreError> {
         self.group_view_changed(affected.iter().cloned().collect(), affected.into_iter().collect()).await
     }

@@ -1,5 +1,5 @@
-//! Handles a client's roster gets and sets (RFC 6121 §2.1–2.6). A client may not change `subscription` and `ask`, so their values are
-//! ignored (T30). Only a gateway sets `subscription`, for its own contacts.
+//! Handles a client's roster gets and sets (RFC 6121 §2.1–2.6). A client may not change `subscription` and `ask`, so
+//! their values are ignored (T30). Only a gateway sets `subscription`, for its own contacts.
 
 use std::sync::Arc;
 
@@ -51,8 +51,8 @@ impl IqHandler for RosterHandler {
 impl Context<'_> {
     /// Applies a roster set from a privileged component (XEP-0356) at `domain`. `query` is the payload of `request`.
     ///
-    /// The component speaks for the contacts in its own domain, so it can set their `subscription`. For any other contact that would
-    /// give the account's presence to a third party, and the attribute is ignored.
+    /// The component speaks for the contacts in its own domain, so it can set their `subscription`. For any other
+    /// contact that would give the account's presence to a third party, and the attribute is ignored.
     pub async fn apply_gateway_roster_set(
         &mut self,
         domain: &str,

@@ -1,4 +1,5 @@
-//! Saves a change to one roster item: first to the store, then to the cache, then as a roster push to clients (RFC 6121 §2.1.6).
+//! Saves a change to one roster item: first to the store, then to the cache, then as a roster push to clients (RFC
+//! 6121 §2.1.6).
 
 use std::sync::Arc;
 
@@ -17,8 +18,8 @@ use vesta_xmpp::{Envelope, Flags, IqType, Jid, StanzaError, StanzaType};
 /// The largest step between two roster versions. The stored 63 bits last for 16 billion changes of one roster.
 const VERSION_STEP_MAX: u64 = 1 << 30;
 
-/// The roster version that follows `current`. The step is random, so that a database that was restored from a backup does not repeat a
-/// version that a client has cached for other contents (§2.6).
+/// The roster version that follows `current`. The step is random, so that a database that was restored from a backup
+/// does not repeat a version that a client has cached for other contents (§2.6).
 pub(crate) fn next_version(ports: &dyn Ports, current: u64) -> u64 {
     let random = digest128(&[ports.random_id().as_bytes()]) as u64;
     current + 1 + random % VERSION_STEP_MAX

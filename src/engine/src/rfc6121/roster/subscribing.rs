@@ -1,11 +1,11 @@
 //! Processes the four subscription stanzas (RFC 6121 §3), from the user to the contact and back.
 //!
-//! Each side keeps its own roster on its own shard. It stores its new state first, then sends the stanza to the other side and a roster
-//! push to its own resources.
+//! Each side keeps its own roster on its own shard. It stores its new state first, then sends the stanza to the other
+//! side and a roster push to its own resources.
 //!
-//! A leader may fail between storing and sending. The stanza is then [retransmitted](Flags::MAYBE_APPLIED) to the next leader, where it
-//! changes no state, so appendix A would notify nobody. A retransmitted stanza therefore sends all the notifications of a transition into
-//! the current state. A duplicate notification is better than a lost one.
+//! A leader may fail between storing and sending. The stanza is then [retransmitted](Flags::MAYBE_APPLIED) to the next
+//! leader, where it changes no state, so appendix A would notify nobody. A retransmitted stanza therefore sends all the
+//! notifications of a transition into the current state. A duplicate notification is better than a lost one.
 
 use std::sync::Arc;
 
@@ -87,7 +87,8 @@ fn is_retransmitted(stanza: &Envelope) -> bool {
     stanza.flags.has(Flags::MAYBE_APPLIED)
 }
 
-/// Computes the roster item that results from the user's subscription stanza (RFC 6121 appendix A, and §3.4 for pre-approval).
+/// Computes the roster item that results from the user's subscription stanza (RFC 6121 appendix A, and §3.4 for
+/// pre-approval).
 fn item_after_outbound(before: &RosterItem, request: Request, forward: ShouldForward, next: State) -> RosterItem {
     let mut item = before.clone();
     item.set_state(next, Bytes::new);
@@ -126,7 +127,8 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: &Arc<Envel
     }
 }
 
-/// Handles a contact's subscription request (§3.1.3). A missing account sends no reply, just like a user who has not answered.
+/// Handles a contact's subscription request (§3.1.3). A missing account sends no reply, just like a user who has not
+/// answered.
 async fn handle_subscribe(context: &mut Context<'_>, contact: BareJid, stanza: &Envelope) -> Result<(), StoreError> {
     let limit = context.settings.roster_items_max;
     let is_foreign = contact.domain() != context.account.jid.domain();
@@ -215,7 +217,8 @@ pub(crate) fn cancel_subscriptions(context: &Context<'_>, item: &RosterItem) {
     send_presence_for_transition(context, &contact, state, State::None);
 }
 
-/// Like `cancel_subscriptions`, for when an earlier leader may have removed the contact and the previous state is unknown.
+/// Like `cancel_subscriptions`, for when an earlier leader may have removed the contact and the previous state is
+/// unknown.
 pub(super) fn resend_subscription_cancellations(context: &Context<'_>, contact: &Jid) {
     let Some(contact) = contact.as_bare() else { return };
     resend_subscription_stanza(context, Request::Unsubscribe, &contact);
@@ -234,8 +237,8 @@ pub(super) fn send_presence_for_transition(context: &Context<'_>, contact: &Bare
     }
 }
 
-/// Like `send_presence_for_transition`, for when the previous state is unknown. The contact may never have been subscribed, so it must not
-/// learn of the user's resources (T31).
+/// Like `send_presence_for_transition`, for when the previous state is unknown. The contact may never have been
+/// subscribed, so it must not learn of the user's resources (T31).
 fn resend_presence_for_state(context: &Context<'_>, contact: &BareJid, now: State) {
     if now.is_contact_subscribed() || groups::cached_groups(context).is_viewer(contact) {
         send_presence_to(context, contact);

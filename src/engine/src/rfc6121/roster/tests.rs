@@ -171,8 +171,8 @@ fn subscription_is_requested_and_approved() {
     world.nobody_receives_anything();
 }
 
-/// RFC 6121 §3.1.3: a pending request is hidden from the roster, and redelivered at each login until it is answered. A denial removes it
-/// (§3.2).
+/// RFC 6121 §3.1.3: a pending request is hidden from the roster, and redelivered at each login until it is answered. A
+/// denial removes it (§3.2).
 #[test]
 fn pending_subscription_request_is_redelivered_at_each_login_until_denied() {
     let world = World::new(Vec::new());
@@ -365,8 +365,8 @@ fn roster_items_and_pending_requests_are_limited() {
     assert_eq!(stored_roster(&world, ROMEO).len(), 4);
 }
 
-/// Simulates losing the leader after it stored a stanza's changes but before it notified anyone. The stanza is retransmitted to the next
-/// leader.
+/// Simulates losing the leader after it stored a stanza's changes but before it notified anyone. The stanza is
+/// retransmitted to the next leader.
 fn send_across_leader_failure(world: &World, actor: &Actor<'_>, xml: &str) {
     actor.sends(xml);
     world.forget_received();

@@ -1,4 +1,5 @@
-//! The last routing stage: notifies modules of sent and delivered messages, so that they can copy them to other sessions.
+//! The last routing stage: notifies modules of sent and delivered messages, so that they can copy them to other
+//! sessions.
 
 use std::sync::Arc;
 
@@ -31,8 +32,8 @@ pub(super) async fn notify_delivered(context: &mut Context<'_>, stanza: Arc<Enve
     }
 }
 
-/// Notifies the modules that a message was stored offline. Sessions with a negative priority will not get it, but may want a copy (XEP-0280
-/// §7).
+/// Notifies the modules that a message was stored offline. Sessions with a negative priority will not get it, but may
+/// want a copy (XEP-0280 §7).
 pub(super) async fn notify_stored_offline(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     context.emit(EventKind::OfflineMessage, || {
         let body = body_of(&stanza).unwrap_or_default();

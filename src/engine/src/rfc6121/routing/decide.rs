@@ -40,7 +40,8 @@ pub(crate) fn destination(context: &Context<'_>, to: Option<&Jid>) -> Destinatio
     }
 }
 
-/// Matches a stanza's address against the account's sessions. Returns the key for the rule table, and the selected sessions.
+/// Matches a stanza's address against the account's sessions. Returns the key for the rule table, and the selected
+/// sessions.
 pub(crate) fn match_address(stanza: &Envelope, sessions: &Sessions) -> (AddressMatch, Sessions) {
     if let Some(resource) = stanza.to.as_ref().and_then(Jid::resource) {
         let found = sessions.iter().find(|session| session.jid.resource() == resource);
@@ -86,8 +87,8 @@ pub(super) fn recipient_state(context: &Context<'_>, stanza: &Envelope) -> Recip
     RecipientState::from_sessions(&select_recipients(context, stanza).1)
 }
 
-/// Selects the sessions that get an already accepted message. The message is not bounced if its resource has disconnected since. Sessions
-/// that have already fetched the message from the archive are excluded.
+/// Selects the sessions that get an already accepted message. The message is not bounced if its resource has
+/// disconnected since. Sessions that have already fetched the message from the archive are excluded.
 pub(super) fn select_recipients(context: &Context<'_>, stanza: &Envelope) -> (DeliveryAction, Sessions) {
     let (action, mut targets) = select_sessions(context, stanza);
     if targets.iter().any(|session| has_read_from_archive(session, stanza)) && is_archived(context, stanza) {
@@ -154,7 +155,8 @@ pub(super) enum OfflineDecision {
 /// The most messages that wait in the store for sessions that are behind (P7).
 const BACKLOG_MESSAGES_MAX: u64 = 100_000;
 
-/// Whether a message waits in the account's store while its sessions are behind. Any other stanza stays in their outboxes.
+/// Whether a message waits in the account's store while its sessions are behind. Any other stanza stays in their
+/// outboxes.
 pub(crate) fn may_wait_in_store(hooks: &Hooks, routes: &RouteTable, stanza: &Envelope) -> bool {
     let is_from_service = |from: &Jid| routes.kind(from.domain()) == Some(DomainKind::Service);
     let is_lasting = match stanza.kind {
@@ -167,7 +169,8 @@ pub(crate) fn may_wait_in_store(hooks: &Hooks, routes: &RouteTable, stanza: &Env
     is_lasting && !stanza.flags.has(Flags::NO_STORE) && !hooks.undeliverable_message.is_empty()
 }
 
-/// Decides about a message that no session takes now. The `undeliverable_message` hook runs unless the recipient is online.
+/// Decides about a message that no session takes now. The `undeliverable_message` hook runs unless the recipient is
+/// online.
 pub(super) async fn decide_offline(
     context: &mut Context<'_>,
     stanza: &Arc<Envelope>,

@@ -63,8 +63,8 @@ pub(crate) fn with_stanza_id(context: &Context<'_>, mut stanza: Arc<Envelope>, e
     stanza
 }
 
-/// Delivers a message to the sessions that accept it now, and notifies the modules. If no session accepts it, the caller must act on the
-/// returned action.
+/// Delivers a message to the sessions that accept it now, and notifies the modules. If no session accepts it, the
+/// caller must act on the returned action.
 pub(super) async fn deliver_to_recipients(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> DeliveryAction {
     let (action, targets) = select_recipients(context, stanza);
     if !targets.is_empty() {

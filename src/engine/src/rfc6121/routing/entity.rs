@@ -15,7 +15,8 @@ use crate::data::message_store::{StoredId, attach_stanza_id};
 use crate::data::store::StoreError;
 use crate::data::writes::{AfterWriteStep, MessageDirection, StoredEntry};
 
-/// Stores a message of a service entity, such as a room, and sends it once it is durable. Implements [`Context::store_and_send`].
+/// Stores a message of a service entity, such as a room, and sends it once it is durable. Implements
+/// [`Context::store_and_send`].
 pub(crate) async fn store_and_send(
     context: &mut Context<'_>,
     cause: &Arc<Envelope>,
@@ -37,7 +38,8 @@ pub(crate) async fn store_and_send(
         } else if let Some(publication) = publication
             && (is_inherited || cause.flags.has(Flags::MAYBE_APPLIED))
         {
-            // The earlier leader may have died before it reached the subscribers' watchers and other servers. Sessions skip the duplicate.
+            // The earlier leader may have died before it reached the subscribers' watchers and other servers. Sessions
+            // skip the duplicate.
             let mut message = message;
             attach_stanza_id(&mut message, &context.account.jid, context.ports.archive_ids(), first_copy_id, true);
             context.publish(cause, &message, publication);
@@ -70,15 +72,16 @@ pub(crate) async fn store_and_send(
 pub(crate) fn handle_store_failure(context: &mut Context<'_>, cause: &Envelope, entry: StoredId, error: StoreError) {
     let keys = entity_message_dedup_keys(context, cause);
     account_dedup_table(context).forget(entry, keys);
-    // The cached state of the room or other service entity may already reflect the failed message, so drop the cache to force a reload.
+    // The cached state of the room or other service entity may already reflect the failed message, so drop the cache to
+    // force a reload.
     context.account.clear_module_caches();
     super::repair::delete_later(context, entry, &error);
     bounce(context, cause, &error.into());
 }
 
 impl Context<'_> {
-    /// Sends stanzas from the current service entity, such as a room, after all stanzas that it has sent so far. `cause` is the stanza that
-    /// triggered them.
+    /// Sends stanzas from the current service entity, such as a room, after all stanzas that it has sent so far.
+    /// `cause` is the stanza that triggered them.
     pub fn send_in_order(&mut self, cause: &Arc<Envelope>, outgoing: Vec<Outgoing>) {
         if outgoing.is_empty() {
             return;
@@ -93,7 +96,8 @@ impl Context<'_> {
         send_outgoing(self, &outgoing);
     }
 
-    /// Deletes the messages that have bounced although their write may have succeeded. Call it before reading the entity's newest messages.
+    /// Deletes the messages that have bounced although their write may have succeeded. Call it before reading the
+    /// entity's newest messages.
     ///
     /// # Errors
     /// The store failed.
@@ -101,9 +105,9 @@ impl Context<'_> {
         Box::pin(super::repair::delete_bounced(self)).await
     }
 
-    /// Stores a message of the current service entity, such as a room, and sends it once it is durable, after all stanzas sent so far.
-    /// `cause` is the stanza that triggered it. `stored_form` is the message plus data that only readers of the store may see. Returns the
-    /// message as sent, with its id, or `None` if `cause` is a duplicate.
+    /// Stores a message of the current service entity, such as a room, and sends it once it is durable, after all
+    /// stanzas sent so far. `cause` is the stanza that triggered it. `stored_form` is the message plus data that only
+    /// readers of the store may see. Returns the message as sent, with its id, or `None` if `cause` is a duplicate.
     ///
     /// # Errors
     /// The error to return to the sender of `cause`. Nothing was stored or sent.
@@ -117,7 +121,8 @@ impl Context<'_> {
         store_and_send(self, cause, message, stored_form, to, None).await
     }
 
-    /// Like [`Context::store_and_send`], and also sends the message to the subscribers of the entity's [feed](crate::feed).
+    /// Like [`Context::store_and_send`], and also sends the message to the subscribers of the entity's
+    /// [feed](crate::feed).
     ///
     /// # Errors
     /// The error to return to the sender of `cause`. Nothing was stored or sent.

@@ -1,4 +1,5 @@
-//! Sends an entity's [feed](crate::feed), and delivers it in a subscriber's account. Nothing is stored, copied or bounced there.
+//! Sends an entity's [feed](crate::feed), and delivers it in a subscriber's account. Nothing is stored, copied or
+//! bounced there.
 
 use std::sync::Arc;
 
@@ -17,7 +18,8 @@ impl Context<'_> {
         Box::pin(filter::try_load(self)).await;
     }
 
-    /// Sends a stanza to the subscribers of the current service entity, after all stanzas that the entity has sent so far.
+    /// Sends a stanza to the subscribers of the current service entity, after all stanzas that the entity has sent so
+    /// far.
     pub fn publish(&mut self, cause: &Arc<Envelope>, inner: &Envelope, publication: Publication<'_>) {
         let Some(feed) = publication.into_broadcast(&self.account.jid, inner, None) else { return };
         if self.account.message_store.has_pending_writes() {
@@ -27,8 +29,8 @@ impl Context<'_> {
         }
     }
 
-    /// Tells the subscribers' shards the id of the entity's newest message, if an earlier leader may have stored it without sending it.
-    /// Sessions that lack messages then get them from the store. Call it when the entity is loaded.
+    /// Tells the subscribers' shards the id of the entity's newest message, if an earlier leader may have stored it
+    /// without sending it. Sessions that lack messages then get them from the store. Call it when the entity is loaded.
     pub fn announce_newest_message(&mut self, cause: &Arc<Envelope>, subscribers: Subscribers) {
         let newest = self.account.message_store.last_assigned_id();
         if newest.0 > 0 && newest.arrival_time() >= self.ports.remembers_since() {
@@ -42,7 +44,8 @@ impl Context<'_> {
     }
 }
 
-/// Passes a feed message to the router. During a rolling upgrade it goes out as headlines, which older routers neither store nor bounce.
+/// Passes a feed message to the router. During a rolling upgrade it goes out as headlines, which older routers neither
+/// store nor bounce.
 pub(crate) fn send(context: &Context<'_>, feed: &FeedBroadcast) {
     if context.supports_feeds() {
         return context.ports.publish(feed);

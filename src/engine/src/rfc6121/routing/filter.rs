@@ -56,8 +56,8 @@ async fn refresh_groups(context: &mut Context<'_>) {
 
 /// Loads the filter rules if the stanza needs them. Returns `false` if loading failed and the stanza was bounced.
 ///
-/// A connected account loads its rules with its first stanza. If the shard's leader changes during a database outage, its stanzas
-/// pass unfiltered until the database is back, so that the outage does not stop its live traffic.
+/// A connected account loads its rules with its first stanza. If the shard's leader changes during a database outage,
+/// its stanzas pass unfiltered until the database is back, so that the outage does not stop its live traffic.
 async fn load_if_needed(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     if context.ports.session_count(&context.account.jid) > 0 {
         try_load(context).await;

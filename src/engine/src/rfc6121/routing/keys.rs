@@ -11,8 +11,8 @@ pub(super) fn dedup_keys(context: &Context<'_>, stanza: &Envelope) -> DedupHashe
     DedupHashes { server_key: context.ports.ingress(), origin_id_hash: direct_message_key(context, stanza) }
 }
 
-/// The deduplication keys of a message from a service entity, such as a room. They are the keys of the stanza that caused it, whatever that
-/// stanza's type.
+/// The deduplication keys of a message from a service entity, such as a room. They are the keys of the stanza that
+/// caused it, whatever that stanza's type.
 pub(super) fn entity_message_dedup_keys(context: &Context<'_>, cause: &Envelope) -> DedupHashes {
     DedupHashes { server_key: context.ports.ingress(), origin_id_hash: origin_key(context, cause, Jid::as_str) }
 }
@@ -41,8 +41,8 @@ pub(super) fn private_message_key(context: &Context<'_>, stanza: &Envelope) -> O
 fn origin_key(context: &Context<'_>, stanza: &Envelope, recipient: fn(&Jid) -> &str) -> Option<DedupHash> {
     let from = stanza.from.as_ref()?;
     let to = stanza.to.as_ref()?;
-    // Use a client's bare JID, because its resource may change before a retransmission. Use an occupant's full JID, because the nickname
-    // identifies it.
+    // Use a client's bare JID, because its resource may change before a retransmission. Use an occupant's full JID,
+    // because the nickname identifies it.
     let sender = if is_from_occupant(context, stanza) { from.as_str() } else { from.bare_str() };
     DedupHash::origin(sender, recipient(to), stanza)
 }

@@ -65,8 +65,8 @@ pub(crate) async fn handle_outbound(context: &mut Context<'_>, mut stanza: Arc<E
     }
 }
 
-/// Bounces a client's message that has no recipient. The account's other sessions learn of the message and of the error, as they do
-/// when the error comes from elsewhere.
+/// Bounces a client's message that has no recipient. The account's other sessions learn of the message and of the
+/// error, as they do when the error comes from elsewhere.
 async fn refuse(context: &mut Context<'_>, stanza: Arc<Envelope>, condition: Condition) {
     let Some(error) = stanza.error(&condition.into()) else { return };
     copy::notify_sent(context, stanza).await;
@@ -245,7 +245,8 @@ async fn examine(
     let waits_for_write = || is_archived || earlier_messages(context, stanza) != EarlierMessages::Complete;
     let must_wait_in_store = match recipient {
         RecipientState::NoSession => false,
-        // The check also flushes older offline messages to a resource without presence, which must happen right before the delivery.
+        // The check also flushes older offline messages to a resource without presence, which must happen right before
+        // the delivery.
         RecipientState::Connected if waits_for_write() => false,
         _ => offline::must_wait_in_store(context, stanza, recipient).await?,
     };
@@ -299,7 +300,8 @@ pub(crate) async fn deliver_queued(context: &mut Context<'_>, stanza: Arc<Envelo
     }
 }
 
-/// Reroutes a message whose session ended without receiving it, unless it was also sent to the account's other sessions.
+/// Reroutes a message whose session ended without receiving it, unless it was also sent to the account's other
+/// sessions.
 pub(crate) async fn handle_undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>, is_last_copy: bool) {
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
         return; // The client can fetch the message from the room's archive.

@@ -3,14 +3,13 @@
 //! | stage | files | does |
 //! |---|---|---|
 //! | filter | `size`, `filter` | checks the size, and applies the account's filters |
-//! | decide | `decide`, `rules`, `placement` | selects the sessions by RFC 6121 §8.5, and whether to store the message |
+//! | decide | `decide`, `rules`, `placement` | selects the sessions by RFC 6121 §8.5, and whether to store |
 //! | store | `store`, `offline`, `keys` | deduplicates, and writes to the archive or offline storage |
 //! | deliver | `deliver`, `withdrawn` | fills the sessions' outboxes, and finds their deleted messages |
 //! | copy | `copy` | lets modules copy it to other sessions |
 //!
-//! `iq` answers requests to the server and to accounts. `entity` stores and orders the messages of services. `submitted` has the
-//! sender's stages of a message from a command. `feed` takes them to
-//! subscribers.
+//! `iq` answers requests to the server and to accounts. `entity` stores and orders the messages of services.
+//! `submitted` has the sender's stages of a message from a command. `feed` takes them to subscribers.
 
 pub(crate) mod copy;
 pub(crate) mod decide;

@@ -1,19 +1,18 @@
-//! Stores and flushes offline messages (XEP-0160), and keeps newer messages from being delivered before them (P3). Messages for sessions
-//! that are behind wait in the same way.
+//! Stores and flushes offline messages (XEP-0160), and keeps newer messages from being delivered before them (P3).
+//! Messages for sessions that are behind wait in the same way.
 //!
-//! | risk of reordering | remedy |
-//! |---|---|
-//! | a message goes to a resource without presence | its sender's offline messages to the same full JID are sent first |
-//! | a session becomes available during writes | the writes complete, then everything is read from the store |
-//! | a session ends without receiving offline messages | they are stored again under their old ids |
-//! | a session reads more slowly than the flush | new messages from the same senders are stored behind them |
-//! | the leader is lost during a flush | the next one asks the store before it delivers anything to the account |
+//! - a message goes to a resource without presence: its sender's offline messages to the same full JID are sent first
+//! - a session becomes available during writes: the writes complete, then everything is read from the store
+//! - a session ends without receiving offline messages: they are stored again under their old ids
+//! - a session reads more slowly than the flush: new messages from the same senders are stored behind them
+//! - the leader is lost during a flush: the next one asks the store before it delivers anything to the account
 //!
-//! An unarchived message gets its id only when it is stored offline, so it may come after messages archived in the meantime.
+//! An unarchived message gets its id only when it is stored offline, so it may come after messages archived in the
+//! meantime.
 //!
-//! The flush runs in batches, and the next batch follows when the client has read most of the previous one. A batch stays in the store
-//! until each of its messages has reached the manager of at least one target device. If the leader dies before a slower device has the
-//! batch, that device finds it in the archive.
+//! The flush runs in batches, and the next batch follows when the client has read most of the previous one. A batch
+//! stays in the store until each of its messages has reached the manager of at least one target device. If the leader
+//! dies before a slower device has the batch, that device finds it in the archive.
 
 use std::sync::Arc;
 
@@ -38,7 +37,8 @@ const PAGE_SIZE: u32 = OFFLINE_FLUSH_MESSAGES_MAX;
 /// The size in bytes at which a page is truncated.
 const PAGE_BYTES_MAX: usize = 512 * 1024;
 
-/// Whether a message must wait in the store, because its sessions are behind or it would overtake its sender's offline messages.
+/// Whether a message must wait in the store, because its sessions are behind or it would overtake its sender's offline
+/// messages.
 pub(super) async fn must_wait_in_store(
     context: &mut Context<'_>,
     stanza: &Envelope,
@@ -67,8 +67,8 @@ pub(super) fn are_recipients_behind(context: &Context<'_>, stanza: &Envelope) ->
     (are_asleep || context.ports.are_behind(&recipients)) && !is_flush_suspended(context)
 }
 
-/// Whether a message would be delivered before offline messages of the same sender (P3). For a resource without presence, this first
-/// [flushes](flush_for_resource) the offline messages that must precede it.
+/// Whether a message would be delivered before offline messages of the same sender (P3). For a resource without
+/// presence, this first [flushes](flush_for_resource) the offline messages that must precede it.
 async fn would_be_out_of_order(
     context: &mut Context<'_>,
     stanza: &Envelope,
@@ -115,8 +115,9 @@ fn offline_query(sender: &Jid, limit: u32) -> StoredQuery {
     StoredQuery { peer, ..StoredQuery::oldest(View::Waiting, limit) }
 }
 
-/// Sends a resource without presence the offline messages that must precede `stanza`: the older ones from the same sender to the same full
-/// JID. The others stay stored, and do not delay `stanza` (RFC 6121 §8.5.3.1). Returns `false` if the session's outbox is full.
+/// Sends a resource without presence the offline messages that must precede `stanza`: the older ones from the same
+/// sender to the same full JID. The others stay stored, and do not delay `stanza` (RFC 6121 §8.5.3.1). Returns `false`
+/// if the session's outbox is full.
 async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Envelope) -> Result<bool, StoreError> {
     let sender_recipient_hash = context.ports.recent().hash_key((from, &stanza.to));
     if context.account.message_store.jid_pair_has_no_offline_messages(sender_recipient_hash) {
@@ -128,8 +129,8 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
     let targets: Vec<_> = select_recipients(context, stanza).1.iter().map(|session| session.key).collect();
     let is_for_resource =
         |message: &StoredMessage| Envelope::read_standalone(&message.stanza).is_ok_and(|it| it.to == stanza.to);
-    // Flush only offline messages that are older than `stanza`. If `stanza` is not stored and so has no id, compare with the id of the
-    // sender's first pending message instead.
+    // Flush only offline messages that are older than `stanza`. If `stanza` is not stored and so has no id, compare
+    // with the id of the sender's first pending message instead.
     let before = Some(StoredId(stanza.stored_id()))
         .filter(|id| *id > StoredId(0))
         .or(context.account.message_store.first_live_inbound_id(from));
@@ -162,8 +163,8 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
     }
 }
 
-/// Sends offline messages that need not be consecutive. Returns `false` if the connection manager does not confirm them in time, in which
-/// case they also stay stored.
+/// Sends offline messages that need not be consecutive. Returns `false` if the connection manager does not confirm them
+/// in time, in which case they also stay stored.
 async fn flush_page(
     context: &mut Context<'_>,
     targets: &[SessionKey],
@@ -178,7 +179,8 @@ async fn flush_page(
     Ok(true)
 }
 
-/// Whether the account has had offline messages recently. If so, a new message may be a duplicate of one, or may have to follow one.
+/// Whether the account has had offline messages recently. If so, a new message may be a duplicate of one, or may have
+/// to follow one.
 pub(super) async fn has_recent_offline_messages(context: &mut Context<'_>) -> Result<bool, StoreError> {
     // No module stores messages offline.
     if context.hooks.undeliverable_message.is_empty() {
@@ -237,7 +239,8 @@ impl Context<'_> {
         Ok(())
     }
 
-    /// An offline message as clients get it. `None` if it is corrupt. Needs the message store's state and the former names.
+    /// An offline message as clients get it. `None` if it is corrupt. Needs the message store's state and the former
+    /// names.
     pub fn parse_offline_message(&self, message: &StoredMessage) -> Option<Envelope> {
         let Some(mut stanza) = self.parse_stored_message(self.ports.archive_ids(), message) else {
             tracing::error!(account = %self.account.jid, id = %message.id, "skipping a corrupt offline message; check the database");
@@ -255,7 +258,8 @@ fn flush_later(context: &mut Context<'_>, recipients_by_message: Vec<Vec<Session
     }
 }
 
-/// Whether a message that is about to be delivered [must wait](must_wait_in_store). Returns `true` if the store query fails.
+/// Whether a message that is about to be delivered [must wait](must_wait_in_store). Returns `true` if the store query
+/// fails.
 pub(super) async fn must_wait_for_offline_flush(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     // Fast path: no offline messages. The count is already loaded, because the message had to wait for a write.
     if context.account.message_store.offline_count() == 0 && !are_recipients_behind(context, stanza) {
@@ -265,7 +269,8 @@ pub(super) async fn must_wait_for_offline_flush(context: &mut Context<'_>, stanz
     must_wait_in_store(context, stanza, recipient_state).await.unwrap_or(true)
 }
 
-/// Stores an accepted, unarchived message offline if that is allowed. `is_returned` is set if a session ended without acking the message.
+/// Stores an accepted, unarchived message offline if that is allowed. `is_returned` is set if a session ended without
+/// acking the message.
 pub(super) async fn store_unarchived(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bool) {
     let outcome = match decide_offline(context, stanza, true).await {
         OfflineDecision::StoreOffline => append_offline(context, stanza, is_returned).await,
@@ -299,8 +304,8 @@ async fn append_offline(
     })
 }
 
-/// Marks a stored message as offline again, under its old id. Returns `false` if it cannot be stored offline. A refused message is then
-/// bounced, unless it is archived.
+/// Marks a stored message as offline again, under its old id. Returns `false` if it cannot be stored offline. A refused
+/// message is then bounced, unless it is archived.
 pub(super) async fn return_to_offline_storage(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> bool {
     let Some(from) = stanza.from.clone() else { return false };
     let refused = match decide_offline(context, stanza, true).await {
@@ -340,8 +345,8 @@ pub(super) async fn return_to_offline_storage(context: &mut Context<'_>, stanza:
     true
 }
 
-/// Starts the flush for a session that begins to accept messages. The session gets the messages that only detached sessions hold, then the
-/// offline messages (XEP-0160 §3).
+/// Starts the flush for a session that begins to accept messages. The session gets the messages that only detached
+/// sessions hold, then the offline messages (XEP-0160 §3).
 pub(crate) async fn start_flush(context: &mut Context<'_>, session: &Arc<Session>) {
     // No module stores messages offline.
     if context.hooks.undeliverable_message.is_empty() {
@@ -383,7 +388,8 @@ fn log_flush_failure(outcome: Result<(), StoreError>, context: &Context<'_>) {
     }
 }
 
-/// Copies the unacked messages of the account's detached sessions to `session`, because the detached ones may never be resumed (XEP-0198).
+/// Copies the unacked messages of the account's detached sessions to `session`, because the detached ones may never be
+/// resumed (XEP-0198).
 async fn copy_detached_sessions_messages(context: &mut Context<'_>, session: &Session) {
     let mut stanzas = context.ports.share(&context.account.jid);
     for index in Box::pin(super::withdrawn::find(context, &stanzas)).await.into_iter().rev() {
@@ -411,8 +417,8 @@ async fn copy_detached_sessions_messages(context: &mut Context<'_>, session: &Se
     }
 }
 
-/// Marks an archived message as a possible duplicate if the session was bound when the message arrived. Unarchived messages are
-/// deduplicated by their own keys.
+/// Marks an archived message as a possible duplicate if the session was bound when the message arrived. Unarchived
+/// messages are deduplicated by their own keys.
 fn flag_possible_duplicate(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Session) -> Arc<Envelope> {
     let was_bound = StoredId(stanza.stored_id()) >= StoredId::first_at_or_after(session.bound_at);
     let mut flags = stanza.flags.without(Flags::MAYBE_DELIVERED);
@@ -426,10 +432,12 @@ fn flag_possible_duplicate(context: &Context<'_>, mut stanza: Arc<Envelope>, ses
     stanza
 }
 
-/// Delivers an offline message to its recipients, or to `only_session` if that is set. Returns the sessions that get it.
+/// Delivers an offline message to its recipients, or to `only_session` if that is set. Returns the sessions that get
+/// it.
 fn deliver_stored(context: &Context<'_>, message: &StoredMessage, only_session: Option<&Session>) -> Vec<SessionKey> {
     let Some(mut stanza) = context.parse_offline_message(message) else { return Vec::new() };
-    // The stored entry is about to be deleted, so attach its deduplication key for the sessions to recognise a retransmission.
+    // The stored entry is about to be deleted, so attach its deduplication key for the sessions to recognise a
+    // retransmission.
     if !message.archived
         && let Some(DedupHash(origin)) = direct_message_key(context, &stanza)
     {
@@ -458,8 +466,8 @@ async fn load_archived(context: &mut Context<'_>, ids: Vec<StoredId>) -> Result<
     context.ports.store().log_page(&context.account.jid, &query).await
 }
 
-/// Resends stored messages to a session, for [`Engine::resend_stored_messages`](crate::Engine::resend_stored_messages). They must precede new messages (P3), so
-/// this waits for the database during an outage.
+/// Resends stored messages to a session, for [`Engine::resend_stored_messages`](crate::Engine::resend_stored_messages).
+/// They must precede new messages (P3), so this waits for the database during an outage.
 pub(crate) async fn resend_stored_messages(
     context: &mut Context<'_>,
     session: SessionKey,
@@ -477,9 +485,9 @@ pub(crate) async fn resend_stored_messages(
     Ok(())
 }
 
-/// Sends the offline messages page by page while the sessions have capacity. A page is marked as delivered once the connection managers
-/// have it; if the leader is lost before that, the next leader reads it again. A slow session delays only the messages that are addressed
-/// to it alone.
+/// Sends the offline messages page by page while the sessions have capacity. A page is marked as delivered once the
+/// connection managers have it; if the leader is lost before that, the next leader reads it again. A slow session
+/// delays only the messages that are addressed to it alone.
 async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.load_former_names().await?;
     let mut query = StoredQuery::oldest(View::Waiting, PAGE_SIZE);
@@ -563,7 +571,8 @@ pub(super) async fn reroute_undelivered(context: &mut Context<'_>, stanza: Arc<E
     }
 }
 
-/// Handles a failure to put an undelivered message back into offline storage: retries if it is archived, or else bounces it.
+/// Handles a failure to put an undelivered message back into offline storage: retries if it is archived, or else
+/// bounces it.
 pub(crate) fn handle_restore_failure(context: &mut Context<'_>, stanza: &Envelope, error: StoreError) {
     tracing::warn!(account = %context.account.jid, %error, "cannot store an undelivered message for offline delivery; check the database");
     match error {

@@ -20,7 +20,8 @@ pub(super) struct Situation {
 pub(super) enum EarlierMessages {
     Complete,
     BeingStored,
-    /// Some are being stored, and a later one waits for them without an id. It gets its id if it becomes an offline message.
+    /// Some are being stored, and a later one waits for them without an id. It gets its id if it becomes an offline
+    /// message.
     QueuedWithoutId,
 }
 

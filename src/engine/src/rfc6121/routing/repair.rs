@@ -1,7 +1,7 @@
 //! Brings an account's message store in line with the outcome of its messages, after writes have failed.
 //!
-//! The recipient's copy decides a message's outcome. Any other write is repeated. And a bounced message is deleted, because a commit whose
-//! response was lost may have stored it.
+//! The recipient's copy decides a message's outcome. Any other write is repeated. And a bounced message is deleted,
+//! because a commit whose response was lost may have stored it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,8 @@ const TIMEOUT_MS: u64 = 3_600_000;
 /// The pause grows by a second with each failed attempt, up to this.
 const RETRY_SECONDS_MAX: u64 = 10;
 
-/// Stores the sender's copy of a message later, under its id. It needs no deduplication keys, because the message is acknowledged now.
+/// Stores the sender's copy of a message later, under its id. It needs no deduplication keys, because the message is
+/// acknowledged now.
 pub(crate) fn store_sent_later(context: &mut Context<'_>, stanza: &Envelope, id: StoredId) {
     let Some(entry) = sent_entry(stanza, id) else { return };
     // The indexers keep their caches, which already count the message. Reloading them would wait for the failed store.
@@ -45,7 +46,8 @@ fn sent_entry(stanza: &Envelope, id: StoredId) -> Option<MessageEntry> {
     Some(MessageEntry { id, peer, ingress: None, origin: None, archived: true, waiting: false, stanza })
 }
 
-/// Stores the sender's copy of a message once the store can be loaded. The other sessions get the message now, without a stanza id.
+/// Stores the sender's copy of a message once the store can be loaded. The other sessions get the message now, without
+/// a stanza id.
 pub(super) async fn defer_sent_copy(context: &mut Context<'_>, stanza: &Arc<Envelope>, dedup_hashes: DedupHashes) {
     let deferred = DeferredCopy { stanza: stanza.clone(), dedup_hashes };
     add(context, size_of::<Envelope>() + stanza.content.len(), |it| it.deferred.push(deferred));
@@ -86,7 +88,8 @@ pub(super) fn delete_later(context: &mut Context<'_>, id: StoredId, error: &Stor
     }
 }
 
-/// Deletes the entries of bounced messages now. An entity calls it before it, or one of its recipients, reads past them.
+/// Deletes the entries of bounced messages now. An entity calls it before it, or one of its recipients, reads past
+/// them.
 pub(crate) async fn delete_bounced(context: &mut Context<'_>) -> Result<(), StoreError> {
     let ids = context.account.message_store.repairs.as_ref().map(|it| it.bounced_ids.clone()).unwrap_or_default();
     if ids.is_empty() {

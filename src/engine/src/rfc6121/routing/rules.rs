@@ -1,7 +1,7 @@
 //! The delivery rules of RFC 6121 §8.5 for a stanza addressed to an account, as one table.
 //!
-//! The table has no column for whether the account exists. A missing account is treated as one that currently has no resources (§8.5.1
-//! allows this in every case; T14, T31).
+//! The table has no column for whether the account exists. A missing account is treated as one that currently has no
+//! resources (§8.5.1 allows this in every case; T14, T31).
 
 use vesta_xmpp::IqType::{Get, Result, Set};
 use vesta_xmpp::MessageType::{Chat, Groupchat, Headline, Normal};
@@ -16,8 +16,8 @@ pub(crate) enum AddressMatch {
     ResourceMatches,
     /// A full JID, and no such resource is connected.
     NoResourceMatches,
-    /// The bare JID, and some resources accept the stanza: available ones for presence, and available ones with non-negative priority for
-    /// messages.
+    /// The bare JID, and some resources accept the stanza: available ones for presence, and available ones with
+    /// non-negative priority for messages.
     BareWithRecipients,
     /// The bare JID, and no resource accepts the stanza.
     BareWithoutRecipients,

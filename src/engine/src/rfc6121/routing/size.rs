@@ -8,10 +8,12 @@ use vesta_xmpp::{Envelope, IqType, StanzaError, StanzaType};
 use super::bounce;
 use crate::api::hooks::Context;
 
-/// The maximum size of an IQ result's content. A list from a service can be larger than any stanza that the service received.
+/// The maximum size of an IQ result's content. A list from a service can be larger than any stanza that the service
+/// received.
 const RESPONSE_BYTES_MAX: usize = 3 << 20;
 
-/// Returns the stanza if it fits, or an error stanza in place of an oversized IQ result. Returns `None` if the stanza is refused.
+/// Returns the stanza if it fits, or an error stanza in place of an oversized IQ result. Returns `None` if the stanza
+/// is refused.
 pub(crate) fn enforce_limit(context: &mut Context<'_>, stanza: Arc<Envelope>) -> Option<Arc<Envelope>> {
     let limits = context.limits();
     let Err(error) = limits.check_message_size(&stanza) else { return Some(stanza) };

@@ -1,4 +1,5 @@
-//! The third routing stage: deduplicates messages and submits them to the message store. [`crate::writes`] explains the pipeline.
+//! The third routing stage: deduplicates messages and submits them to the message store. [`crate::writes`] explains the
+//! pipeline.
 //!
 //! | duplicate of a message | while the first is being written | later |
 //! |---|---|---|
@@ -72,8 +73,8 @@ async fn try_store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) -
     .await
 }
 
-/// Refuses a retransmitted message that is missing from the archive although a later one from its client is there (P3). Its first copy was
-/// bounced, which leaves no deduplication key. The store's state must be loaded.
+/// Refuses a retransmitted message that is missing from the archive although a later one from its client is there (P3).
+/// Its first copy was bounced, which leaves no deduplication key. The store's state must be loaded.
 pub(super) fn check_retransmission_order(context: &Context<'_>, stanza: &Envelope) -> Result<(), StanzaError> {
     let is_stored = |key| {
         let keys = DedupHashes { server_key: Some(key), origin_id_hash: None };
@@ -86,7 +87,8 @@ pub(super) fn check_retransmission_order(context: &Context<'_>, stanza: &Envelop
     Ok(())
 }
 
-/// Lets the modules copy an unarchived message to the account's other sessions, after the copies of the sender's earlier messages.
+/// Lets the modules copy an unarchived message to the account's other sessions, after the copies of the sender's
+/// earlier messages.
 async fn copy_unarchived_in_order(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     match &stanza.from {
         Some(from)
@@ -100,8 +102,8 @@ async fn copy_unarchived_in_order(context: &mut Context<'_>, stanza: &Arc<Envelo
     }
 }
 
-/// Adds the hash of the origin id (XEP-0359) to the deduplication key that an unstored message carries, so that the next leader can find
-/// it.
+/// Adds the hash of the origin id (XEP-0359) to the deduplication key that an unstored message carries, so that the
+/// next leader can find it.
 pub(super) fn with_origin_key(mut stanza: Arc<Envelope>, keys: DedupHashes) -> Arc<Envelope> {
     if let Some(DedupHash(origin)) = keys.origin_id_hash
         && stanza.unstored_dedup_key().is_some()
@@ -111,8 +113,8 @@ pub(super) fn with_origin_key(mut stanza: Arc<Envelope>, keys: DedupHashes) -> A
     stanza
 }
 
-/// Whether a stanza must wait for its sender's earlier messages to be stored. An archive query also waits for the sender's outgoing
-/// messages, so that its result includes them.
+/// Whether a stanza must wait for its sender's earlier messages to be stored. An archive query also waits for the
+/// sender's outgoing messages, so that its result includes them.
 pub(crate) fn must_queue(context: &Context<'_>, stanza: &Envelope) -> bool {
     let message_store = &context.account.message_store;
     let asks_for_archive = || stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == ns::ARCHIVE);
@@ -120,8 +122,8 @@ pub(crate) fn must_queue(context: &Context<'_>, stanza: &Envelope) -> bool {
         message_store.has_pending_write_from(from, MessageDirection::In)
             || (asks_for_archive() && message_store.has_pending_write_from(from, MessageDirection::Out))
     };
-    // The account's other sessions get a copy of a sent message when it is durable. An error reply to that message must not reach them
-    // earlier.
+    // The account's other sessions get a copy of a sent message when it is durable. An error reply to that message must
+    // not reach them earlier.
     let answers_pending_message = || {
         stanza.kind == StanzaType::Message(MessageType::Error)
             && stanza.to.as_ref().is_some_and(|to| message_store.has_pending_write_from(to, MessageDirection::Out))
@@ -159,7 +161,8 @@ pub(crate) fn queue_behind_writes(context: &mut Context<'_>, stanza: Arc<Envelop
     enqueue(context, from, AfterWriteStep::Queued { stanza: with_origin_key(stanza, keys) });
 }
 
-/// Returns whether a stanza is a duplicate, and if so handles it completely. `archived` says whether the message is archived.
+/// Returns whether a stanza is a duplicate, and if so handles it completely. `archived` says whether the message is
+/// archived.
 pub(super) fn is_duplicate(
     context: &mut Context<'_>,
     stanza: &Arc<Envelope>,
@@ -244,7 +247,8 @@ pub(super) fn append(
     Ok(())
 }
 
-/// Like [`append`]. If the message is archived, the same write has the indexers' changes. `sender` is the message's real sender.
+/// Like [`append`]. If the message is archived, the same write has the indexers' changes. `sender` is the message's
+/// real sender.
 pub(super) async fn append_indexed(
     context: &mut Context<'_>,
     stanza: &Envelope,
@@ -344,7 +348,8 @@ fn is_dated_ahead(id: StoredId, now: Timestamp) -> bool {
     id.arrival_time().0 > now.0 + CLOCK_SKEW_TOLERANCE_MS
 }
 
-/// The stored form of a new message. It names the arrival time if the id is dated later, or if the sender has forged that element.
+/// The stored form of a new message. It names the arrival time if the id is dated later, or if the sender has forged
+/// that element.
 fn serialize_with_arrival_time(stanza: &Envelope, id: StoredId, now: Timestamp) -> Bytes {
     let stored = serialize(stanza);
     if !is_dated_ahead(id, now) && audit::stored_arrival_time(&stored).is_none() {

@@ -1,4 +1,5 @@
-//! Tests routing while the message store is slow: which stanzas wait for a pending write, and who finally receives the messages.
+//! Tests routing while the message store is slow: which stanzas wait for a pending write, and who finally receives the
+//! messages.
 
 use std::sync::Arc;
 
@@ -11,7 +12,8 @@ use crate::data::message_store::StoredId;
 use crate::data::writes::PENDING_WRITES_PER_SENDER_MAX;
 use crate::testing::{Actor, World};
 
-/// Archives messages with a body unless they have the `no-permanent-store` hint. Allows offline storage unless they have `no-store`.
+/// Archives messages with a body unless they have the `no-permanent-store` hint. Allows offline storage unless they
+/// have `no-store`.
 struct StorageModule;
 
 impl Module for StorageModule {
@@ -231,7 +233,8 @@ fn headline_reaches_connected_resource_despite_pending_offline_messages() {
     world.nobody_receives_anything();
 }
 
-/// Returning an undelivered message to offline storage takes time. A message that arrives meanwhile must not be delivered first.
+/// Returning an undelivered message to offline storage takes time. A message that arrives meanwhile must not be
+/// delivered first.
 #[test]
 fn message_returning_to_offline_storage_stays_ahead_of_newer_ones() {
     let world = world();
@@ -426,8 +429,8 @@ fn unstored_message_is_deduplicated_by_origin_id() {
     juliet.receives_nothing();
 }
 
-/// A router retransmits an offline message that was already stored. If the offline count included it twice, the count would stay above
-/// zero, and every later message would query the store.
+/// A router retransmits an offline message that was already stored. If the offline count included it twice, the count
+/// would stay above zero, and every later message would query the store.
 #[test]
 fn store_is_not_queried_again_after_offline_flush() {
     let world = world();

@@ -1,4 +1,5 @@
-//! The sender's stages of a [submitted](crate::submission) message. They are those of `message::handle_outbound`, in two events.
+//! The sender's stages of a [submitted](crate::submission) message. They are those of `message::handle_outbound`, in
+//! two events.
 
 use std::sync::Arc;
 
@@ -10,8 +11,8 @@ use crate::api::hooks::{Context, Direction, FilterDecision, Flow, OutboundMessag
 use crate::data::submission;
 
 impl Context<'_> {
-    /// Applies the account's filters and the `outbound_message` hooks to a message, without storing or routing it. Returns `None` if a
-    /// module has handled the message.
+    /// Applies the account's filters and the `outbound_message` hooks to a message, without storing or routing it.
+    /// Returns `None` if a module has handled the message.
     ///
     /// # Errors
     /// A filter or a module refuses the message.

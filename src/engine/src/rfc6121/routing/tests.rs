@@ -31,8 +31,8 @@ const BARE_JID: &str = "juliet@example.com";
 const MATCHING_JID: &str = "juliet@example.com/balcony";
 const UNMATCHED_JID: &str = "juliet@example.com/chamber";
 
-/// RFC 6121 §8.5.4, row by row. Without offline storage, "offline" means `service-unavailable`. Where the RFC leaves a choice, headlines
-/// are dropped silently, and the bare JID means all resources of non-negative priority.
+/// RFC 6121 §8.5.4, row by row. Without offline storage, "offline" means `service-unavailable`. Where the RFC leaves a
+/// choice, headlines are dropped silently, and the bare JID means all resources of non-negative priority.
 #[rustfmt::skip]
 const DELIVERY_TABLE: &[(RecipientSetup, &str, [Outcome; 4])] = &[
     //                                    normal   chat     groupchat  headline
@@ -153,7 +153,8 @@ fn errors_are_delivered_or_dropped_but_never_answered() {
     world.nobody_receives_anything();
 }
 
-/// RFC 6121 §8.5.3.1, §8.5.3.2.3: an IQ to a full JID is delivered if that resource is connected, and bounced otherwise.
+/// RFC 6121 §8.5.3.1, §8.5.3.2.3: an IQ to a full JID is delivered if that resource is connected, and bounced
+/// otherwise.
 #[test]
 fn an_iq_to_a_full_jid_reaches_the_resource_and_its_answer_comes_back() {
     let world = World::new(Vec::new());
@@ -254,7 +255,8 @@ fn unacked_message_of_lost_session_is_rerouted_or_bounced() {
     world.nobody_receives_anything();
 }
 
-/// RFC 6121 §8.5.3.2.1: a message to a disconnected resource goes to all other resources, so it is not rerouted when one of them ends.
+/// RFC 6121 §8.5.3.2.1: a message to a disconnected resource goes to all other resources, so it is not rerouted when
+/// one of them ends.
 #[test]
 fn message_to_offline_resource_reaches_each_other_resource_once() {
     let world = World::new(Vec::new());

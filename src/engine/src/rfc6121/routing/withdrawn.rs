@@ -1,7 +1,7 @@
 //! Finds the messages in a session's queue that have been retracted, removed, erased or expired since they were queued.
 //!
-//! A queue can wait for days, and has copies at managers and in Raft. So no deletion visits it. Instead, its messages are compared with
-//! their stored entries before they are sent again.
+//! A queue can wait for days, and has copies at managers and in Raft. So no deletion visits it. Instead, its messages
+//! are compared with their stored entries before they are sent again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -33,7 +33,8 @@ impl MemoryStore {
         std::mem::take(&mut self.lock().returned_message_count)
     }
 
-    /// While `full` is set, submitted writes fail immediately instead of queueing behind the paused ones ([`MemoryStore::pause_writes`]).
+    /// While `full` is set, submitted writes fail immediately instead of queueing behind the paused ones
+    /// ([`MemoryStore::pause_writes`]).
     pub fn set_full(&self, full: bool) {
         self.lock().is_full = full;
     }
@@ -90,7 +91,8 @@ impl MemoryStore {
         true
     }
 
-    /// Reports the result of the oldest paused write, committing it first if necessary. Returns `false` if there is none.
+    /// Reports the result of the oldest paused write, committing it first if necessary. Returns `false` if there is
+    /// none.
     pub fn complete_next_write(&self) -> bool {
         if self.lock().paused_writes.front().is_some_and(|held| held.outcome.is_none()) {
             self.commit_next();
