@@ -22,8 +22,8 @@ use vesta_notice::Notice;
 use vesta_xmpp::jid::escape_local;
 use vesta_xmpp::{BareJid, Jid};
 
-/// The groups whose members have each role in the console. The roles apply to all domains if this is the first virtual host, and
-/// otherwise only to this one.
+/// The groups whose members have each role in the console. The roles apply to all domains if this is the first virtual
+/// host, and otherwise only to this one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Roles {
@@ -81,9 +81,9 @@ fn describe_profile(profile: &[(String, String)]) -> String {
     format!("the profile is {fields:?}")
 }
 
-/// Maps a provider's user name to an account. Only the letter case may differ: JID preparation would also map `ａdmin`, which is another
-/// user at the provider, to `admin` (threat T29). Only a name that is no valid localpart is escaped (XEP-0106), so one that the provider has
-/// escaped keeps its address.
+/// Maps a provider's user name to an account. Only the letter case may differ: JID preparation would also map `ａdmin`,
+/// which is another user at the provider, to `admin` (threat T29). Only a name that is no valid localpart is escaped
+/// (XEP-0106), so one that the provider has escaped keeps its address.
 fn account_from_username(name: &str, host: &str) -> Option<BareJid> {
     account_with_localpart(name, host).or_else(|| account_with_localpart(&escape_local(name), host))
 }

@@ -17,8 +17,8 @@ use crate::{Roles, check_rules};
 #[serde(default, deny_unknown_fields)]
 #[schemars(rename = "Ldap")]
 pub struct Config {
-    /// The product: `active-directory`, `openldap`, `freeipa`, `lldap` or `generic`. It changes the defaults of the filters and
-    /// attributes. A key that you set overrides it.
+    /// The product: `active-directory`, `openldap`, `freeipa`, `lldap` or `generic`. It changes the defaults of the
+    /// filters and attributes. A key that you set overrides it.
     pub preset: Preset,
     /// The servers, in order of preference: `ldaps://dc1.example.com` or `ldap://ldap.example.com:389`.
     pub urls: Vec<String>,
@@ -26,7 +26,8 @@ pub struct Config {
     pub starttls: bool,
     /// File with the CAs of the servers' certificates. Default: the system's CAs.
     pub ca_file: Option<PathBuf>,
-    /// The DN of the service account that searches. Active Directory also takes `user@domain`. Default: search anonymously.
+    /// The DN of the service account that searches. Active Directory also takes `user@domain`. Default: search
+    /// anonymously.
     pub bind_dn: String,
     /// The service account's password. Only routers need it.
     pub bind_password: Option<Hidden>,
@@ -38,31 +39,35 @@ pub struct Config {
     pub user_filter: String,
     /// The attribute with the user name: `uid`, or for Active Directory `sAMAccountName` or `userPrincipalName`.
     pub username_attribute: String,
-    /// What follows the user name in that attribute. Default: `@` and the virtual host for `userPrincipalName` and `mail`, and
-    /// otherwise nothing.
+    /// What follows the user name in that attribute. Default: `@` and the virtual host for `userPrincipalName` and
+    /// `mail`, and otherwise nothing.
     pub username_suffix: Option<String>,
     /// The DN below which groups are searched. Default: `base_dn`.
     pub group_base_dn: Option<String>,
-    /// The entries that are groups. Their `cn` is their name, and `member`, `uniqueMember` or `memberUid` lists their members.
+    /// The entries that are groups. Their `cn` is their name, and `member`, `uniqueMember` or `memberUid` lists their
+    /// members.
     pub group_filter: String,
     /// Whether the members of a group within a group count as members.
     pub nested_groups: bool,
     /// Whether users count as members of their primary group, which `primaryGroupID` or `gidNumber` names.
     pub primary_groups: bool,
-    /// The groups that appear in their members' rosters, until an administrator shares them differently. `"*"` means all.
+    /// The groups that appear in their members' rosters, until an administrator shares them differently. `"*"` means
+    /// all.
     pub shared_groups: Vec<String>,
-    /// Groups that start out shared with nobody, for use in rooms, in bookmarks and as viewer groups. Overrides `shared_groups`.
+    /// Groups that start out shared with nobody, for use in rooms, in bookmarks and as viewer groups. Overrides
+    /// `shared_groups`.
     pub unshared_groups: Vec<String>,
-    /// Makes groups the members of existing rooms. Each entry is `ROOM=GROUP`, such as `"sales@rooms.example.com=Sales"`.
+    /// Makes groups the members of existing rooms. Each entry is `ROOM=GROUP`, such as
+    /// `"sales@rooms.example.com=Sales"`.
     pub room_members: Vec<String>,
-    /// Creates the accounts of all users, so that they can be found and get messages before their first login. Otherwise only the
-    /// members of the groups named here are created early.
+    /// Creates the accounts of all users, so that they can be found and get messages before their first login.
+    /// Otherwise only the members of the groups named here are created early.
     pub create_accounts: bool,
-    /// How often groups, roles and profiles are read. A user who is disabled or removed loses their sessions within this time, plus
-    /// the time to read the directory.
+    /// How often groups, roles and profiles are read. A user who is disabled or removed loses their sessions within
+    /// this time, plus the time to read the directory.
     pub sync_interval: Period,
-    /// The percentage of users, groups, memberships or roles that a synchronization removes without `vesta ctl ldap confirm`. A single
-    /// removal never waits. `100` turns the check off.
+    /// The percentage of users, groups, memberships or roles that a synchronization removes without
+    /// `vesta ctl ldap confirm`. A single removal never waits. `100` turns the check off.
     pub removal_percent_max: u8,
     /// Timeout for connecting, and for each request.
     pub timeout: Period,
@@ -72,7 +77,8 @@ pub struct Config {
     pub page_size: u16,
     /// The groups whose members have each role in the console.
     pub roles: Roles,
-    /// The attributes that fill vCards. The first one that an entry has is used, and an empty list leaves the field to the user.
+    /// The attributes that fill vCards. The first one that an entry has is used, and an empty list leaves the field to
+    /// the user.
     pub vcard: Attributes,
 }
 

@@ -7,7 +7,8 @@ pub fn normalize_dn(dn: &str) -> String {
     parts.collect::<Vec<_>>().join(",")
 }
 
-/// Whether a DN is among FreeIPA's copies for legacy clients, or its staged and preserved users. Such an entry yields to a namesake.
+/// Whether a DN is among FreeIPA's copies for legacy clients, or its staged and preserved users. Such an entry yields
+/// to a namesake.
 pub(super) fn is_auxiliary(dn: &str) -> bool {
     let dn = normalize_dn(dn);
     dn.contains(",cn=compat,dc=") || dn.contains(",cn=accounts,cn=provisioning,dc=")

@@ -50,7 +50,8 @@ fn first_value<'a>(entry: &'a SearchEntry, attribute: &str) -> Option<&'a str> {
     attribute_values(entry, attribute).first().map(String::as_str)
 }
 
-/// Whether the entry is disabled or expired. A lockout after failed logins does not count, or an attacker could end anyone's sessions.
+/// Whether the entry is disabled or expired. A lockout after failed logins does not count, or an attacker could end
+/// anyone's sessions.
 fn is_disabled(entry: &SearchEntry, unix_seconds: u64) -> bool {
     let number = |attribute| first_value(entry, attribute).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
     let now = DateTime::from_unix_ms(unix_seconds * 1000);

@@ -1,5 +1,5 @@
-//! Authenticates users against LDAP or Active Directory. A login is one search and one bind, whatever the directory's size. Groups are read
-//! only by the periodic [`Ldap::list`].
+//! Authenticates users against LDAP or Active Directory. A login is one search and one bind, whatever the directory's
+//! size. Groups are read only by the periodic [`Ldap::list`].
 //!
 //! | file | subject |
 //! |---|---|
@@ -86,8 +86,8 @@ impl Ldap {
         format!("(&{}{any})", config::parenthesized(&self.config.user_filter))
     }
 
-    /// Finds the users with exactly this account name. The server's matching rules may return more entries, which are filtered out.
-    /// Also returns the index of the server that has answered.
+    /// Finds the users with exactly this account name. The server's matching rules may return more entries, which are
+    /// filtered out. Also returns the index of the server that has answered.
     async fn find_users(&self, account: &BareJid) -> Result<(Vec<User>, usize), String> {
         let filter = &self.filter_for(account);
         let attributes = &self.user_attributes();
@@ -104,7 +104,8 @@ impl Ldap {
         Ok((users, server))
     }
 
-    /// Whether the directory accepts a password. Prefers the `server` that has found the user, because another replica may lack them.
+    /// Whether the directory accepts a password. Prefers the `server` that has found the user, because another replica
+    /// may lack them.
     async fn bind(&self, server: usize, dn: &str, password: &str) -> Result<bool, String> {
         // An empty password or DN would make an anonymous bind, which succeeds (RFC 4513 §5.1.2).
         if password.is_empty() || dn.is_empty() {

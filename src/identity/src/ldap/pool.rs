@@ -15,7 +15,8 @@ use crate::metrics;
 
 /// How long a failed server is skipped. While all servers are skipped, logins fail immediately.
 const FAILED_SERVER_BACKOFF: Duration = Duration::from_secs(3);
-/// The maximum age of a pooled connection. Closing old connections also moves traffic back to the preferred server after a failover.
+/// The maximum age of a pooled connection. Closing old connections also moves traffic back to the preferred server
+/// after a failover.
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
 
 /// A pooled connection to one LDAP server.
@@ -111,8 +112,8 @@ impl Pool {
         Ok(connection)
     }
 
-    /// Runs a request on an idle connection. If that fails, each server is tried with a new one, beginning with `preferred_server`.
-    /// Also returns the index of the server that has answered.
+    /// Runs a request on an idle connection. If that fails, each server is tried with a new one, beginning with
+    /// `preferred_server`. Also returns the index of the server that has answered.
     pub(super) async fn with_connection<T, F>(
         &self,
         purpose: ConnectionPurpose,

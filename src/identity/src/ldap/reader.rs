@@ -81,7 +81,8 @@ impl Ldap {
         }
     }
 
-    /// Reads as much of the directory as the server allows. If the listing lacks one of `accounts`, so does the directory.
+    /// Reads as much of the directory as the server allows. If the listing lacks one of `accounts`, so does the
+    /// directory.
     ///
     /// # Errors
     /// No server could answer for all of `accounts`.
@@ -116,7 +117,8 @@ impl Ldap {
         Ok(listing)
     }
 
-    /// The user names to look up without a complete listing: those of the accounts, and those that the groups' members suggest.
+    /// The user names to look up without a complete listing: those of the accounts, and those that the groups' members
+    /// suggest.
     fn known_names(&self, accounts: &[BareJid], groups: &[SearchEntry]) -> Vec<String> {
         let mut names = BTreeSet::from_iter(accounts.iter().flat_map(|account| self.directory_names(account)));
         let rdn_prefix = format!("{}=", self.config.username_attribute.to_lowercase());
@@ -232,7 +234,8 @@ impl Ldap {
         Group { name, dn: normalize_dn(&entry.dn), member_dns, member_uid_accounts }
     }
 
-    /// Active Directory returns a large group's members in ranges, as `member;range=0-1499` and so on until `member;range=N-*`.
+    /// Active Directory returns a large group's members in ranges, as `member;range=0-1499` and so on until
+    /// `member;range=N-*`.
     async fn ranged_members(&self, ldap: &mut ldap3::Ldap, entry: &SearchEntry) -> Result<Vec<String>, LdapError> {
         let mut members = Vec::new();
         let mut next = None;

@@ -14,7 +14,8 @@ const NO_SUCH_OBJECT: u32 = 32;
 const BUSY: u32 = 51;
 const UNAVAILABLE: u32 = 52;
 
-/// Whether other requests to this server would fail too. Any other error concerns one request, and must not affect other users.
+/// Whether other requests to this server would fail too. Any other error concerns one request, and must not affect
+/// other users.
 pub(super) fn is_server_failure(error: &LdapError) -> bool {
     match error {
         LdapError::LdapResult { result } => matches!(
@@ -26,8 +27,8 @@ pub(super) fn is_server_failure(error: &LdapError) -> bool {
     }
 }
 
-/// Whether a bind's result refuses this user: a problem with an attribute (16 to 21), the name (32 to 36), the credentials (48 to 50),
-/// a policy (53) or the naming rules (64).
+/// Whether a bind's result refuses this user: a problem with an attribute (16 to 21), the name (32 to 36), the
+/// credentials (48 to 50), a policy (53) or the naming rules (64).
 pub(super) fn is_user_refused(code: u32) -> bool {
     matches!(code, 16..=21 | 32..=36 | 48..=50 | 53 | 64)
 }

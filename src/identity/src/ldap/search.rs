@@ -1,7 +1,7 @@
 //! Searches that get past a server's size limit.
 //!
-//! OpenLDAP ends a search after 500 entries, paged or not. Such a search is divided by the names that it has returned: `uid=a*`,
-//! `uid=b*`, and all other names. A part that is still too large is divided again.
+//! OpenLDAP ends a search after 500 entries, paged or not. Such a search is divided by the names that it has returned:
+//! `uid=a*`, `uid=b*`, and all other names. A part that is still too large is divided again.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -28,7 +28,8 @@ pub(super) struct Query<'a> {
     /// The attribute by which the search is divided. It must be among `attributes`.
     pub(super) name_attribute: &'a str,
     pub(super) attributes: Vec<String>,
-    /// The time after which no more parts are read. Without a substring index, the server scans all entries for each part.
+    /// The time after which no more parts are read. Without a substring index, the server scans all entries for each
+    /// part.
     pub(super) parts_time_max: Duration,
 }
 
@@ -171,7 +172,8 @@ impl<'a, F: FnMut(SearchEntry)> Search<'a, F> {
         Ok(())
     }
 
-    /// Reads the entries that also meet `conditions`. Of an entry's names, a truncated answer prefers one that begins with `prefix`.
+    /// Reads the entries that also meet `conditions`. Of an entry's names, a truncated answer prefers one that begins
+    /// with `prefix`.
     async fn request(&mut self, conditions: &str, prefix: &str) -> Result<Option<Truncated>, LdapError> {
         let mut adapters: Vec<Box<dyn Adapter<String, Vec<String>>>> = vec![Box::new(EntriesOnly::new())];
         if self.is_paged {

@@ -15,8 +15,8 @@ fn is_entra_token(claims: &Value) -> bool {
     claims["tid"].is_string() && matches!(claims["ver"].as_str(), Some("1.0" | "2.0"))
 }
 
-/// The user's id that is the same in all tokens, if `sub` is not. In Okta's access tokens, `sub` is the login name. Entra ID has a
-/// different `sub` for each application.
+/// The user's id that is the same in all tokens, if `sub` is not. In Okta's access tokens, `sub` is the login name.
+/// Entra ID has a different `sub` for each application.
 pub(super) fn shared_id(config: &Config, claims: &Value) -> Option<String> {
     let name = match config.subject_claim_name() {
         Some(name) => name,

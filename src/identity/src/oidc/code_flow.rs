@@ -1,7 +1,7 @@
 //! The login to the console and the account pages: the authorization code flow with PKCE (RFC 7636).
 //!
-//! The state, the nonce and the code verifier are all derived from one secret in the browser's cookie, so any router can finish a
-//! login that another has begun.
+//! The state, the nonce and the code verifier are all derived from one secret in the browser's cookie, so any router
+//! can finish a login that another has begun.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -73,7 +73,8 @@ impl Oidc {
         if claims["nonce"] != *derive_from_secret("nonce", secret) {
             return Err(refusal_error("the ID token belongs to another login"));
         }
-        // Keycloak's roles and Okta's `uid` are only in the access token. It came straight from the provider, so its signature needs no check.
+        // Keycloak's roles and Okta's `uid` are only in the access token. It came straight from the provider, so its
+        // signature needs no check.
         if let Some(Jwt { claims: access, .. }) = Jwt::parse(access_token)
             && access["iss"] == claims["iss"]
             && is_same_user(config, &claims, &access)

@@ -31,22 +31,27 @@ pub struct Config {
     pub client_secret_file: Option<PathBuf>,
     /// An access token must name one of these audiences. Default: `client_id`.
     pub audiences: Vec<String>,
-    /// Asks the provider about every token (RFC 7662), so that a revoked one is refused at once. Otherwise JWTs are checked locally,
-    /// and only other tokens are introspected.
+    /// Asks the provider about every token (RFC 7662), so that a revoked one is refused at once. Otherwise JWTs are
+    /// checked locally, and only other tokens are introspected.
     pub introspect: bool,
-    /// Lets clients log in with ID tokens too. Whoever sees a user's ID token for one of `audiences` can then log in as that user.
+    /// Lets clients log in with ID tokens too. Whoever sees a user's ID token for one of `audiences` can then log in as
+    /// that user.
     pub accept_id_tokens: bool,
-    /// Claims that every user must have, each as `NAME=VALUE`, such as `hd=example.com`. Repeat a name to allow several values.
+    /// Claims that every user must have, each as `NAME=VALUE`, such as `hd=example.com`. Repeat a name to allow several
+    /// values.
     pub required_claims: Vec<String>,
     /// A scope that access tokens must have, such as `xmpp`.
     pub required_scope: Option<String>,
     /// The scopes that the console asks for.
     pub scopes: Vec<String>,
-    /// The scopes that a client without a token is told to ask for. Default: `required_scope`, or else the scopes for the user name.
+    /// The scopes that a client without a token is told to ask for. Default: `required_scope`, or else the scopes for
+    /// the user name.
     pub client_scopes: Vec<String>,
-    /// The claim with a user's permanent id, if `sub` differs between their tokens. Default: Okta's `uid` and Entra ID's `oid`.
+    /// The claim with a user's permanent id, if `sub` differs between their tokens. Default: Okta's `uid` and Entra
+    /// ID's `oid`.
     pub subject_claim: Option<String>,
-    /// The claim with the user name. Choose one that users cannot change. A value with `@` must end in `username_domain`.
+    /// The claim with the user name. Choose one that users cannot change. A value with `@` must end in
+    /// `username_domain`.
     pub username_claim: String,
     /// The domain in such values. Default: the virtual host.
     pub username_domain: Option<String>,

@@ -12,7 +12,8 @@ use crate::{DiagnosticSteps, describe_profile};
 const PROBE: &str = "vesta-test-of-the-client-id-and-the-client-secret";
 
 impl Oidc {
-    /// Tries discovery, the client's credentials, and optionally an access token. Also returns the user of a valid token.
+    /// Tries discovery, the client's credentials, and optionally an access token. Also returns the user of a valid
+    /// token.
     pub async fn run_diagnostics(&self, token: Option<&Secret>, redirect_uri: &str) -> (DiagnosticSteps, Option<User>) {
         let mut steps = DiagnosticSteps::default();
         let discovered = self.discover(None).await.map_err(|failure| failure.to_string());

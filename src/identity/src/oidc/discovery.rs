@@ -1,4 +1,5 @@
-//! The provider's metadata and signing keys, cached. A signature by an unknown key reloads them, so a rotation takes effect at once.
+//! The provider's metadata and signing keys, cached. A signature by an unknown key reloads them, so a rotation takes
+//! effect at once.
 
 use std::sync::Arc;
 

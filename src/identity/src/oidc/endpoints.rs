@@ -35,8 +35,8 @@ impl Oidc {
         Ok(self.request(Method::POST, url)?.header("content-type", "application/x-www-form-urlencoded").body(body))
     }
 
-    /// Posts a form with Vesta's client credentials (RFC 6749 §2.3.1). Some providers allow each client only one way to send them, and do
-    /// not publish which. So if they are refused in the header, they are sent again in the body.
+    /// Posts a form with Vesta's client credentials (RFC 6749 §2.3.1). Some providers allow each client only one way to
+    /// send them, and do not publish which. So if they are refused in the header, they are sent again in the body.
     async fn post_form(
         &self,
         operation: &'static str,

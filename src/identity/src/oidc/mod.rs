@@ -46,7 +46,8 @@ pub struct Oidc {
 }
 
 impl Oidc {
-    /// Creates the provider without sending a request. Its HTTP client may connect to a private IP address only for the issuer's own host.
+    /// Creates the provider without sending a request. Its HTTP client may connect to a private IP address only for the
+    /// issuer's own host.
     ///
     /// # Errors
     /// The configuration is invalid.

@@ -39,7 +39,8 @@ impl Oidc {
         }
         let mut claims = self.introspect(token).await?;
         TokenKind::declared_in(&claims).map_or(Ok(()), |kind| rules::check_kind(&self.config, kind))?;
-        // The response need not repeat all of the JWT's claims. Those count only with a signature that Vesta can verify.
+        // The response need not repeat all of the JWT's claims. Those count only with a signature that Vesta can
+        // verify.
         let provider = self.discover(None).await?;
         if matches!(jwt.algorithm().and_then(|algorithm| jwt.verify(algorithm, &provider.keys)), Ok(true)) {
             add_missing(&mut claims, &jwt.claims);
@@ -69,7 +70,8 @@ impl Oidc {
         rules::check_issuer(&self.config, &claims).map(|()| claims)
     }
 
-    /// Verifies a JWT's signature and lifetime. If no cached key fits, the keys are reloaded, because a new key need not have a new id.
+    /// Verifies a JWT's signature and lifetime. If no cached key fits, the keys are reloaded, because a new key need
+    /// not have a new id.
     pub(super) async fn verify_signature(&self, jwt: &Jwt<'_>) -> Result<(), Failure> {
         let algorithm = jwt.algorithm()?;
         let started_at = Instant::now();

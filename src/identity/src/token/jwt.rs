@@ -39,7 +39,8 @@ impl<'a> Jwt<'a> {
         })
     }
 
-    /// The keys that may have signed the token. A key fits only its own family of algorithms, so a public key is never an HMAC secret.
+    /// The keys that may have signed the token. A key fits only its own family of algorithms, so a public key is never
+    /// an HMAC secret.
     fn candidates<'k>(&'k self, algorithm: Algorithm, keys: &'k KeySet) -> impl Iterator<Item = &'k DecodingKey> {
         let id = self.header["kid"].as_str();
         let named = keys.usable.iter().filter(move |key| id.is_none() || key.id.is_none() || key.id.as_deref() == id);

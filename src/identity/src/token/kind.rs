@@ -1,4 +1,5 @@
-//! Tells access tokens from the other tokens that a provider signs with the same key. Few providers mark them as RFC 9068 describes.
+//! Tells access tokens from the other tokens that a provider signs with the same key. Few providers mark them as RFC
+//! 9068 describes.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -57,8 +58,8 @@ impl TokenKind {
         Self::declared_by(jwt).unwrap_or_else(|| Self::infer(&jwt.claims, client_id))
     }
 
-    /// The kind of an opaque token, from its introspection. `None` if a refresh token could have the same response: Authentik and
-    /// `oidc-provider` give it no `token_type`, and Okta calls it `Bearer`.
+    /// The kind of an opaque token, from its introspection. `None` if a refresh token could have the same response:
+    /// Authentik and `oidc-provider` give it no `token_type`, and Okta calls it `Bearer`.
     pub(crate) fn of_opaque(claims: &Value) -> Option<Self> {
         let is_offline = has_scope(claims, "offline_access");
         let is_ambiguous = match claims["token_type"] {
@@ -70,12 +71,14 @@ impl TokenKind {
         Self::declared_in(claims).or(if is_ambiguous { None } else { id.or(Some(Self::Access)) })
     }
 
-    /// The kind of a JWT without a label. The first matching rule wins, and a token that could be an ID token counts as one.
+    /// The kind of a JWT without a label. The first matching rule wins, and a token that could be an ID token counts as
+    /// one.
     fn infer(claims: &Value, client_id: &str) -> Self {
         let has = |names: &[&str]| has_any(claims, names);
         let audience = &claims["aud"];
         let has_authentik_uid = claims["uid"].as_str().is_some_and(|id| id.len() == AUTHENTIK_UID_LENGTH);
-        // The audience of an ID token is a client. At Google that need not be `azp`, and elsewhere a client's id may be a URL.
+        // The audience of an ID token is a client. At Google that need not be `azp`, and elsewhere a client's id may be
+        // a URL.
         let is_for_resource = !has_value(audience, client_id)
             && claim_strings(audience).all(|name| name.contains(':'))
             && match CLIENT_CLAIMS.iter().find_map(|name| claims[name].as_str()) {

@@ -17,7 +17,8 @@ use url::{Host, Url};
 
 /// The largest key set, and the largest response of a provider.
 pub(crate) const DOCUMENT_BYTES_MAX: usize = 1024 * 1024;
-/// In base64, a longer token may exceed the default of `limits.stanza_before_login`, which is 32 KiB with these providers.
+/// In base64, a longer token may exceed the default of `limits.stanza_before_login`, which is 32 KiB with these
+/// providers.
 const LARGE_TOKEN_BYTES: usize = 23_000;
 
 /// Why authentication failed.
