@@ -62,8 +62,8 @@ pub trait Server: Send + Sync {
     /// Fails if the account has more privileges than the caller, or would have them once it is created.
     async fn check_may_manage(&self, account: &BareJid) -> Result<()>;
 
-    /// Sends an IQ with full privileges to the shard leader of an account, a service, or a service entity such as a room. An empty result
-    /// is returned as an empty element.
+    /// Sends an IQ with full privileges to the shard leader of an account, a service, or a service entity such as a
+    /// room. An empty result is returned as an empty element.
     async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element>;
 
     /// Fails if a directory decides a group's members, or with `room`, that the room refers to the group.
@@ -106,7 +106,8 @@ pub trait Server: Send + Sync {
         Ok(BTreeSet::new())
     }
 
-    /// The number of replicated records, such as occupants, of each entity of these services that has any. `None` unless all shards tell.
+    /// The number of replicated records, such as occupants, of each entity of these services that has any. `None`
+    /// unless all shards tell.
     async fn record_counts(&self, _services: &[BareJid]) -> coded::Result<Option<BTreeMap<String, u64>>> {
         Ok(None)
     }
@@ -163,14 +164,16 @@ impl CommandContext {
         Ok(())
     }
 
-    /// A module's services at a virtual host. `domain` is the host or any of its services. Empty if the module is disabled.
+    /// A module's services at a virtual host. `domain` is the host or any of its services. Empty if the module is
+    /// disabled.
     pub fn services_of(&self, module: &str, domain: &str) -> coded::Result<Vec<BareJid>> {
         let engine = self.engine();
         let host = engine.host_of(domain).ok_or_else(|| no_domain(domain))?;
         Ok(engine.services_of(host, module).filter_map(|domain| BareJid::parse(domain).ok()).collect())
     }
 
-    /// A module's main service at a virtual host: the first of [`CommandContext::services_of`]. Fails if the module is disabled.
+    /// A module's main service at a virtual host: the first of [`CommandContext::services_of`]. Fails if the module is
+    /// disabled.
     pub fn service_of(&self, module: &str, domain: &str) -> coded::Result<BareJid> {
         self.services_of(module, domain)?.into_iter().next().ok_or_else(|| {
             let host = self.engine().host_of(domain).unwrap_or(domain).to_owned();
@@ -178,14 +181,16 @@ impl CommandContext {
         })
     }
 
-    /// Sends a request with full privileges to the shard leader of an account, a service, or a service entity such as a room.
+    /// Sends a request with full privileges to the shard leader of an account, a service, or a service entity such as a
+    /// room.
     pub async fn request<R: ShardRequest>(&self, to: &BareJid, request: R) -> coded::Result<R::Response> {
         let (is_set, payload) = request.to_iq();
         let response = self.exchange(to, is_set, payload).await?;
         Encoded::decode(&response).ok_or_else(|| unreadable_response(response.name()))
     }
 
-    /// Replaces a renamed account's address in the roster and values of an account or service entity, even if its domain is not served.
+    /// Replaces a renamed account's address in the roster and values of an account or service entity, even if its
+    /// domain is not served.
     pub async fn update_renamed_address(&self, holder: &BareJid, rename: &Rename) -> Result<()> {
         let mut to = holder;
         let mut request = rename.step(RenameStep::Update);

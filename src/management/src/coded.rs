@@ -1,7 +1,8 @@
-//! The error of a command as a value with a stable code. The plain [`Error`](crate::Error) has only a text, and `?` converts either way.
+//! The error of a command as a value with a stable code. The plain [`Error`](crate::Error) has only a text, and `?`
+//! converts either way.
 //!
-//! The plain error and `StanzaError` are released types with only public fields, so they cannot gain a code. A shard's handler therefore
-//! passes the notice of a refusal to `Context::explain`.
+//! The plain error and `StanzaError` are released types with only public fields, so they cannot gain a code. A shard's
+//! handler therefore passes the notice of a refusal to `Context::explain`.
 
 use serde::{Deserialize, Serialize};
 use vesta_engine::StoreError;

@@ -1,11 +1,11 @@
 //! Declares administration commands. Each becomes a subcommand of `vesta ctl`, a REST route and a form in the console.
 //!
-//! A command belongs to the virtual host that its input names in a field `domain`, `account` or `room`. Without such a field it concerns
-//! the whole deployment, and a role that is limited to one domain may not run it.
+//! A command belongs to the virtual host that its input names in a field `domain`, `account` or `room`. Without such a
+//! field it concerns the whole deployment, and a role that is limited to one domain may not run it.
 //!
-//! In an input field's schema, `"x-scope" = true` marks another field as an account that the caller must be allowed to manage, and
-//! `"x-scope" = false` exempts a field from the domain check. `"x-private" = true` keeps a value out of the audit log, and `"x-header"` names
-//! an HTTP header that may carry it.
+//! In an input field's schema, `"x-scope" = true` marks another field as an account that the caller must be allowed to
+//! manage, and `"x-scope" = false` exempts a field from the domain check. `"x-private" = true` keeps a value out of the
+//! audit log, and `"x-header"` names an HTTP header that may carry it.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -263,7 +263,8 @@ impl<C: Send + 'static> DeclaredCommand<C> {
 }
 
 impl Declarations {
-    /// Adds a [`DeclaredCommand`]. The server checks the caller's role and domain, and writes the audit entry, before `function` runs.
+    /// Adds a [`DeclaredCommand`]. The server checks the caller's role and domain, and writes the audit entry, before
+    /// `function` runs.
     pub fn define<I, O, F>(
         &mut self,
         name: &'static str,

@@ -1,4 +1,5 @@
-//! The database interface for a module's commands: the [`Store`], plus queries that span accounts and service entities (such as rooms).
+//! The database interface for a module's commands: the [`Store`], plus queries that span accounts and service entities
+//! (such as rooms).
 
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
@@ -71,7 +72,8 @@ pub struct MemberQuery<'a> {
     pub group_size: u64,
     /// The host's members are matched as in the list of users, and others by address and name in rosters.
     pub search: &'a str,
-    /// Sorts by the name in the member's profile instead of by address. Members without one, and those on other domains, come last.
+    /// Sorts by the name in the member's profile instead of by address. Members without one, and those on other
+    /// domains, come last.
     pub is_by_name: bool,
     /// Reverses the order.
     pub is_descending: bool,
@@ -92,7 +94,8 @@ pub struct FoundMember {
     pub name: String,
 }
 
-/// Queries for administration. Use the inherited [`Store`] only to read: a shard's leader is the only writer of its accounts.
+/// Queries for administration. Use the inherited [`Store`] only to read: a shard's leader is the only writer of its
+/// accounts.
 #[async_trait]
 pub trait Database: Store {
     /// The number of a domain's accounts. A database maintains it.
@@ -100,7 +103,8 @@ pub trait Database: Store {
         Ok(self.accounts(domain, None, u32::MAX).await?.len() as u64)
     }
 
-    /// Up to `limit` accounts or service entities (such as rooms) of a domain that have a value under `key` and an address in `range`.
+    /// Up to `limit` accounts or service entities (such as rooms) of a domain that have a value under `key` and an
+    /// address in `range`.
     async fn values_in_domain(
         &self,
         domain: &str,
@@ -109,33 +113,35 @@ pub trait Database: Store {
         limit: u64,
     ) -> Result<Vec<AccountValue>, StoreError>;
 
-    /// The first account or service entity (such as a room) after the address `after`, in any domain, that has a value under `key`, with
-    /// that value.
+    /// The first account or service entity (such as a room) after the address `after`, in any domain, that has a value
+    /// under `key`, with that value.
     async fn next_owner_with_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError>;
 
-    /// All accounts and service entities (such as rooms) that have a value under `key`. Each comes with its value under `preferred`, or
-    /// else the one under `key`.
+    /// All accounts and service entities (such as rooms) that have a value under `key`. Each comes with its value under
+    /// `preferred`, or else the one under `key`.
     async fn owners_with_value(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError>;
 
     /// A domain's accounts that have a value under `key` and were created before the time `before`.
     async fn accounts_created_before(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError>;
 
-    /// The accounts and service entities (such as rooms) whose value under `key` may contain the account's address. The account itself may
-    /// be missing. Only the keys of built-in modules have an index.
+    /// The accounts and service entities (such as rooms) whose value under `key` may contain the account's address. The
+    /// account itself may be missing. Only the keys of built-in modules have an index.
     async fn owners_mentioning(&self, key: &str, _account: &BareJid) -> Result<Vec<BareJid>, StoreError> {
         Ok(self.owners_with_value(key, key).await?.iter().filter_map(|(owner, _)| BareJid::parse(owner).ok()).collect())
     }
 
-    /// Like [`Database::items_after`], but may skip all except the account's items on others' pubsub nodes, and the read markers and
-    /// notification settings for it.
+    /// Like [`Database::items_after`], but may skip all except the account's items on others' pubsub nodes, and the
+    /// read markers and notification settings for it.
     async fn items_about(&self, _account: &BareJid, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError> {
         self.items_after(after, head_bytes).await
     }
 
-    /// The next page of items across all collections, each with the first `head_bytes` of its value. Empty if `after` was the last item.
+    /// The next page of items across all collections, each with the first `head_bytes` of its value. Empty if `after`
+    /// was the last item.
     async fn items_after(&self, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError>;
 
-    /// Searches one batch of an archive. Returns the messages after `after` that contain `text`, and the cursor of the next batch.
+    /// Searches one batch of an archive. Returns the messages after `after` that contain `text`, and the cursor of the
+    /// next batch.
     async fn messages_containing(
         &self,
         owner: &BareJid,
@@ -155,8 +161,9 @@ pub trait Database: Store {
         Ok((found, end.filter(|end| end < ids.end()).map(|end| StoredId(end.0 + 1)..=*ids.end())))
     }
 
-    /// The archives that may have messages which name `address` outside a conversation with it, or which one of `authors` has sent through
-    /// a room. An author is an account id, or the occupant id of a message that has nothing else. `None` while the index is incomplete.
+    /// The archives that may have messages which name `address` outside a conversation with it, or which one of
+    /// `authors` has sent through a room. An author is an account id, or the occupant id of a message that has nothing
+    /// else. `None` while the index is incomplete.
     async fn message_holders(
         &self,
         _address: &BareJid,
@@ -165,8 +172,8 @@ pub trait Database: Store {
         Ok(None)
     }
 
-    /// Reads the value under `key` of each room with messages that [`Database::message_holders`] finds only by an occupant id, unless all of
-    /// those are older than `accounts`. `None` while the index is incomplete.
+    /// Reads the value under `key` of each room with messages that [`Database::message_holders`] finds only by an
+    /// occupant id, unless all of those are older than `accounts`. `None` while the index is incomplete.
     async fn rooms_with_occupant_ids(
         &self,
         _accounts: &[AccountId],
@@ -212,21 +219,25 @@ pub trait Database: Store {
         Err(StoreError::Broken("this store has no index of users".into()))
     }
 
-    /// Sets the address for the account's password reset links, unless one was chosen explicitly. A text that is no address removes it.
+    /// Sets the address for the account's password reset links, unless one was chosen explicitly. A text that is no
+    /// address removes it.
     async fn set_default_recovery_email(&self, account: &BareJid, email: &str) -> Result<(), StoreError>;
 
-    /// Counts an attempt at `request`, and returns the key's holder. That is `request` itself if the key is unused, was taken before the time
-    /// `expired_before`, or has had only failed attempts. Returns `None` if a request with another fingerprint holds the key.
+    /// Counts an attempt at `request`, and returns the key's holder. That is `request` itself if the key is unused, was
+    /// taken before the time `expired_before`, or has had only failed attempts. Returns `None` if a request with
+    /// another fingerprint holds the key.
     async fn begin_keyed_attempt(
         &self,
         request: &KeyedRequest,
         expired_before: u64,
     ) -> Result<Option<KeyedRequest>, StoreError>;
 
-    /// Records that an attempt has succeeded, or has failed without any effect. An attempt with an unknown outcome is never ended.
+    /// Records that an attempt has succeeded, or has failed without any effect. An attempt with an unknown outcome is
+    /// never ended.
     async fn end_keyed_attempt(&self, request: &KeyedRequest, has_succeeded: bool) -> Result<(), StoreError>;
 
-    /// Deletes a domain's idempotency keys that were taken before the time `expired_before`, and the oldest beyond `keys_max`.
+    /// Deletes a domain's idempotency keys that were taken before the time `expired_before`, and the oldest beyond
+    /// `keys_max`.
     async fn prune_idempotency_keys(&self, domain: &str, expired_before: u64, keys_max: u64) -> Result<(), StoreError>;
 
     /// Replaces the administrators' notes on an account or service entity (such as a room).

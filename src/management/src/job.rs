@@ -20,8 +20,8 @@ pub struct Job {
 }
 
 impl Declarations {
-    /// Adds a job. It runs on the router that leads the host's shard. A change of that leader can skip or repeat a run, so the job must be
-    /// idempotent.
+    /// Adds a job. It runs on the router that leads the host's shard. A change of that leader can skip or repeat a run,
+    /// so the job must be idempotent.
     pub fn define_job<F, E: Into<crate::Error> + 'static>(
         &mut self,
         module: &'static str,

@@ -1,8 +1,9 @@
 //! Lets modules declare administration commands, periodic jobs, and the export and erasure of their data.
 //!
-//! A module has a function `declare(&mut Declarations)`. It does not depend on the configuration, because `vesta ctl` needs the commands
-//! without one, and a disabled module's data must still be exported and erased. Its handlers run on the router that got the command. They
-//! read the [`Database`], and change an account or service entity (such as a room) only through a request to its shard's leader.
+//! A module has a function `declare(&mut Declarations)`. It does not depend on the configuration, because `vesta ctl`
+//! needs the commands without one, and a disabled module's data must still be exported and erased. Its handlers run on
+//! the router that got the command. They read the [`Database`], and change an account or service entity (such as a
+//! room) only through a request to its shard's leader.
 //!
 //! | module | subject |
 //! |---|---|

@@ -128,7 +128,8 @@ impl Listing {
         }
     }
 
-    /// Filters a whole list by the search term, and returns the requested page. `name` is the searched text and the default sort key.
+    /// Filters a whole list by the search term, and returns the requested page. `name` is the searched text and the
+    /// default sort key.
     pub fn searched_page<T: Serialize + JsonSchema>(
         &self,
         items: impl IntoIterator<Item = T>,
@@ -137,7 +138,8 @@ impl Listing {
         self.sorted_page(items.into_iter().filter(|item| self.matches_search(&name(item))), &name)
     }
 
-    /// Sorts items that are already filtered, and returns the requested page. `key` must be unique, and is the default sort key.
+    /// Sorts items that are already filtered, and returns the requested page. `key` must be unique, and is the default
+    /// sort key.
     pub fn sorted_page<T: Serialize + JsonSchema>(
         &self,
         items: impl IntoIterator<Item = T>,
@@ -151,7 +153,8 @@ impl Listing {
         self.paginate(self.sorted(items)?)
     }
 
-    /// Like [`Listing::searched_page`], for a short list that keeps its own order by default. Without a `limit`, it returns a single page.
+    /// Like [`Listing::searched_page`], for a short list that keeps its own order by default. Without a `limit`, it
+    /// returns a single page.
     pub fn searched_short_list<T: Serialize + JsonSchema>(
         &self,
         items: Vec<T>,
@@ -236,8 +239,8 @@ pub fn search_words(search: &str) -> impl Iterator<Item = &str> {
     search.split(|it: char| it.is_whitespace() || it == ',').filter(|word| !word.is_empty())
 }
 
-/// The form in which searches compare text: lower case, and without accents. The index of users stores this form, so a change needs a
-/// migration that marks its entries as stale.
+/// The form in which searches compare text: lower case, and without accents. The index of users stores this form, so a
+/// change needs a migration that marks its entries as stale.
 pub fn fold(text: &str) -> String {
     if text.is_ascii() {
         return text.to_ascii_lowercase();

@@ -1,7 +1,7 @@
 //! The export and erasure of a module's data about an account.
 //!
-//! An account's own values are deleted with it. A module declares [`PersonalData`] for data that it keeps in other accounts and service
-//! entities (such as rooms), for files, and for values that the export must contain.
+//! An account's own values are deleted with it. A module declares [`PersonalData`] for data that it keeps in other
+//! accounts and service entities (such as rooms), for files, and for values that the export must contain.
 
 use async_trait::async_trait;
 use futures_channel::mpsc;
@@ -26,18 +26,21 @@ pub trait PersonalData: Send + Sync {
         Ok(())
     }
 
-    /// Deletes the data, after the account was removed. It must be idempotent, because a second run completes an interrupted one.
+    /// Deletes the data, after the account was removed. It must be idempotent, because a second run completes an
+    /// interrupted one.
     async fn erase(&self, _call: &CommandContext, _erasure: &mut Erasure) -> Result<()> {
         Ok(())
     }
 
-    /// Attributes to a renamed account the data that no [rewriter](vesta_engine::hooks::Hooks::add_rename_rewriter) reaches, such as its
-    /// messages in rooms. The account may be online already. It must be idempotent, because a second run completes an interrupted one.
+    /// Attributes to a renamed account the data that no [rewriter](vesta_engine::hooks::Hooks::add_rename_rewriter)
+    /// reaches, such as its messages in rooms. The account may be online already. It must be idempotent, because a
+    /// second run completes an interrupted one.
     async fn rename(&self, _call: &CommandContext, _rename: &Rename) -> Result<()> {
         Ok(())
     }
 
-    /// Returns the new bytes of a message in another account's archive, if the module relayed it on behalf of the renamed account.
+    /// Returns the new bytes of a message in another account's archive, if the module relayed it on behalf of the
+    /// renamed account.
     async fn rename_in_relayed_message(
         &self,
         _call: &CommandContext,
@@ -49,7 +52,8 @@ pub trait PersonalData: Send + Sync {
 
     /// Whether the module relayed this message, which is in another account's archive, on behalf of the erased account.
     ///
-    /// An erasure or rename finds such a message if the account's JID is the whole value of an attribute or element in it.
+    /// An erasure or rename finds such a message if the account's JID is the whole value of an attribute or element in
+    /// it.
     async fn has_relayed_message(
         &self,
         _call: &CommandContext,
@@ -99,8 +103,8 @@ impl Export {
         self.0.send(part).await.map_err(|_| ErrorKind::Unavailable.with_detail("the export was cancelled"))
     }
 
-    /// Adds a membership for each group, room or node that has a stored value under `key`. The membership's details are the value under the
-    /// key `details`, or else the value under `key`.
+    /// Adds a membership for each group, room or node that has a stored value under `key`. The membership's details are
+    /// the value under the key `details`, or else the value under `key`.
     pub async fn add_memberships(
         &mut self,
         database: &dyn Database,
@@ -165,8 +169,8 @@ impl Erasure {
         }
     }
 
-    /// Records the outcome of a request that deletes data. A refusal does not stop the erasure, because it may be permanent: a disabled
-    /// module refuses every request.
+    /// Records the outcome of a request that deletes data. A refusal does not stop the erasure, because it may be
+    /// permanent: a disabled module refuses every request.
     pub fn record_outcome<T>(&mut self, to: &BareJid, outcome: Result<T>) -> Result<()> {
         match none_if_not_found(outcome) {
             Err(error) if error.kind == ErrorKind::Unavailable => return Err(error),

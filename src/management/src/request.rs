@@ -1,7 +1,7 @@
 //! Typed requests that a module's admin command sends to the same module on the shard that owns the command's target.
 //!
-//! A request is serialized with the other events of its account or service entity (such as a room), so its handler can read and write
-//! without a lock. It travels as JSON inside an IQ.
+//! A request is serialized with the other events of its account or service entity (such as a room), so its handler can
+//! read and write without a lock. It travels as JSON inside an IQ.
 
 use std::sync::Arc;
 
@@ -16,7 +16,8 @@ use crate::CommandContext;
 use crate::coded::{self, unreadable_response};
 pub use crate::compat::{answer, register};
 
-/// A typed request to a module on a shard. Routers of two versions exchange requests during an upgrade, so new fields need defaults.
+/// A typed request to a module on a shard. Routers of two versions exchange requests during an upgrade, so new fields
+/// need defaults.
 pub trait Request: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// A unique URI that identifies the request type.
     const NAME: &'static str;

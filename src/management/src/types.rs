@@ -1,4 +1,5 @@
-//! The types that commands' inputs and outputs are made of. A schema's `format` tells the front ends how to show a value.
+//! The types that commands' inputs and outputs are made of. A schema's `format` tells the front ends how to show a
+//! value.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -182,7 +183,8 @@ pub fn print_only_first_field(schema: &mut Schema) {
     }
 }
 
-/// A schema transform that marks an input's fields as unchanged if omitted. Omitting one then differs from `""`, `[]` and `false`.
+/// A schema transform that marks an input's fields as unchanged if omitted. Omitting one then differs from `""`, `[]`
+/// and `false`.
 pub fn mark_fields_unchanged_if_omitted(schema: &mut Schema) {
     let fields = schema.get_mut("properties").and_then(serde_json::Value::as_object_mut);
     for field in fields.into_iter().flat_map(|fields| fields.values_mut()).filter(|field| field.is_object()) {
