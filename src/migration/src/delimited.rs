@@ -1,6 +1,7 @@
 //! Decodes a CSV file and splits it into records.
 //!
-//! The crate `csv` accepts any quoting without an error, and takes a quotation mark after a space as text. Either would change a password.
+//! The crate `csv` accepts any quoting without an error, and takes a quotation mark after a space as text. Either would
+//! change a password.
 
 use std::borrow::Cow;
 

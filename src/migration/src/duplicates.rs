@@ -1,7 +1,7 @@
 //! Finds rows that have the key of an earlier row, of which the database can store only one.
 //!
-//! Only recent keys are kept, so that memory does not grow with the input. The database rejects a more distant duplicate, and the writer
-//! reports that.
+//! Only recent keys are kept, so that memory does not grow with the input. The database rejects a more distant
+//! duplicate, and the writer reports that.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};

@@ -1,4 +1,5 @@
-//! The logic that all imports share: account conflicts, batching, password hashing, and the settings that imported data needs.
+//! The logic that all imports share: account conflicts, batching, password hashing, and the settings that imported data
+//! needs.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -192,8 +193,8 @@ impl Importer {
         self.rename_map = Some(map);
     }
 
-    /// Creates an account or service entity (such as a room), and returns whether this import may write its data. `kind` is its category in
-    /// the report.
+    /// Creates an account or service entity (such as a room), and returns whether this import may write its data.
+    /// `kind` is its category in the report.
     pub(crate) fn create_account_or_entity(
         &mut self,
         kind: &'static str,
@@ -274,7 +275,8 @@ impl Importer {
         self.accounts.get(jid) == Some(&AccountState::Exists)
     }
 
-    /// Whether a domain or its services had complete accounts or entities. Valid until this import has created its first one.
+    /// Whether a domain or its services had complete accounts or entities. Valid until this import has created its
+    /// first one.
     pub(crate) fn had_accounts_within(&self, domain: &str) -> bool {
         let suffix = format!(".{domain}");
         self.accounts.keys().any(|jid| self.exists(jid) && (jid.domain() == domain || jid.domain().ends_with(&suffix)))

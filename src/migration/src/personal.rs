@@ -1,11 +1,10 @@
 //! Exports all data of one account as a ZIP archive.
 //!
-//! | file | content |
-//! |---|---|
-//! | `account.xml` | the account as XEP-0227, without credentials |
-//! | `elsewhere.xml` | its login history and recovery email, and the modules' data: its groups, its affiliations with nodes and rooms, and its messages in rooms |
-//! | `files/` | its uploaded files |
-//! | `missing-files.txt` | the files that could not be read, if there are any |
+//! - `account.xml`: the account as XEP-0227, without credentials
+//! - `elsewhere.xml`: its login history and recovery email, and the modules' data: its groups, its affiliations with
+//!   nodes and rooms, and its messages in rooms
+//! - `files/`: its uploaded files
+//! - `missing-files.txt`: the files that could not be read, if there are any
 
 use std::io::Write;
 

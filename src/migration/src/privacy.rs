@@ -11,7 +11,8 @@ pub(crate) use vesta_modules::xep0191_blocking::privacy::NAMESPACE as NS_PRIVACY
 
 const KIND: &str = "privacy lists";
 
-/// Returns a rule with its order in the input, and whether all of it was understood. If not, it is read in the way that allows least.
+/// Returns a rule with its order in the input, and whether all of it was understood. If not, it is read in the way that
+/// allows least.
 fn parse_rule(item: &Element) -> Result<(i64, Rule, bool), SkipReason> {
     let target = match (item.name(), item.attribute("type"), item.attribute("value")) {
         ("item", Some("jid"), Some(value)) => Target::Address(xml::parse_jid(value)?),

@@ -1,4 +1,5 @@
-//! Carries several files through one stream, as a tar archive. A stream that ends early is never taken for a complete archive.
+//! Carries several files through one stream, as a tar archive. A stream that ends early is never taken for a complete
+//! archive.
 
 use std::fs::File;
 use std::io::{self, BufReader, Chain, Cursor, ErrorKind, Read, Write};

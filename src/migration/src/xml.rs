@@ -1,4 +1,5 @@
-//! Validates imported XML. Stored XML is later sent to clients unchanged, so it must pass the same scanner as client input.
+//! Validates imported XML. Stored XML is later sent to clients unchanged, so it must pass the same scanner as client
+//! input.
 
 use vesta_xmpp::element::Node;
 use vesta_xmpp::payload::data_form::{Field, Form};

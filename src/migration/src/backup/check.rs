@@ -56,7 +56,8 @@ impl Backup {
         Self::check_with(runtime, directory, now, &BTreeMap::new())
     }
 
-    /// Checks a tar archive. Uploads are not unpacked, so `scratch` needs no room for them, and the result cannot be restored.
+    /// Checks a tar archive. Uploads are not unpacked, so `scratch` needs no room for them, and the result cannot be
+    /// restored.
     pub fn check_archive(runtime: &Handle, archive: Stream, scratch: &Path, now: Timestamp) -> Result<Self> {
         let mut uploads = BTreeMap::new();
         let mut directory = scratch.to_owned();

@@ -52,7 +52,8 @@ pub struct Created {
     pub foreign_tables: Vec<String>,
 }
 
-/// Writes a backup to a new or empty directory. An incomplete backup is kept too, because it may be the best that can be had.
+/// Writes a backup to a new or empty directory. An incomplete backup is kept too, because it may be the best that can
+/// be had.
 pub fn create(source: &mut Installation, destination: &Path, options: &CreateOptions) -> Result<Created> {
     source.check_links(Access::Read)?;
     let runtime = source.runtime.clone();
@@ -83,7 +84,8 @@ fn archive_error(error: io::Error) -> BackupError {
     BackupError::Write(format!("the archive: {error}"))
 }
 
-/// An existing destination holds the partial backup itself, because it may be a mount point, or its parent may be read-only.
+/// An existing destination holds the partial backup itself, because it may be a mount point, or its parent may be
+/// read-only.
 fn create_partial_directory(destination: &Path) -> Result<TempDir> {
     let is_ignored = |entry: io::Result<std::fs::DirEntry>| {
         let name = entry.map(|it| it.file_name()).unwrap_or_default();
@@ -245,7 +247,8 @@ impl Writer<'_> {
         if exists { self.add_file(name_in_backup) } else { Ok(()) }
     }
 
-    /// An upload that the server has deleted since the snapshot is not missing. Its record is removed from the snapshot too.
+    /// An upload that the server has deleted since the snapshot is not missing. Its record is removed from the snapshot
+    /// too.
     async fn find_missing(&mut self, uploads: &[Upload]) -> Result<Vec<Problem>> {
         let mut snapshot = SqliteFile::open(&self.directory.join(DATABASE)).await?;
         let mut missing = Vec::new();

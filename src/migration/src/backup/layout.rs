@@ -68,7 +68,8 @@ pub(super) fn is_same_file(first: &Path, second: &Path) -> bool {
     matches!((first.canonicalize(), second.canonicalize()), (Ok(first), Ok(second)) if first == second)
 }
 
-/// The relative names of the files below `root` that are copied as they are. Follows symbolic links, and skips what vanishes meanwhile.
+/// The relative names of the files below `root` that are copied as they are. Follows symbolic links, and skips what
+/// vanishes meanwhile.
 pub(super) fn list_files(root: &Path, skipped_directories: &[&Path]) -> Vec<Result<String>> {
     let relative_name = |path: &Path| {
         let name = path.strip_prefix(root).ok().and_then(Path::to_str);

@@ -43,7 +43,8 @@ impl Repository {
         Ok(backups)
     }
 
-    /// Moves a checked archive into the repository, and returns its name. For a directory, it must be on the same file system.
+    /// Moves a checked archive into the repository, and returns its name. For a directory, it must be on the same file
+    /// system.
     pub async fn add(&self, archive: &Path, created_at: Timestamp) -> Result<String> {
         let time = chrono::DateTime::from_timestamp_millis(created_at.0 as i64).unwrap_or_default();
         let name = time.format(STORED_BACKUP_FORMAT).to_string();
@@ -78,7 +79,8 @@ impl Repository {
         })
     }
 
-    /// Deletes the oldest backups until `keep` are left, and returns their names. `added` stays even if the clock was set back.
+    /// Deletes the oldest backups until `keep` are left, and returns their names. `added` stays even if the clock was
+    /// set back.
     pub async fn prune(&self, keep: usize, added: &str) -> Result<Vec<String>> {
         let mut names = Vec::from_iter(self.list().await?.into_iter().map(|backup| backup.name));
         let surplus = names.len().saturating_sub(keep);

@@ -1,7 +1,8 @@
 //! Restores a checked backup.
 //!
-//! The steps that need space come first, and only add files. One rename or one transaction then replaces the database. A restore that stops
-//! before that leaves the old installation working, and a restore can be repeated after stopping at any point.
+//! The steps that need space come first, and only add files. One rename or one transaction then replaces the database.
+//! A restore that stops before that leaves the old installation working, and a restore can be repeated after stopping
+//! at any point.
 
 use std::fs::{File, TryLockError};
 use std::io::{self, ErrorKind};
@@ -106,7 +107,8 @@ impl Restore<'_> {
         Ok(())
     }
 
-    /// Backups without uploads, and those without a manifest, may rely on the uploads that the target's storage still has.
+    /// Backups without uploads, and those without a manifest, may rely on the uploads that the target's storage still
+    /// has.
     async fn refuse_damage(&mut self) -> Result<()> {
         let RestoreOptions { allow_missing_files, discard_uploads, .. } = *self.options;
         if !self.backup.files.contains_key(DATABASE) {
@@ -170,8 +172,9 @@ impl Restore<'_> {
         Ok(())
     }
 
-    /// The files to write to the data directory, apart from the database and the uploads. Of the existing files only certificates and the
-    /// database's key are replaced: another one may be the configuration or a password of this installation.
+    /// The files to write to the data directory, apart from the database and the uploads. Of the existing files only
+    /// certificates and the database's key are replaced: another one may be the configuration or a password of this
+    /// installation.
     fn select_data_files(&mut self) -> Result<Vec<String>> {
         let is_data_file =
             |name: &str| object_name(name).is_none() && ![DATABASE, BACKUP_CONFIGURATION].contains(&name);

@@ -22,7 +22,8 @@ pub struct UploadImport<'a> {
 }
 
 impl UploadImport<'_> {
-    /// Copies the files, and reports the missing ones that `snapshot` lists. The directory of `snapshot` serves as scratch space.
+    /// Copies the files, and reports the missing ones that `snapshot` lists. The directory of `snapshot` serves as
+    /// scratch space.
     pub async fn run(&self, snapshot: &Path, now: Timestamp, report: &mut Report) -> Result<()> {
         let Self { from, to, dry_run } = *self;
         if to.is_some_and(|to| to.is_same_as(from)) {

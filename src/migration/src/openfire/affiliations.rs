@@ -1,7 +1,7 @@
 //! Imports the affiliations of users and groups with rooms.
 //!
-//! Openfire gives a user the strongest of their own affiliation and their groups'. In Vesta the personal one wins, so one that a group
-//! outranks is left out.
+//! Openfire gives a user the strongest of their own affiliation and their groups'. In Vesta the personal one wins, so
+//! one that a group outranks is left out.
 
 use std::collections::BTreeMap;
 

@@ -76,7 +76,8 @@ fn add_property(bookmark: &mut Bookmark, row: &Row<'_>) -> RowResult {
     Ok(())
 }
 
-/// Openfire keeps the names of deleted users and groups. They are skipped, so that a later one of the same name inherits nothing.
+/// Openfire keeps the names of deleted users and groups. They are skipped, so that a later one of the same name
+/// inherits nothing.
 fn add_recipient(context: &mut Context<'_>, groups: &Groups, bookmark: &mut Bookmark, row: &Row<'_>) -> RowResult {
     let name = row.text("name");
     if row.number("bookmarktype") == Some(USER_PERMISSION) {

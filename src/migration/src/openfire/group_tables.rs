@@ -1,4 +1,5 @@
-//! Reads Openfire's groups. One that a directory provides has no row in `ofGroup`, and is known only from the tables that mention it.
+//! Reads Openfire's groups. One that a directory provides has no row in `ofGroup`, and is known only from the tables
+//! that mention it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,8 +47,8 @@ impl Group {
         matches!(self.sharing_property("showInRoster"), Some("onlyGroup" | "everybody"))
     }
 
-    /// The names of the groups that see this one. Depending on Openfire's version, the list is absent, empty or the group's own `name`
-    /// if there are none.
+    /// The names of the groups that see this one. Depending on Openfire's version, the list is absent, empty or the
+    /// group's own `name` if there are none.
     pub(super) fn viewer_names(&self, name: &str) -> Vec<&str> {
         let applies = self.sharing_property("showInRoster") == Some("onlyGroup");
         let list = self.sharing_property("groupList").filter(|list| applies && *list != name).unwrap_or_default();

@@ -1,6 +1,7 @@
 //! Imports groups. Their roster items need no import, because Vesta computes them from the groups, as Openfire does.
 //!
-//! A directory's group is stored without members, so that its sharing and its rights are in place when the first synchronization fills it.
+//! A directory's group is stored without members, so that its sharing and its rights are in place when the first
+//! synchronization fills it.
 
 use std::collections::BTreeSet;
 

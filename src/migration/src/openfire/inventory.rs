@@ -1,4 +1,5 @@
-//! Lists the columns that the import knows, and reports each value and table that does not carry over. It reports names, never values.
+//! Lists the columns that the import knows, and reports each value and table that does not carry over. It reports
+//! names, never values.
 
 use super::Import;
 use super::tables::Row;

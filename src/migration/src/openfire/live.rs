@@ -1,5 +1,5 @@
-//! Reads a PostgreSQL or MySQL database in one read-only snapshot. Queries use the database's text protocol, which returns all values as
-//! text, whatever their types.
+//! Reads a PostgreSQL or MySQL database in one read-only snapshot. Queries use the database's text protocol, which
+//! returns all values as text, whatever their types.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

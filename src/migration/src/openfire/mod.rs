@@ -1,17 +1,15 @@
 //! Imports an Openfire installation's data and settings.
 //!
-//! | file | subject |
-//! |---|---|
-//! | `database`, `tables`, `live`, `dump` | rows by table and column name, from a database server or a file |
-//! | `properties`, `secrets` | Openfire's properties; encrypted passwords and properties |
-//! | `group_tables` | Openfire's groups, including those that a directory provides |
-//! | `providers`, `access` | the tables that Openfire used, and the addresses that keep their rights |
-//! | `accounts`, `passwords`, `administrators`, `profiles`, `rosters`, `privacy_lists` | the users |
-//! | `groups`, `bookmarks`, `pubsub`, `node_access`, `rooms`, `room_config`, `affiliations`, `archive` | the other data |
-//! | `scratch` | temporary files |
-//! | `renaming` | the rename map, applied to rows and properties |
-//! | `inventory` | the values, columns and tables that do not carry over |
-//! | `settings` | the matching configuration, and the restrictions that are stored |
+//! - `database`, `tables`, `live`, `dump`: rows by table and column name, from a database server or a file
+//! - `properties`, `secrets`: Openfire's properties; encrypted passwords and properties
+//! - `group_tables`: Openfire's groups, including those that a directory provides
+//! - `providers`, `access`: the tables that Openfire used, and the addresses that keep their rights
+//! - `accounts`, `passwords`, `administrators`, `profiles`, `rosters`, `privacy_lists`: the users
+//! - `groups`, `bookmarks`, `pubsub`, `node_access`, `rooms`, `room_config`, `affiliations`, `archive`: the other data
+//! - `scratch`: temporary files
+//! - `renaming`: the rename map, applied to rows and properties
+//! - `inventory`: the values, columns and tables that do not carry over
+//! - `settings`: the matching configuration, and the restrictions that are stored
 
 mod access;
 mod accounts;
@@ -164,7 +162,8 @@ pub fn import(importer: &mut Importer, source: &Source, installation: &dyn Insta
 }
 
 impl Import<'_> {
-    /// Calls `each` for every row of a table, if the table exists. A bad row is reported under `kind`, identified by its `key` columns.
+    /// Calls `each` for every row of a table, if the table exists. A bad row is reported under `kind`, identified by
+    /// its `key` columns.
     fn for_each_row(
         &mut self,
         table: &str,

@@ -59,8 +59,8 @@ impl NodeMembers {
     }
 }
 
-/// The publisher of an item or the creator of a node. `None` if the name no longer belongs to that person, because its next owner could
-/// change or erase the data.
+/// The publisher of an item or the creator of a node. `None` if the name no longer belongs to that person, because its
+/// next owner could change or erase the data.
 pub(super) fn author(context: &mut Context<'_>, address: &str) -> Result<Option<BareJid>> {
     let address = address.split('/').next().unwrap_or_default();
     if let Ok(jid) = xml::parse_jid(address).map(|jid| jid.to_bare())
@@ -117,7 +117,8 @@ fn adapt_affiliations(node: &mut NodeSnapshot, owner: &BareJid, report: &mut Rep
     }
 }
 
-/// Openfire shows a vCard's photo to everyone. Vesta shows it to those who may read the avatar, so an avatar with that image is opened.
+/// Openfire shows a vCard's photo to everyone. Vesta shows it to those who may read the avatar, so an avatar with that
+/// image is opened.
 pub(super) fn open_public_avatar(context: &mut Context<'_>, owner: &BareJid, nodes: &mut [NodeSnapshot]) {
     let Some(photo) = context.photo_digests.get(owner) else { return };
     let images = nodes.iter().filter(|node| node.name == AVATAR_DATA_NODE).flat_map(|node| &node.items);

@@ -1,4 +1,5 @@
-//! Finds out which of Openfire's tables were in use. A provider class can replace each of them, and the table then keeps its stale rows.
+//! Finds out which of Openfire's tables were in use. A provider class can replace each of them, and the table then
+//! keeps its stale rows.
 
 use std::collections::BTreeSet;
 
@@ -142,7 +143,8 @@ impl Providers {
         self.all().any(|it| it == provider)
     }
 
-    /// Whether Openfire asks `provider` about this user. `is_administrator` is `None` if the administrators are unknown.
+    /// Whether Openfire asks `provider` about this user. `is_administrator` is `None` if the administrators are
+    /// unknown.
     pub(super) fn uses_for(&self, provider: Provider, username: &str, is_administrator: Option<bool>) -> bool {
         if let Some((_, only)) = self.overrides.iter().find(|(users, _)| users.contains(username)) {
             return *only == provider;

@@ -43,7 +43,8 @@ const PAYLOAD_BYTES_MAX: i64 = 256 << 10;
 
 type Options = Vec<(&'static str, String)>;
 
-/// A pubsub node without its items. Nodes with equal options share one copy of them, because all nodes are in memory at once.
+/// A pubsub node without its items. Nodes with equal options share one copy of them, because all nodes are in memory at
+/// once.
 struct Node {
     name: Box<str>,
     created_at: Timestamp,
@@ -51,8 +52,8 @@ struct Node {
     members: Option<Box<NodeMembers>>,
 }
 
-/// Identifies the account or service entity that will store a node: an account for its PEP nodes, or one entity per node of the pubsub
-/// service.
+/// Identifies the account or service entity that will store a node: an account for its PEP nodes, or one entity per
+/// node of the pubsub service.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct OwnerKey {
     service: String,

@@ -1,4 +1,5 @@
-//! Imports persistent rooms and retired room names. A room is stored last, because its bans and its history can change its configuration.
+//! Imports persistent rooms and retired room names. A room is stored last, because its bans and its history can change
+//! its configuration.
 
 use std::collections::BTreeMap;
 
@@ -147,7 +148,8 @@ impl Room {
     pub(super) fn save(&mut self, importer: &mut Importer) -> Result<()> {
         let jid = self.stored.jid.clone();
         let secret = importer.room_secret(&jid);
-        // Vesta's own lock is for new rooms, and destroys a room once it is empty. A password closes the room without that risk.
+        // Vesta's own lock is for new rooms, and destroys a room once it is empty. A password closes the room without
+        // that risk.
         if let Some(cause) = self.closing_cause {
             let suffix = format!("-closed-{:032x}", digest128(&[secret.as_bytes(), b"closed room"]));
             let old = self.form.value(PASSWORD_FIELD).unwrap_or_default();

@@ -1,5 +1,5 @@
-//! Openfire's tables as rows of text. Names are in lower case. Columns are found by name, because their order depends on the upgrades
-//! that a database has had.
+//! Openfire's tables as rows of text. Names are in lower case. Columns are found by name, because their order depends
+//! on the upgrades that a database has had.
 
 use std::borrow::Cow;
 

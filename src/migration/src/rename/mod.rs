@@ -1,10 +1,9 @@
 //! Gives accounts and rooms new names during an import.
 //!
-//! | file | subject |
-//! |---|---|
-//! | `map` | the file that `--rename-map` names |
-//! | `plan` | a first pass over the input, which finds the affected addresses and refuses a map that would merge two of them |
-//! | `references` | addresses in text and XML |
+//! - `map`: the file that `--rename-map` names
+//! - `plan`: a first pass over the input, which finds the affected addresses and refuses a map that would merge two of
+//!   them
+//! - `references`: addresses in text and XML
 
 mod map;
 mod plan;

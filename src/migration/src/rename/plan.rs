@@ -1,4 +1,5 @@
-//! Finds the addresses that a rename map affects, and refuses a map that would give one party's data or rights to another.
+//! Finds the addresses that a rename map affects, and refuses a map that would give one party's data or rights to
+//! another.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -14,7 +15,8 @@ use super::map::{Entry, RenameMap, fold, fold_domain};
 use crate::{Error, Importer, Notice, Result};
 
 const KIND: &str = "renames";
-/// A renamed account or room has a hash of its old address under this key. A later import can thus tell it from a namesake.
+/// A renamed account or room has a hash of its old address under this key. A later import can thus tell it from a
+/// namesake.
 const ORIGIN_KEY: &str = "imported-from";
 
 /// An address in the input, which the address rules may refuse.
@@ -63,7 +65,8 @@ impl Survey {
         new_name
     }
 
-    /// A name applies at the input's own domains. An address also applies at their subdomains, and never at another server.
+    /// A name applies at the input's own domains. An address also applies at their subdomains, and never at another
+    /// server.
     fn entry_for(&self, address: &Address) -> Option<&Entry> {
         let is_own = self.own_domains.contains(&address.domain);
         let is_service = address.domain.split_once('.').is_some_and(|(_, parent)| self.own_domains.contains(parent));
@@ -79,7 +82,8 @@ pub(crate) struct Plan {
     old_by_new: BTreeMap<Address, Address>,
 }
 
-/// Looks up new names. Both passes over the input use the same calls, so the first sees every address that the second can change.
+/// Looks up new names. Both passes over the input use the same calls, so the first sees every address that the second
+/// can change.
 #[derive(Clone, Default)]
 pub(crate) enum Renames {
     #[default]
@@ -154,7 +158,8 @@ fn refusal(line: usize, reason: impl Display) -> Error {
 }
 
 impl Importer {
-    /// Checks and reports the renames, and sets `self.renames`. If there is a map, `read_input` must look up every address of the input.
+    /// Checks and reports the renames, and sets `self.renames`. If there is a map, `read_input` must look up every
+    /// address of the input.
     pub(crate) fn plan_renames(&mut self, read_input: impl FnOnce(&Renames) -> Result<()>) -> Result<()> {
         let Some(map) = self.rename_map.take() else { return Ok(()) };
         let new_names = map.entries.values().map(|it| it.new_name.clone()).collect();

@@ -27,8 +27,8 @@ pub(super) enum Column {
     ObjectClass,
 }
 
-/// The headings of each column, in lower case and without punctuation. If a file has several for one column, the earlier row wins, and two
-/// from the same row are ambiguous.
+/// The headings of each column, in lower case and without punctuation. If a file has several for one column, the
+/// earlier row wins, and two from the same row are ambiguous.
 const HEADINGS: &[(Column, &str)] = &[
     (Column::Account, "username user account jid login"),
     (Column::Account, "samaccountname prewindows2000logonname userlogonnameprewindows2000"),
@@ -84,7 +84,8 @@ pub(super) struct Heading {
 
 impl Heading {
     pub(super) fn new(text: &str) -> Self {
-        // Entra ID writes `User name [userPrincipalName] Required`, Google `Password [Required]`, and Okta `user.login`.
+        // Entra ID writes `User name [userPrincipalName] Required`, Google `Password [Required]`, and Okta
+        // `user.login`.
         let (label, rest) = text.trim().split_once('[').unwrap_or((text.trim(), ""));
         let attribute = normalize(rest.split(']').next().unwrap_or_default());
         let key = match label.split_once('.') {

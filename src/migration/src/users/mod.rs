@@ -58,7 +58,8 @@ fn read_renamed(
     Ok(users)
 }
 
-/// Imports a file into the database. With `overwrite`, an existing account gets the new password and profile, and keeps the rest.
+/// Imports a file into the database. With `overwrite`, an existing account gets the new password and profile, and keeps
+/// the rest.
 pub fn import(
     importer: &mut Importer,
     bytes: &[u8],

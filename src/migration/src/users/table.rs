@@ -27,7 +27,8 @@ impl Row<'_> {
         self.header.headings.iter().zip(self.cells.iter().map(|cell| cell.text.trim()))
     }
 
-    /// The heading of a field whose line break is a mistake. A name may have one, unless it spans what would be a whole row.
+    /// The heading of a field whose line break is a mistake. A name may have one, unless it spans what would be a whole
+    /// row.
     fn misplaced_line_break(&self) -> Option<&str> {
         let Header { headings, separator, .. } = self.header;
         // In prose, a space follows a comma.

@@ -12,7 +12,8 @@ pub(super) const NS_PIE_SCRAM: &str = "urn:xmpp:pie:0#scram";
 /// The maximum SCRAM iteration count. With more, each wrong PLAIN password would keep a core busy for seconds.
 pub(crate) const ITERATIONS_MAX: u32 = 1_000_000;
 
-/// Builds a `<scram-credentials/>` element. With `encodes_twice`, values are base64-encoded twice, as ejabberd 23.01 expects.
+/// Builds a `<scram-credentials/>` element. With `encodes_twice`, values are base64-encoded twice, as ejabberd 23.01
+/// expects.
 pub(super) fn to_element(hash: Hash, verifier: &Verifier, encodes_twice: bool) -> Element {
     let encode = |bytes: &[u8]| {
         if encodes_twice { encode_base64(encode_base64(bytes).as_bytes()) } else { encode_base64(bytes) }
@@ -47,8 +48,8 @@ pub(super) fn from_element(element: &Element) -> Result<(Hash, Verifier), SkipRe
     Ok((hash, verifier))
 }
 
-/// Parses a verifier from the salt, StoredKey and ServerKey in base64. ejabberd 23.01 encodes all three twice, which is detected from the
-/// key length.
+/// Parses a verifier from the salt, StoredKey and ServerKey in base64. ejabberd 23.01 encodes all three twice, which is
+/// detected from the key length.
 pub(crate) fn parse_verifier(hash: Hash, iterations: &str, encoded: [&str; 3]) -> Result<Verifier, SkipReason> {
     let decode = |text: &str| decode_base64(&text.split_whitespace().collect::<String>()).unwrap_or_default();
     let mut fields = encoded.map(decode);

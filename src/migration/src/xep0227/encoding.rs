@@ -1,4 +1,5 @@
-//! Converts an XML file to UTF-8 while it is read, and repairs the characters that exporters write although XML forbids them.
+//! Converts an XML file to UTF-8 while it is read, and repairs the characters that exporters write although XML forbids
+//! them.
 
 use std::borrow::Cow;
 use std::io::{self, BufRead, Read};
@@ -137,8 +138,8 @@ impl<R: Read> Read for Utf8Input<R> {
     }
 }
 
-/// Joins references to surrogate pairs, which Java writes for emoji. Replaces forbidden characters with U+FFFD, and then sets
-/// `has_replaced`. `xml` must have no CDATA sections.
+/// Joins references to surrogate pairs, which Java writes for emoji. Replaces forbidden characters with U+FFFD, and
+/// then sets `has_replaced`. `xml` must have no CDATA sections.
 pub(super) fn repair_characters<'a>(xml: &'a str, has_replaced: &mut bool) -> Cow<'a, str> {
     let is_allowed = |it: &char| matches!(it, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..);
     SUSPECT_CHARACTERS.replace_all(xml, |found: &Captures<'_>| {

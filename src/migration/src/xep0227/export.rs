@@ -193,8 +193,8 @@ impl Exporter<'_> {
         })
     }
 
-    /// Builds the credentials and `<account/>`. A locked account's credentials go inside `<account/>`, so that other servers do not unlock
-    /// it.
+    /// Builds the credentials and `<account/>`. A locked account's credentials go inside `<account/>`, so that other
+    /// servers do not unlock it.
     fn account_elements(&self, account: &BareJid) -> Result<Vec<Element>> {
         let user = self.runtime.block_on(self.store.user(account))?;
         let user = user.ok_or_else(|| Error::Input(format!("there is no account {account}")))?;
@@ -218,7 +218,8 @@ impl Exporter<'_> {
         })
     }
 
-    /// Builds the account's `<scram-credentials/>` elements. SHA-1 comes first, because ejabberd reads only the first element.
+    /// Builds the account's `<scram-credentials/>` elements. SHA-1 comes first, because ejabberd reads only the first
+    /// element.
     fn credential_elements(&self, account: &BareJid) -> Result<Vec<Element>> {
         // An account that a provider took over in release 0.1.1 still has its former verifiers.
         if self.runtime.block_on(self.store.access(account))?.is_some_and(|it| it.is_external()) {

@@ -1,4 +1,5 @@
-//! Follows `<xi:include/>` among the children of `<server-data/>`, `<host/>` and `<user/>` (XEP-0227 §5). Deeper ones are users' data.
+//! Follows `<xi:include/>` among the children of `<server-data/>`, `<host/>` and `<user/>` (XEP-0227 §5). Deeper ones
+//! are users' data.
 
 use std::collections::HashSet;
 use std::path::{Component, Path, PathBuf};

@@ -91,7 +91,8 @@ impl MessageList {
         self.entry(import.importer, message, element.attribute("id"), time)
     }
 
-    /// The time in the most reliable of `parent`'s delays. Among equals that is the last, which the exporting server has added.
+    /// The time in the most reliable of `parent`'s delays. Among equals that is the last, which the exporting server
+    /// has added.
     fn time_in(&self, importer: &Importer, parent: &Element) -> Reading {
         let delays = parent.children().filter(|child| is_delay(child));
         let best = delays

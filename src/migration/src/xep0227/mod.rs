@@ -1,10 +1,11 @@
 //! XEP-0227: Portable Import/Export Format (version 1.1).
 //!
-//! The format covers accounts only. Vesta adds these elements in the namespace [`NS_VESTA`], where ejabberd and Prosody ignore them:
+//! The format covers accounts only. Vesta adds these elements in the namespace [`NS_VESTA`], where ejabberd and Prosody
+//! ignore them:
 //!
 //! | element | in | content |
 //! |---|---|---|
-//! | `<account/>` | `<user/>` | the time of creation, the lock, the role, the properties, and a locked account's credentials |
+//! | `<account/>` | `<user/>` | creation time, lock, role, properties, and a locked account's credentials |
 //! | `<value/>` | `<user/>`, `<entity/>` | a module's value, as stored |
 //! | `<alternative/>` | `<scram-credentials/>` | the keys of another form of the password |
 //! | `<services/>` | `<server-data/>` | a host's rooms, groups and pubsub nodes, each an `<entity/>` |

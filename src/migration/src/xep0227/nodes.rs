@@ -42,7 +42,8 @@ fn time_of(element: &Element) -> Option<Timestamp> {
     element.attribute_namespaced(NS_VESTA, "time")?.parse().ok().map(Timestamp)
 }
 
-/// Adds the content of a `<pubsub/>` element, either configuration or items, to `nodes`. The caller reports unknown elements.
+/// Adds the content of a `<pubsub/>` element, either configuration or items, to `nodes`. The caller reports unknown
+/// elements.
 pub(super) fn read(
     pubsub: &Element,
     account: &BareJid,

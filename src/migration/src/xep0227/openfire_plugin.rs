@@ -1,4 +1,5 @@
-//! Imports the own format of Openfire's User Import Export plug-in, and reports what the plug-in leaves out of both its formats.
+//! Imports the own format of Openfire's User Import Export plug-in, and reports what the plug-in leaves out of both its
+//! formats.
 
 use vesta_xmpp::{BareJid, Element, ns};
 

@@ -102,7 +102,8 @@ impl Reader {
         self.open_elements.iter().filter_map(|it| it.base.as_deref())
     }
 
-    /// Reads one XML parser event, and appends it to `copy`. Returns by how much the depth has changed, or `None` at the end of the file.
+    /// Reads one XML parser event, and appends it to `copy`. Returns by how much the depth has changed, or `None` at
+    /// the end of the file.
     fn read_event(&mut self, copy: &mut String) -> Result<Option<isize>> {
         self.buffer.clear();
         let outcome = match self.xml.read_event_into(&mut self.buffer) {
@@ -145,7 +146,8 @@ impl Reader {
         }
     }
 
-    /// Enters the next child of the current element, and returns it without content. Returns `None` if the current element has ended.
+    /// Enters the next child of the current element, and returns it without content. Returns `None` if the current
+    /// element has ended.
     pub(super) fn next_child(&mut self) -> Result<Option<Element>> {
         self.enter_child()?.transpose().map_err(|reason| self.error(reason))
     }
@@ -178,8 +180,8 @@ impl Reader {
         Ok(Some(start_element))
     }
 
-    /// Reads the rest of the element that was just entered. The outer error is fatal. The inner error means that only this element is
-    /// invalid.
+    /// Reads the rest of the element that was just entered. The outer error is fatal. The inner error means that only
+    /// this element is invalid.
     pub(super) fn read_element(&mut self) -> Result<Result<Element, String>> {
         let mut text = self.open_elements.last().map(|it| format!("<{}>", it.start_tag)).unwrap_or_default();
         let mut depth = 1;

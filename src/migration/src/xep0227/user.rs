@@ -130,7 +130,8 @@ impl PendingUser {
                 return Ok(None);
             }
         };
-        // Reuse the interrupted run's time, so that messages without a timestamp get the same ids even if the file was edited since.
+        // Reuse the interrupted run's time, so that messages without a timestamp get the same ids even if the file was
+        // edited since.
         let default_time = importer.previous_creation_time(&account).unwrap_or(file_time);
         if !importer.create_account_or_entity("accounts", &account, account.as_str(), default_time)? {
             return Ok(None);

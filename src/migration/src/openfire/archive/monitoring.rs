@@ -50,7 +50,8 @@ pub(super) fn continue_archiving(import: &mut Import<'_>, rooms: &mut Rooms) -> 
     Ok(())
 }
 
-/// The ids of the conversations that took place in none of the imported rooms. The plug-in records room ids from its schema 9.
+/// The ids of the conversations that took place in none of the imported rooms. The plug-in records room ids from its
+/// schema 9.
 pub(super) fn conversations_of_other_rooms(import: &mut Import<'_>, rooms: &Rooms) -> Result<HashSet<i64>> {
     let mut conversations = HashSet::new();
     import.for_each_row("ofconversation", "conversations", &["conversationid"], |_, row| {

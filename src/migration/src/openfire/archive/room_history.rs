@@ -1,7 +1,7 @@
 //! Merges the rooms' own logs with the Monitoring plug-in's archive, message by message.
 //!
-//! Sorting by text, room and time brings the two copies of a message together. Each logged message then cancels at most one of the
-//! plug-in's, so a text that was sent twice stays twice.
+//! Sorting by text, room and time brings the two copies of a message together. Each logged message then cancels at most
+//! one of the plug-in's, so a text that was sent twice stays twice.
 
 use std::collections::HashSet;
 

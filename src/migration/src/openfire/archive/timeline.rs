@@ -1,4 +1,5 @@
-//! Numbers and stores messages. Openfire's own numbers can be missing or repeated, so they only order the messages of one millisecond.
+//! Numbers and stores messages. Openfire's own numbers can be missing or repeated, so they only order the messages of
+//! one millisecond.
 
 use serde::{Deserialize, Serialize};
 use vesta_engine::Timestamp;
@@ -39,7 +40,8 @@ pub(super) enum List {
     Room,
 }
 
-/// A validated message that lacks only its id. Entries sort by all their fields, so a resumed import assigns the same ids.
+/// A validated message that lacks only its id. Entries sort by all their fields, so a resumed import assigns the same
+/// ids.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Entry {
     pub(super) owner: String,

@@ -31,7 +31,8 @@ impl CodePage {
         Self { name, bytes: upper_half.chars().zip(128..=255).collect() }
     }
 
-    /// Finds a code page in which all of the text is valid UTF-8. Undamaged text practically never is, unless it is ASCII.
+    /// Finds a code page in which all of the text is valid UTF-8. Undamaged text practically never is, unless it is
+    /// ASCII.
     pub fn detect(text: impl BufRead) -> io::Result<Option<Self>> {
         let upper_half = Vec::from_iter(128..=255);
         let mut candidates = Vec::from(DOS_CODE_PAGES.map(|(name, characters)| Self::new(name, characters)));

@@ -1,4 +1,5 @@
-//! Opens one file of a dump. Pipes, gzip and UTF-16 are converted into an unnamed temporary file, because the import seeks.
+//! Opens one file of a dump. Pipes, gzip and UTF-16 are converted into an unnamed temporary file, because the import
+//! seeks.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, SeekFrom, Write};

@@ -1,11 +1,11 @@
-//! The column orders that Openfire's tables have had, for dumps that name no columns. An upgrade appends columns that a fresh
-//! installation has in the middle, so only the values can tell the orders apart.
+//! The column orders that Openfire's tables have had, for dumps that name no columns. An upgrade appends columns that a
+//! fresh installation has in the middle, so only the values can tell the orders apart.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::LazyLock;
 
-/// One order on each line, up to schema 40 and the Monitoring plug-in's schema 10. Older versions end at a `|`. A suffix gives a
-/// column's [`Shape`], and `ROOM` stands for [`ROOM_COLUMNS`].
+/// One order on each line, up to schema 40 and the Monitoring plug-in's schema 10. Older versions end at a `|`. A
+/// suffix gives a column's [`Shape`], and `ROOM` stands for [`ROOM_COLUMNS`].
 const ORDERS: &str = "\
 ofuser username:user storedkey:key serverkey:key salt iterations:int? plainpassword encryptedpassword:hex name email creationdate:int modificationdate:int
 ofuser username:user plainpassword encryptedpassword:hex name email creationdate:int modificationdate:int | storedkey:key serverkey:key salt iterations:int?
@@ -139,7 +139,8 @@ impl Evidence {
         *self.0.entry(fitting.map(|(index, _)| index).collect()).or_default() += 1;
     }
 
-    /// The only layout that no row speaks against. A minority of rows may fit no layout, because real tables have damaged rows.
+    /// The only layout that no row speaks against. A minority of rows may fit no layout, because real tables have
+    /// damaged rows.
     pub fn layout(&self, table: &str) -> Option<&'static Layout> {
         let misfits = self.0.get(&Vec::new()).copied().unwrap_or(0);
         let is_possible = |index: &usize| self.0.keys().all(|fitting| fitting.is_empty() || fitting.contains(index));

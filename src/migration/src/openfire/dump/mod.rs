@@ -1,14 +1,14 @@
-//! Reads Openfire's tables from files: an SQL dump, the script of a stopped embedded database (HSQLDB), or one file for each table.
+//! Reads Openfire's tables from files: an SQL dump, the script of a stopped embedded database (HSQLDB), or one file for
+//! each table.
 //!
 //! A first pass indexes the position of each table's rows. Each table is then read from those positions.
 //!
-//! | file | subject |
-//! |---|---|
-//! | `location` | which files, and which database in them |
-//! | `input`, `code_pages`, `formats` | compression and encodings; advice for other formats |
-//! | `syntax` | statements and rows |
-//! | `index`, `layouts`, `checks`, `csv_checks` | the first pass; columns that a dump does not name; what is refused or reported |
-//! | `lobs`, `grouping` | HSQLDB's large objects; rows in another order than the dump's |
+//! - `location`: which files, and which database in them
+//! - `input`, `code_pages`, `formats`: compression and encodings; advice for other formats
+//! - `syntax`: statements and rows
+//! - `index`, `layouts`, `checks`, `csv_checks`: the first pass; columns that a dump does not name; what is refused or
+//!   reported
+//! - `lobs`, `grouping`: HSQLDB's large objects; rows in another order than the dump's
 
 mod checks;
 mod code_pages;

@@ -1,4 +1,5 @@
-//! Openfire's properties from the table `ofProperty` and its XML files, decrypted. Reading a property marks it as known.
+//! Openfire's properties from the table `ofProperty` and its XML files, decrypted. Reading a property marks it as
+//! known.
 
 mod unreadable;
 mod xml_file;
@@ -101,7 +102,8 @@ impl Properties {
         self.get(name)?.parse().ok()
     }
 
-    /// The items of a list, which is either in the properties `NAME.00001` and so on, or in one value with commas or spaces.
+    /// The items of a list, which is either in the properties `NAME.00001` and so on, or in one value with commas or
+    /// spaces.
     pub(super) fn list(&self, name: &str) -> Vec<&str> {
         let single = self.get(name);
         let pattern = format!("{name}.*");
@@ -154,7 +156,8 @@ impl Properties {
     }
 }
 
-/// Reads all properties into the context. `openfire.xml` is looked for beside `security.xml`, and in Openfire's directory.
+/// Reads all properties into the context. `openfire.xml` is looked for beside `security.xml`, and in Openfire's
+/// directory.
 pub(super) fn load(
     import: &mut Import<'_>,
     security: &SecurityConfig,

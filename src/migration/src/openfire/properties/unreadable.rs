@@ -1,4 +1,5 @@
-//! Decides what stands in for a property that cannot be decrypted. Openfire's default would often give more access than the real value.
+//! Decides what stands in for a property that cannot be decrypted. Openfire's default would often give more access than
+//! the real value.
 
 use super::matches_any;
 

@@ -112,7 +112,8 @@ fn uses_tls_by_default(plan: &mut Plan<'_>, port: u16) -> bool {
 
 fn configure_filter(plan: &mut Plan<'_>, properties: &Properties, property: &str, key: &str) {
     let Some(text) = properties.get(property) else { return };
-    // Openfire puts the text into a conjunction, so it may be a row of filters. `{0}` stands for the name that is looked up.
+    // Openfire puts the text into a conjunction, so it may be a row of filters. `{0}` stands for the name that is
+    // looked up.
     let text = text.replace("{0}", "*").replace("**", "*");
     let forms = [text.clone(), format!("({text})"), format!("(&{text})")];
     let filter = forms.into_iter().find(|it| it.starts_with('(') && ldap3::parse_filter(it).is_ok());

@@ -1,11 +1,10 @@
 //! Maps Openfire's properties to Vesta's settings. A property that is not set has Openfire's default.
 //!
-//! | file | subject |
-//! |---|---|
-//! | `configuration` | the file that the import prints or writes |
-//! | `limit`, `plan` | restrictions, and how they are merged into an installation's run-time settings |
-//! | `networks`, `listeners`, `login`, `ldap`, `features`, `filter`, `services`, `room_defaults`, `peers` | the properties that carry over, by subject |
-//! | `leftovers` | the report on all others |
+//! - `configuration`: the file that the import prints or writes
+//! - `limit`, `plan`: restrictions, and how they are merged into an installation's run-time settings
+//! - `networks`, `listeners`, `login`, `ldap`, `features`, `filter`, `services`, `room_defaults`, `peers`: the
+//!   properties that carry over, by subject
+//! - `leftovers`: the report on all others
 
 mod configuration;
 mod features;
@@ -31,8 +30,8 @@ use super::Import;
 use super::group_tables::Groups;
 use crate::Result;
 
-/// Maps the settings that depend on no data, and stores their restrictions. This precedes the accounts, so that neither a running
-/// server nor an interrupted import has them without the restrictions.
+/// Maps the settings that depend on no data, and stores their restrictions. This precedes the accounts, so that neither
+/// a running server nor an interrupted import has them without the restrictions.
 pub(super) fn begin<'a>(import: &mut Import<'_>, installation: &'a dyn Installation) -> Result<Plan<'a>> {
     let schema_version = schema_version(import)?;
     let context = &import.context;

@@ -79,7 +79,8 @@ pub(super) fn configure_federation(plan: &mut Plan<'_>, import: &mut Import<'_>)
     if !blocked.is_empty() {
         plan.restrict("federation.deny", Limit::Block(blocked.clone()), PERMISSION);
         if plan.has_other_domains {
-            // This list also applies within the domain, where an entry that covers the domain would block every message.
+            // This list also applies within the domain, where an entry that covers the domain would block every
+            // message.
             blocked.retain(|parent| !is_subdomain(&plan.domain, parent));
             plan.restrict("modules.access_lists.blocked", Limit::Block(blocked), PERMISSION);
         }

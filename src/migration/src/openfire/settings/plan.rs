@@ -1,5 +1,5 @@
-//! Collects the settings of an import. All go into the configuration file. Restrictions are also stored as run-time settings, so that
-//! they hold with any other file.
+//! Collects the settings of an import. All go into the configuration file. Restrictions are also stored as run-time
+//! settings, so that they hold with any other file.
 
 use std::fmt::Display;
 
@@ -136,7 +136,8 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Carries over a list of those who have a right. It is stored only if that `is_safe` for the existing installation.
+    /// Carries over a list of those who have a right. It is stored only if that `is_safe` for the existing
+    /// installation.
     pub(super) fn grant(&mut self, key: &'static str, holders: Vec<String>, is_safe: bool, property: &str) {
         if holders.is_empty() {
             return;

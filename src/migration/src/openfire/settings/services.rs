@@ -1,4 +1,5 @@
-//! Who may create and administer rooms and pubsub nodes. Vesta's room services share their settings, so the strictest service decides.
+//! Who may create and administer rooms and pubsub nodes. Vesta's room services share their settings, so the strictest
+//! service decides.
 
 use std::collections::{BTreeMap, BTreeSet};
 

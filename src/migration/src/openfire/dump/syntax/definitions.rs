@@ -37,7 +37,8 @@ pub struct Definition {
     pub is_cached: bool,
 }
 
-/// Reads the rest of a statement, split at the commas that are inside `depth` parentheses. Omits symbols and deeper tokens.
+/// Reads the rest of a statement, split at the commas that are inside `depth` parentheses. Omits symbols and deeper
+/// tokens.
 pub(super) fn read_clauses(lexer: &mut Lexer<impl BufRead>, depth: usize) -> io::Result<Vec<Clause>> {
     let mut clauses = Vec::new();
     let mut clause = Clause::new();

@@ -1,5 +1,5 @@
-//! Reads the rows of PostgreSQL's `COPY` and of CSV files. The `csv` crate cannot tell `NULL` from `"NULL"`, and accepts a file that
-//! ends inside quotes.
+//! Reads the rows of PostgreSQL's `COPY` and of CSV files. The `csv` crate cannot tell `NULL` from `"NULL"`, and
+//! accepts a file that ends inside quotes.
 
 use std::io::{self, BufRead};
 

@@ -1,4 +1,5 @@
-//! Splits SQL into tokens. It never reads ahead of the token that was asked for, because a statement can change how the next is read.
+//! Splits SQL into tokens. It never reads ahead of the token that was asked for, because a statement can change how the
+//! next is read.
 
 use std::io::{self, BufRead};
 
@@ -47,7 +48,8 @@ fn word_length(text: &[u8]) -> usize {
     text.len()
 }
 
-/// Refuses the spaces that web pages and word processors put into SQL. They hide keywords, and may be in the values too.
+/// Refuses the spaces that web pages and word processors put into SQL. They hide keywords, and may be in the values
+/// too.
 fn check_word(word: &[u8]) -> io::Result<()> {
     if word.is_ascii() {
         return Ok(());

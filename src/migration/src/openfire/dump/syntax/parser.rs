@@ -36,7 +36,8 @@ enum Rows {
     Csv { separator: u8 },
 }
 
-/// The part between `INSERT` and the rows. Most dumps repeat it for each row, and comparing it is faster than parsing it.
+/// The part between `INSERT` and the rows. Most dumps repeat it for each row, and comparing it is faster than parsing
+/// it.
 struct InsertHeader {
     text: Vec<u8>,
     name: TableName,

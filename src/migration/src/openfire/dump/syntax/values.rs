@@ -29,7 +29,8 @@ pub(super) fn read_row(lexer: &mut Lexer<impl BufRead>, record: &mut Record) -> 
     Ok(())
 }
 
-/// Appends an expression's value to `text`. Like the functions below, it returns false if it does not understand the expression.
+/// Appends an expression's value to `text`. Like the functions below, it returns false if it does not understand the
+/// expression.
 fn read_expression(lexer: &mut Lexer<impl BufRead>, text: &mut Vec<u8>) -> io::Result<bool> {
     while lexer.depth < DEPTH_MAX && read_term(lexer, text)? {
         check_size(text.len())?;
