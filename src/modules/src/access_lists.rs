@@ -1,4 +1,5 @@
-//! A domain's lists of blocked and allowed addresses. They apply to messages, subscription requests, and its rooms and other services.
+//! A domain's lists of blocked and allowed addresses. They apply to messages, subscription requests, and its rooms and
+//! other services.
 
 use std::sync::Arc;
 

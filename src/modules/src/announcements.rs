@@ -17,7 +17,8 @@ use crate::xep0012_last_activity;
 
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "messages", "announcements", 1)]);
 
-/// The store key for the hash of the last message of the day that the account received. If it exists, the account has been welcomed.
+/// The store key for the hash of the last message of the day that the account received. If it exists, the account has
+/// been welcomed.
 const LAST_MOTD_KEY: &str = "announced";
 
 /// Key `announcements`.

@@ -17,7 +17,8 @@ const STALE_BATCH_SIZE: u32 = 128;
 const ROW_BATCH_SIZE_MAX: usize = 4_096;
 /// With a name, a sort key must fit into an entry of PostgreSQL's index.
 const SORT_KEY_CHARS_MAX: usize = 128;
-/// The store examines entries in proportion to a batch's size before it uses the substring index, so a search starts small.
+/// The store examines entries in proportion to a batch's size before it uses the substring index, so a search starts
+/// small.
 const FIRST_SEARCH_BATCH_SIZE: usize = 64;
 /// In a large catalog, the catalog's size stands in for a higher number of matches.
 const COUNTED_MATCHES_MAX: usize = 150;
@@ -71,8 +72,8 @@ pub(crate) fn listing_query(listing: &Listing, order: usize) -> CatalogQuery {
     CatalogQuery { order, descending: listing.descending, bound: None, words, searches_domain, limit: usize::MAX }
 }
 
-/// The query whose rows are counted for a total. If they reach its limit, the total is the catalog's `size`. Unlike an estimate, that
-/// upper bound makes no caller stop paging early.
+/// The query whose rows are counted for a total. If they reach its limit, the total is the catalog's `size`. Unlike an
+/// estimate, that upper bound makes no caller stop paging early.
 pub(crate) fn counting_query(query: &CatalogQuery, size: u64) -> CatalogQuery {
     let limit = if size <= EXACT_TOTAL_MAX { usize::MAX } else { COUNTED_MATCHES_MAX + 1 };
     CatalogQuery { bound: None, descending: false, limit, ..query.clone() }
@@ -172,7 +173,8 @@ impl Catalog {
         Ok(size)
     }
 
-    /// The page that a command requests. A cursor is the position of the page's first row, in hexadecimal if the list is sorted by a field.
+    /// The page that a command requests. A cursor is the position of the page's first row, in hexadecimal if the list
+    /// is sorted by a field.
     pub(crate) async fn page(
         &self,
         store: &dyn Store,

@@ -1,5 +1,5 @@
-//! Tests that a stanza's memory use and output are proportional to its size on every path (threat T2). `docs/operators/moderation/limits.md` states
-//! the factors.
+//! Tests that a stanza's memory use and output are proportional to its size on every path (threat T2).
+//! `docs/operators/moderation/limits.md` states the factors.
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
@@ -22,7 +22,8 @@ struct StanzaShape {
     children: String,
 }
 
-/// Generates the most expensive content for its size: tiny elements in long namespaces, and characters that must be escaped.
+/// Generates the most expensive content for its size: tiny elements in long namespaces, and characters that must be
+/// escaped.
 fn expensive_shapes() -> impl Strategy<Value = StanzaShape> {
     let units = [
         "<x/>",

@@ -1,4 +1,5 @@
-//! Helpers that several modules share: addresses of service entities such as rooms, stored values, and parts of stanzas.
+//! Helpers that several modules share: addresses of service entities such as rooms, stored values, and parts of
+//! stanzas.
 
 use vesta_engine::hooks::Context;
 use vesta_engine::shard_request::{Encoded, Place};

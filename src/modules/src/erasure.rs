@@ -1,5 +1,5 @@
-//! Helpers for erasing an account from the stored values of other accounts and service entities (such as rooms). Each value's owner makes
-//! the change itself, so that its cache stays consistent.
+//! Helpers for erasing an account from the stored values of other accounts and service entities (such as rooms). Each
+//! value's owner makes the change itself, so that its cache stays consistent.
 
 use vesta_engine::DomainKind;
 use vesta_engine::shard_request::ShardRequest;
@@ -9,7 +9,8 @@ use vesta_xmpp::{BareJid, Element, Jid};
 
 use crate::entity::parse_stored_xml;
 
-/// Builds the request that removes the erased account from a stored value. Returns `None` if the value does not mention the account.
+/// Builds the request that removes the erased account from a stored value. Returns `None` if the value does not mention
+/// the account.
 type Eraser<R> = fn(&Element, &BareJid) -> Option<R>;
 
 /// Whether an attribute holds the account's bare JID, or one of its full JIDs.
@@ -18,7 +19,8 @@ pub(crate) fn refers_to(element: &Element, attribute: &str, account: &BareJid) -
     jid.is_some_and(|jid| jid.bare_str() == account.as_str())
 }
 
-/// Sends `eraser`'s request to each owner of a value under `key` that names the account, in all domains of the given `kind`.
+/// Sends `eraser`'s request to each owner of a value under `key` that names the account, in all domains of the given
+/// `kind`.
 pub(crate) async fn erase_from_values(
     call: &CommandContext,
     erasure: &mut Erasure,

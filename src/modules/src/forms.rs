@@ -1,4 +1,5 @@
-//! The configuration forms of rooms and pubsub nodes, as administrators see them: typed fields, or lines of `NAME=VALUE`.
+//! The configuration forms of rooms and pubsub nodes, as administrators see them: typed fields, or lines of
+//! `NAME=VALUE`.
 
 use std::collections::BTreeMap;
 
@@ -44,7 +45,8 @@ pub(crate) fn parse_setting_lines(form_type: &str, prefix: &str, lines: &[String
     let mut fields = BTreeMap::<String, Vec<&str>>::new();
     for line in lines {
         let Some((name, value)) = line.split_once('=') else {
-            // Quote only the start of a malformed line: the rest may be a password, and the error goes to the audit log.
+            // Quote only the start of a malformed line: the rest may be a password, and the error goes to the audit
+            // log.
             let name = String::from_iter(line.chars().take_while(|it| it.is_alphanumeric() || "_#".contains(*it)));
             return Err(
                 invalid!("form-setting-malformed", "{name:?} is not in the form NAME=VALUE", name).at("settings")

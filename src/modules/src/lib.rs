@@ -1,10 +1,11 @@
 //! The XEP modules, one per file, built on the engine's hooks.
 //!
-//! Each file is self-contained: it states which parts of its specification are implemented and omitted, and holds its configuration and
-//! limits, its [`Manifest`], its handlers and its transcript tests. A module does all its I/O through [`vesta_engine::hooks::Context`].
+//! Each file is self-contained: it states which parts of its specification are implemented and omitted, and holds its
+//! configuration and limits, its [`Manifest`], its handlers and its transcript tests. A module does all its I/O through
+//! [`vesta_engine::hooks::Context`].
 //!
-//! To add a module, add a file or folder named like `xepNNNN_name.rs`, and an entry in the list at the end of this file. Then run
-//! `VESTA_UPDATE=1 tests/run tidy` to update the manual's XEP table and `doap.xml`.
+//! To add a module, add a file or folder named like `xepNNNN_name.rs`, and an entry in the list at the end of this
+//! file. Then run `VESTA_UPDATE=1 tests/run tidy` to update the manual's XEP table and `doap.xml`.
 
 #[macro_use]
 extern crate vesta_management;
@@ -94,7 +95,8 @@ pub use manifest::Manifest;
 use manifest::modules;
 pub use switch::Switch;
 
-/// The modules that `config` enables, in run order. `started_at` is when this process started serving, for uptime queries.
+/// The modules that `config` enables, in run order. `started_at` is when this process started serving, for uptime
+/// queries.
 pub fn enabled_modules(config: &Config, started_at: Timestamp) -> Vec<Arc<dyn Module>> {
     all_with_enabled_flag(config, started_at)
         .into_iter()

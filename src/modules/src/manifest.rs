@@ -2,8 +2,8 @@
 
 use vesta_management::Declarations;
 
-/// A prefix of a module's keys, with their topic, section and rank in the console. A key belongs to its longest prefix. A section is sorted
-/// by rank, and the server's own keys have the ranks 10, 20 and so on.
+/// A prefix of a module's keys, with their topic, section and rank in the console. A key belongs to its longest prefix.
+/// A section is sorted by rank, and the server's own keys have the ranks 10, 20 and so on.
 type SettingsPlace = (&'static str, &'static str, &'static str, usize);
 
 /// A module's settings topics, metrics and administration.
@@ -36,8 +36,8 @@ macro_rules! modules {
         |$config:ident, $started_at:ident| { $($shared:tt)* }
         $($(#[$doc:meta])* $key:ident: $table:ty, $manifest:expr, $is_enabled:expr => $instance:expr;)*
     ) => {
-        /// The configuration of all modules of a virtual host, the table `[modules]`: a table for each, `[modules.offline]` for
-        /// instance. Every module can be switched off with `enabled = false`.
+        /// The configuration of all modules of a virtual host, the table `[modules]`: a table for each,
+        /// `[modules.offline]` for instance. Every module can be switched off with `enabled = false`.
         #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
         #[serde(default, deny_unknown_fields)]
         pub struct Config {

@@ -1,6 +1,8 @@
-//! Limits how many strangers a new account can contact per day, with messages, contact requests, invitations or private messages in rooms.
+//! Limits how many strangers a new account can contact per day, with messages, contact requests, invitations or private
+//! messages in rooms.
 //!
-//! A stranger is anybody who has not written to the account, agreed to be its contact, or been put in a group with it. Each counts once.
+//! A stranger is anybody who has not written to the account, agreed to be its contact, or been put in a group with it.
+//! Each counts once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -12,8 +12,8 @@ use crate::catalog::{counting_query, successor};
 
 /// The maximum number of items in one page.
 const PAGE_ITEMS_MAX: usize = 2_000;
-/// The maximum total size of a page's items. With the `<set/>`, it stays within the 1 MiB that `vesta-client` accepts. A page always has at
-/// least one item.
+/// The maximum total size of a page's items. With the `<set/>`, it stays within the 1 MiB that `vesta-client` accepts.
+/// A page always has at least one item.
 const PAGE_BYTES_MAX: u64 = 1000 * 1024;
 /// The estimated size of one item's XML markup.
 const ITEM_OVERHEAD_BYTES: u64 = 128;
@@ -37,8 +37,8 @@ fn count_fitting<'a>(items: impl Iterator<Item = (&'a str, u64)>) -> usize {
         .count()
 }
 
-/// Selects the page that `query` requests. `describe` returns an item's id and the escaped size of its other content. The `<set/>` is
-/// returned if the request had one, or if the page is not the whole list.
+/// Selects the page that `query` requests. `describe` returns an item's id and the escaped size of its other content.
+/// The `<set/>` is returned if the request had one, or if the page is not the whole list.
 pub(crate) fn select_page<T>(
     query: &Element,
     all: &[T],
@@ -90,8 +90,8 @@ impl CatalogPaging {
         Ok(Self { query, skipped, max, has_set: request.is_some() })
     }
 
-    /// Like [`select_page`], for the rows that `read` finds in a catalog of `size` entries. A long list has no count, as XEP-0059
-    /// allows. `size` cannot stand in for it, because it includes the entries that the client must not see.
+    /// Like [`select_page`], for the rows that `read` finds in a catalog of `size` entries. A long list has no count,
+    /// as XEP-0059 allows. `size` cannot stand in for it, because it includes the entries that the client must not see.
     pub(crate) async fn select<F: Future<Output = Result<Vec<CatalogRow>, StoreError>>>(
         &self,
         size: u64,

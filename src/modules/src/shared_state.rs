@@ -1,5 +1,5 @@
-//! Durable values and leases for connection managers, which have no database. Managers store ACME certificates here, and use a lease to
-//! decide which of them runs a periodic job.
+//! Durable values and leases for connection managers, which have no database. Managers store ACME certificates here,
+//! and use a lease to decide which of them runs a periodic job.
 //!
 //! Each value or lease has its own address at an internal service. Only [`Service::call`] reaches it.
 

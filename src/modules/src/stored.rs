@@ -21,7 +21,8 @@ pub fn put_element(key: &str, element: &Element) -> Change {
     Change::DataPut { key: key.into(), value: element.to_bytes(ns::CLIENT) }
 }
 
-/// Returns the change that stores an account's value from Vesta's own export. Push registrations lose the old server's credential generation.
+/// Returns the change that stores an account's value from Vesta's own export. Push registrations lose the old server's
+/// credential generation.
 pub fn put_exported_value(key: &str, value: Vec<u8>) -> Change {
     let push = (key == crate::xep0357_push::STORAGE_KEY).then(|| Element::parse(&value).ok()).flatten();
     let reset =
@@ -34,8 +35,8 @@ pub fn put_last_activity(at: Timestamp) -> Change {
     Change::DataPut { key: xep0012_last_activity::STORAGE_KEY.into(), value: at.0.to_string().into() }
 }
 
-/// Stores an account's PEP nodes, with the bookmarks in both the legacy and the XEP-0402 form. Also returns the nodes that had an invalid
-/// option.
+/// Stores an account's PEP nodes, with the bookmarks in both the legacy and the XEP-0402 form. Also returns the nodes
+/// that had an invalid option.
 ///
 /// An account without nodes needs no call: the server converts its private XML and vCard at their first use.
 pub fn put_pep_nodes(
@@ -72,7 +73,8 @@ pub fn put_pep_nodes(
     )
 }
 
-/// Returns the changes that store a pubsub service's node under the address `entity`, and whether the node had an invalid option.
+/// Returns the changes that store a pubsub service's node under the address `entity`, and whether the node had an
+/// invalid option.
 pub fn put_service_node(entity: &BareJid, node: NodeSnapshot) -> (Vec<Change>, bool) {
     let profile =
         ServiceProfile { limits: Limits::default(), is_pep: false, administrators: Vec::new(), presets: Vec::new() };

@@ -1,7 +1,8 @@
 //! An optional policy against messages from strangers.
 //!
-//! A sender is known if it is in the recipient's roster or groups, has been sent directed presence, has an archived conversation with the
-//! recipient, or is at an allowed domain. Subscription requests still arrive, so that strangers can become contacts.
+//! A sender is known if it is in the recipient's roster or groups, has been sent directed presence, has an archived
+//! conversation with the recipient, or is at an allowed domain. Subscription requests still arrive, so that strangers
+//! can become contacts.
 
 use std::sync::Arc;
 
@@ -54,7 +55,8 @@ impl Module for StrangerFilter {
     }
 }
 
-/// Whether the account has an archived conversation with `peer`. With `author`, one of the newest messages must be theirs.
+/// Whether the account has an archived conversation with `peer`. With `author`, one of the newest messages must be
+/// theirs.
 pub(crate) async fn has_conversation(
     context: &Context<'_>,
     peer: &Jid,

@@ -1,6 +1,7 @@
 //! Checks that the module list, the source files, the manual's XEP table and `doap.xml` agree.
 //!
-//! `VESTA_UPDATE=1 tests/run tidy` rewrites the generated files. Without the variable, an outdated or missing file fails its test.
+//! `VESTA_UPDATE=1 tests/run tidy` rewrites the generated files. Without the variable, an outdated or missing file
+//! fails its test.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -68,7 +69,8 @@ fn no_xep_is_declared_by_two_modules() {
 #[test]
 fn every_module_can_be_disabled_by_its_config_key() {
     let mut values = toml::Table::try_from(Config::default()).expect("the configuration is a table");
-    // Skip the modules `anonymous` and `proxy`, which `authentication.providers` and `[proxy]` enable instead of a key in `[modules]`.
+    // Skip the modules `anonymous` and `proxy`, which `authentication.providers` and `[proxy]` enable instead of a key
+    // in `[modules]`.
     for (_, module) in all_with_enabled_flag(&Config::default(), Timestamp::default())
         .iter()
         .filter(|(_, it)| !["anonymous", "proxy"].contains(&it.name()))
@@ -147,8 +149,8 @@ fn xep_table(specs: &[Spec]) -> String {
     table
 }
 
-/// Renders the DOAP (Description of a Project) file, with the XMPP community's extensions. It describes the server, so it has
-/// no XEPs between clients.
+/// Renders the DOAP (Description of a Project) file, with the XMPP community's extensions. It describes the server, so
+/// it has no XEPs between clients.
 fn render_doap(specs: &[Spec]) -> String {
     let mut doap = String::from(DOAP_HEAD);
     for spec in specs {

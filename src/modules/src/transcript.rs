@@ -4,8 +4,8 @@ use vesta_engine::Timestamp;
 use vesta_engine::testing::{Actor, World};
 use vesta_xmpp::Envelope;
 
-/// The XML of an IQ error. `attributes` holds `from` and `id`, `payload` is the echoed request, and `kind` and `condition` describe the
-/// error.
+/// The XML of an IQ error. `attributes` holds `from` and `id`, `payload` is the echoed request, and `kind` and
+/// `condition` describe the error.
 pub(crate) fn iq_error(attributes: &str, payload: &str, kind: &str, condition: &str) -> String {
     format!(
         "<iq type='error' {attributes}>{payload}<error type='{kind}'>\

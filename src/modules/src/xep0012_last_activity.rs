@@ -1,10 +1,11 @@
 //! XEP-0012: Last Activity (version 2.0).
 //!
-//! The server reports the uptime of the answering router's process (§5). An account reports how long ago its last available resource went
-//! offline, with that resource's final status text (§3). It answers its owner and the entities that may see its presence.
+//! The server reports the uptime of the answering router's process (§5). An account reports how long ago its last
+//! available resource went offline, with that resource's final status text (§3). It answers its owner and the entities
+//! that may see its presence.
 //!
-//! Deviation: §3 requires `forbidden` for all other requesters. They get `service-unavailable` instead, as from an account that does not
-//! exist (threats T14 and T31).
+//! Deviation: §3 requires `forbidden` for all other requesters. They get `service-unavailable` instead, as from an
+//! account that does not exist (threats T14 and T31).
 
 use std::sync::Arc;
 

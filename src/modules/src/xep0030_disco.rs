@@ -1,8 +1,9 @@
 //! XEP-0030: Service Discovery (version 2.5.0).
 //!
-//! Answers for the server and for accounts from the data that modules have registered in [`Hooks::server`] and [`Hooks::account`]. An
-//! account answers its owner and the entities that may see its presence, and lists its available resources as items. All other requesters
-//! get `service-unavailable` for info and an empty list of items, whether or not the account exists (§8, threat T31).
+//! Answers for the server and for accounts from the data that modules have registered in [`Hooks::server`] and
+//! [`Hooks::account`]. An account answers its owner and the entities that may see its presence, and lists its available
+//! resources as items. All other requesters get `service-unavailable` for info and an empty list of items, whether or
+//! not the account exists (§8, threat T31).
 
 use std::sync::Arc;
 
@@ -93,7 +94,8 @@ impl IqHandler for ItemsHandler {
         if let NodeLookup::Found(answer) = node {
             return Ok(Some(answer));
         }
-        // XEP-0030 §8: an account that does not exist has an empty list at every node, and a stranger must not see a difference.
+        // XEP-0030 §8: an account that does not exist has an empty list at every node, and a stranger must not see a
+        // difference.
         let Some(disco) = visible_disco(context, request).await? else {
             let node = request.payload()?.attribute("node").filter(|node| !node.is_empty()).map(str::to_owned);
             return Ok(Some(disco::Items { node, items: Vec::new() }.to_element()));

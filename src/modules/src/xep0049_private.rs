@@ -1,10 +1,10 @@
 //! XEP-0049: Private XML Storage (version 1.2).
 //!
-//! Stores one element per namespace and name for an account, readable only by that account. All of an account's elements are stored
-//! together under one key, so the quota is exact. The quota also keeps that stored value small.
+//! Stores one element per namespace and name for an account, readable only by that account. All of an account's
+//! elements are stored together under one key, so the quota is exact. The quota also keeps that stored value small.
 //!
-//! No handler is registered for requests to another account's storage. The engine answers them with `service-unavailable`, which reveals
-//! nothing about the account (§2.3 allows this as well as `forbidden`).
+//! No handler is registered for requests to another account's storage. The engine answers them with
+//! `service-unavailable`, which reveals nothing about the account (§2.3 allows this as well as `forbidden`).
 
 use std::sync::Arc;
 
@@ -135,8 +135,8 @@ impl PrivateStorage {
             }
             stored.elements.push(element);
         }
-        // An element that another module provides is stored here too, so that it counts towards the quota and survives if that module is
-        // disabled.
+        // An element that another module provides is stored here too, so that it counts towards the quota and survives
+        // if that module is disabled.
         let change = self.to_store_change(&stored)?;
         if let Some((provider, element, part)) = provided {
             provider.set(context, &element, part).await?;
@@ -243,7 +243,8 @@ mod tests {
         actor.receives(&iq_error("id='r' from='hamlet@example.com'", payload, error, condition));
     }
 
-    /// §2.3: every resource can read an element that one resource has stored. An element that was never stored is returned empty.
+    /// §2.3: every resource can read an element that one resource has stored. An element that was never stored is
+    /// returned empty.
     #[test]
     fn stored_element_is_readable_by_all_resources_of_the_account() {
         let world = world(Config::default());

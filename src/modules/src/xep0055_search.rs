@@ -1,9 +1,10 @@
-//! XEP-0055: Jabber Search (version 1.3), at `search.HOST`, for the host's own users. Off by default, because it lists accounts.
+//! XEP-0055: Jabber Search (version 1.3), at `search.HOST`, for the host's own users. Off by default, because it lists
+//! accounts.
 //!
-//! The service searches user names and the vCard fields of `SEARCH_FIELDS`, by substring and ignoring case.
-//! A `*` stands for any text. The store's index
-//! narrows the accounts down. The service caches the fields of those that it has checked, because vCards with photos are expensive to
-//! read. When an account saves its vCard, it sends a signal that updates the cache.
+//! The service searches user names and the vCard fields of `SEARCH_FIELDS`, by substring and ignoring case. A `*`
+//! stands for any text. The store's index narrows the accounts down. The service caches the fields of those that it has
+//! checked, because vCards with photos are expensive to read. When an account saves its vCard, it sends a signal that
+//! updates the cache.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -48,7 +49,8 @@ const CHANGE_SIGNAL: &str = "search";
 const VALUE_CHARS_MAX: usize = 128;
 /// The number of accounts that are read and checked together.
 const BATCH_ACCOUNTS: u32 = 128;
-/// The index does not know in which field a text is. A search checks at most this many batches of its candidates beyond its results.
+/// The index does not know in which field a text is. A search checks at most this many batches of its candidates beyond
+/// its results.
 const EXTRA_BATCHES_MAX: usize = 80;
 /// A larger cache is emptied.
 const CACHED_ACCOUNTS_MAX: usize = 100_000;
@@ -61,7 +63,8 @@ const SEARCH_FIELDS: [(&str, &str, &[&str]); 5] = [
     ("fn", "Full name", &["FN"]),
 ];
 
-/// Openfire's switches for the places in which the field `search` looks. A search that sends them gets them as its columns.
+/// Openfire's switches for the places in which the field `search` looks. A search that sends them gets them as its
+/// columns.
 const OPENFIRE_FIELDS: [&str; 3] = ["Username", "Name", "Email"];
 
 /// Key `search`.

@@ -1,8 +1,8 @@
 //! XEP-0065: SOCKS5 Bytestreams (version 1.8.2): the proxy's address, and the pairing of its connections.
 //!
-//! Connection managers hold the sockets. The requester and the target may connect to different managers, so both managers report, through
-//! [`Service::call`], to an internal JID that is named after the bytestream's address. The router that serves that JID keeps the pairing in
-//! memory only, for one minute.
+//! Connection managers hold the sockets. The requester and the target may connect to different managers, so both
+//! managers report, through [`Service::call`], to an internal JID that is named after the bytestream's address. The
+//! router that serves that JID keeps the pairing in memory only, for one minute.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -102,7 +102,8 @@ impl Proxy {
                     .with("host", &self.config.host);
                 Ok(Some(Element::new(NAMESPACE, "query").with_child(host.with("port", self.config.port.to_string()))))
             }
-            // The stream's address is a hash that includes the requester's JID, so only the requester can activate the stream.
+            // The stream's address is a hash that includes the requester's JID, so only the requester can activate the
+            // stream.
             (NAMESPACE, Some(stream)) if self.locate(stanza).as_deref() == Some(stream) => {
                 match self.pairings().get_mut(stream) {
                     Some(Pairing { has_second_party: true, is_active, .. }) => {

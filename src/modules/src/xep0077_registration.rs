@@ -1,8 +1,9 @@
 //! XEP-0077: In-Band Registration (version 2.4).
 //!
-//! Creates an account before authentication (§3.1). An authenticated user can change the password (§3.3) or remove the account (§3.2), but
-//! only their own (T51). Only the password change is enabled by default, because spammers find an open server within days. The connection
-//! manager rate-limits registrations per address. Forms and redirection (§4, §5) are not implemented.
+//! Creates an account before authentication (§3.1). An authenticated user can change the password (§3.3) or remove the
+//! account (§3.2), but only their own (T51). Only the password change is enabled by default, because spammers find an
+//! open server within days. The connection manager rate-limits registrations per address. Forms and redirection
+//! (§4, §5) are not implemented.
 
 mod approval;
 

@@ -1,7 +1,7 @@
 //! XEP-0092: Software Version (version 1.1).
 //!
-//! Reports the server's name and version. The operating system is reported only if the operator enables that, because it helps only
-//! attackers (§5). Clients are asked for theirs only when an administrator looks, so logins cost nothing.
+//! Reports the server's name and version. The operating system is reported only if the operator enables that, because
+//! it helps only attackers (§5). Clients are asked for theirs only when an administrator looks, so logins cost nothing.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -91,7 +91,8 @@ pub fn client_software(session: &Session) -> Option<String> {
     session.slots.get(CLIENT_SLOT).filter(|it| !it.is_empty()).map(|it| String::from_utf8_lossy(it).into())
 }
 
-/// Asks each of an account's clients for its software, once per session. A sleeping phone is not woken. Responds with the asked sessions.
+/// Asks each of an account's clients for its software, once per session. A sleeping phone is not woken. Responds with
+/// the asked sessions.
 #[derive(Serialize, Deserialize)]
 pub struct AskClients;
 

@@ -1,5 +1,5 @@
-//! XEP-0114: Jabber Component Protocol (version 1.6). Connection managers hold the streams. This module lists a host's components in
-//! service discovery.
+//! XEP-0114: Jabber Component Protocol (version 1.6). Connection managers hold the streams. This module lists a host's
+//! components in service discovery.
 
 use std::sync::Arc;
 
@@ -53,8 +53,8 @@ pub struct Component {
     pub delegations: Vec<String>,
 }
 
-/// Builds the messages from `host` that announce a component's privileges and delegations. `None` if `domain` is not one of this host's
-/// components.
+/// Builds the messages from `host` that announce a component's privileges and delegations. `None` if `domain` is not
+/// one of this host's components.
 pub fn permission_announcements(config: &crate::Config, host: &str, domain: &str) -> Option<Vec<Envelope>> {
     let component = config.components.external.iter().find(|it| it.address.as_str() == domain)?;
     let host = Jid::parse(host).ok()?;

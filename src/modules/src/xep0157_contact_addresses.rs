@@ -1,7 +1,7 @@
 //! XEP-0157: Contact Addresses for XMPP Services (version 1.1.1).
 //!
-//! Publishes the contact addresses for abuse, security and other topics as a form (XEP-0128) in the server's disco#info. The form is
-//! omitted if no address is configured.
+//! Publishes the contact addresses for abuse, security and other topics as a form (XEP-0128) in the server's
+//! disco#info. The form is omitted if no address is configured.
 
 use std::sync::Arc;
 
@@ -26,8 +26,8 @@ pub const SPEC: Spec = Spec {
     note: "",
 };
 
-/// Key `contact_addresses`. Each list holds URIs: `mailto:abuse@example.com`, `xmpp:admin@example.com`, `https://…`. All are
-/// empty by default, and an empty list is not published.
+/// Key `contact_addresses`. Each list holds URIs: `mailto:abuse@example.com`, `xmpp:admin@example.com`, `https://…`.
+/// All are empty by default, and an empty list is not published.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {

@@ -1,7 +1,8 @@
 //! XEP-0175: Best Practices for Use of SASL ANONYMOUS (version 1.2).
 //!
-//! Runs on hosts whose identity provider is `anonymous`. A guest's account is removed with its session, and cannot exchange stanzas with
-//! other servers. A module must call `check_guest_may_send_to` before it sends to an address that a user has supplied.
+//! Runs on hosts whose identity provider is `anonymous`. A guest's account is removed with its session, and cannot
+//! exchange stanzas with other servers. A module must call `check_guest_may_send_to` before it sends to an address that
+//! a user has supplied.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,10 +60,12 @@ pub(crate) fn declare(declarations: &mut Declarations) {
     declarations.define_job("anonymous", SWEEP_INTERVAL, remove_abandoned_guests);
 }
 
-/// Removes guest accounts that were left behind because the guest never bound a resource, or because the server was killed.
+/// Removes guest accounts that were left behind because the guest never bound a resource, or because the server was
+/// killed.
 ///
-/// Only the routers know who is online, so a run checks one page, and continues while it removes guests. It starts at a random name of the
-/// form that guests have. That gives each guest the same chance, and needs no cursor that a restart could lose.
+/// Only the routers know who is online, so a run checks one page, and continues while it removes guests. It starts at a
+/// random name of the form that guests have. That gives each guest the same chance, and needs no cursor that a restart
+/// could lose.
 async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> coded::Result<()> {
     let created_before = call.now().0.saturating_sub(SWEEP_INTERVAL.as_millis() as u64);
     let mut cursor = BareJid::parse(&format!("{}@{host}", call.random_id()?)).ok();
@@ -93,7 +96,8 @@ async fn remove_if_abandoned(call: &CommandContext, account: &BareJid) -> coded:
     if call.database().data(account, &identity_key("anonymous")).await?.is_none() {
         return Ok(false);
     }
-    // The session count comes from the leader of the account's shard, so an unreachable router cannot make a guest look offline.
+    // The session count comes from the leader of the account's shard, so an unreachable router cannot make a guest look
+    // offline.
     let devices = none_if_not_found(call.request(account, admin_requests::ListDevices {}).await)?;
     Ok(devices.is_some_and(|it| it.sessions == Some(0))
         && none_if_not_found(call.remove_account(account).await.map_err(Into::into))?.is_some())

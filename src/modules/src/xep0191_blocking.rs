@@ -7,10 +7,11 @@
 //! |---|---|---|
 //! | message, IQ request | `service-unavailable` | `not-acceptable` with `<blocked/>` |
 //! | presence, subscription request | dropped | `not-acceptable` with `<blocked/>`; broadcasts leave the address out |
-//! | room message, or an invitation through a room | dropped, because a room may remove an occupant who returns errors | |
+//! | message or invitation from a room | dropped, because a room may remove an occupant who returns errors | |
 //!
-//! In a room, people are known by their occupant JID, so hiding someone's groupchat messages means blocking `room@service/nick`. Hiding them
-//! by the real JID would reveal who is behind a nickname. A local room applies the real JID to everything that it relays to one user.
+//! In a room, people are known by their occupant JID, so hiding someone's groupchat messages means blocking
+//! `room@service/nick`. Hiding them by the real JID would reveal who is behind a nickname. A local room applies the
+//! real JID to everything that it relays to one user.
 
 mod list;
 pub mod privacy;
@@ -101,8 +102,8 @@ impl Module for Blocking {
 // ANCHOR_END: register
 
 impl BlockList {
-    /// Loads the account's block list. An empty list is not cached here, because the engine itself caches that an account has no filter
-    /// rules.
+    /// Loads the account's block list. An empty list is not cached here, because the engine itself caches that an
+    /// account has no filter rules.
     async fn load(context: &mut Context<'_>) -> Result<Arc<Self>, StoreError> {
         if let Some(list) = context.account.cached::<Arc<Self>>() {
             return Ok(list.clone());

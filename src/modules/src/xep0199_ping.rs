@@ -1,7 +1,8 @@
 //! XEP-0199: XMPP Ping (version 2.0.1).
 //!
-//! Answers pings to the server and to the sender's own account with an empty result (§4.2, §4.3). The connection manager sends the
-//! server's own pings. A ping to another user's account gets no result, because that would reveal that the account exists.
+//! Answers pings to the server and to the sender's own account with an empty result (§4.2, §4.3). The connection
+//! manager sends the server's own pings. A ping to another user's account gets no result, because that would reveal
+//! that the account exists.
 
 use std::sync::Arc;
 

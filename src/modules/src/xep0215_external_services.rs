@@ -1,6 +1,7 @@
 //! XEP-0215: External Service Discovery (version 1.0.0): the STUN and TURN servers for calls.
 //!
-//! TURN credentials are derived from a secret that the TURN server shares (coturn's `use-auth-secret`), and expire by themselves.
+//! TURN credentials are derived from a secret that the TURN server shares (coturn's `use-auth-secret`), and expire by
+//! themselves.
 
 use std::fmt;
 use std::sync::Arc;
@@ -171,8 +172,8 @@ impl ExternalServices {
             encode_base64(&scram::server_signature(Hash::Sha1, &Secret::from(self.0.secret.as_str()), text.as_bytes()))
         };
         let expires = context.now().0 / 1_000 + u64::from(self.0.credentials_seconds);
-        // TURN sends the user name in plaintext, so a pseudonym is used instead of the JID. The pseudonym is stable, for the TURN server's
-        // per-user quotas.
+        // TURN sends the user name in plaintext, so a pseudonym is used instead of the JID. The pseudonym is stable,
+        // for the TURN server's per-user quotas.
         let username = format!("{expires}:{}", hash_name(&sign(context.account.jid.as_str())));
         let service =
             service.with("restricted", "true").with("expires", DateTime::from_unix_ms(expires * 1_000).to_string());

@@ -1,21 +1,20 @@
 //! XEP-0280: Message Carbons (version 1.0.1).
 //!
-//! A session that enables carbons gets a copy of each instant message that the account's other resources send and receive. The copy is
-//! made when the message is delivered or, for a sent message, once it is in the sender's archive. It carries the message's archive id
-//! (XEP-0359), so that clients can deduplicate it. The carbons setting is part of the session's state, and survives the loss of the router
-//! that received it.
+//! A session that enables carbons gets a copy of each instant message that the account's other resources send and
+//! receive. The copy is made when the message is delivered or, for a sent message, once it is in the sender's archive.
+//! It carries the message's archive id (XEP-0359), so that clients can deduplicate it. The carbons setting is part of
+//! the session's state, and survives the loss of the router that received it.
 //!
-//! If a message is stored offline (XEP-0160), resources with negative priority still get a copy (§7). Resources that have not sent initial
-//! presence get the message itself when they do.
+//! If a message is stored offline (XEP-0160), resources with negative priority still get a copy (§7). Resources that
+//! have not sent initial presence get the message itself when they do.
 //!
-//! | message (§6) | copied |
-//! |---|---|
-//! | `chat`; `normal` with a body or a related payload: receipts, chat states, markers, encrypted content and the like | yes |
-//! | `error` that answers one of the account's last 64 such messages, or echoes one | yes |
-//! | `groupchat`, `headline` | no: a room sends to all of its occupants itself |
-//! | a private message from a room occupant | no, for the same reason; but one sent to an occupant is copied |
-//! | an invitation to a room | yes |
-//! | with `<private/>`, or the hint `no-copy` (XEP-0334) | no |
+//! - `chat`; `normal` with a body or a related payload: receipts, chat states, markers, encrypted content and the like:
+//!   yes
+//! - `error` that answers one of the account's last 64 such messages, or echoes one: yes
+//! - `groupchat`, `headline`: no: a room sends to all of its occupants itself
+//! - a private message from a room occupant: no, for the same reason; but one sent to an occupant is copied
+//! - an invitation to a room: yes
+//! - with `<private/>`, or the hint `no-copy` (XEP-0334): no
 //!
 //! An error in reply to a copy is addressed to the account's bare JID, so RFC 6121 §8.5.2 drops it (§10.3).
 
@@ -99,7 +98,8 @@ impl IqHandler for EnableDisableHandler {
 
 #[async_trait]
 impl Hook<OutboundMessage> for Carbons {
-    /// Remembers the message now rather than when its copy is made, because an error can come back before the message is durable.
+    /// Remembers the message now rather than when its copy is made, because an error can come back before the message
+    /// is durable.
     async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
         if context.session_count() > 1 {
             remember_eligible(context, &event.stanza, Direction::Sent);
@@ -127,7 +127,8 @@ impl Hook<MessageDelivered> for Carbons {
 #[async_trait]
 impl Hook<MessageSent> for Carbons {
     async fn on(&self, context: &mut Context<'_>, event: &mut MessageSent) -> Flow {
-        // Copies are needed only if the account has a session other than the sender, which is `context.session` if that is set.
+        // Copies are needed only if the account has a session other than the sender, which is `context.session` if that
+        // is set.
         if context.session_count() > usize::from(context.session.is_some()) {
             send_copies(context, &event.stanza, Direction::Sent, |_| false);
         }
@@ -138,8 +139,8 @@ impl Hook<MessageSent> for Carbons {
 /// The number of carbon-eligible messages that are remembered per account, so that errors can be matched to them.
 const RECENT_ELIGIBLE_MESSAGES_MAX: usize = 64;
 
-/// Keys (peer and id) of the account's latest carbon-eligible messages. They are needed because an error does not have to echo the message
-/// that it answers (§6.1).
+/// Keys (peer and id) of the account's latest carbon-eligible messages. They are needed because an error does not have
+/// to echo the message that it answers (§6.1).
 #[derive(Default)]
 struct RecentEligibleMessages(VecDeque<dedup::KeyHash>);
 
@@ -164,8 +165,8 @@ fn remember_eligible(context: &mut Context<'_>, stanza: &Envelope, direction: Di
     }
 }
 
-/// Whether `error` answers an eligible message. Checks the remembered messages, and then the content that the error echoes, which also
-/// works after a leader change.
+/// Whether `error` answers an eligible message. Checks the remembered messages, and then the content that the error
+/// echoes, which also works after a leader change.
 fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: Direction) -> bool {
     let is_remembered =
         |key| context.account.cached::<RecentEligibleMessages>().is_some_and(|eligible| eligible.0.contains(&key));
@@ -176,7 +177,8 @@ fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: 
         || (!is_room && is_eligible(error, direction))
 }
 
-/// Delivers copies to the sessions that have enabled carbons, except the sender and the sessions that have the original message.
+/// Delivers copies to the sessions that have enabled carbons, except the sender and the sessions that have the original
+/// message.
 fn send_copies(
     context: &Context<'_>,
     stanza: &Arc<Envelope>,
@@ -290,7 +292,8 @@ mod tests {
         )
     }
 
-    /// §7, §8: the other resources of both parties get copies, from their own bare JID. Resources that had the message itself get none.
+    /// §7, §8: the other resources of both parties get copies, from their own bare JID. Resources that had the message
+    /// itself get none.
     #[test]
     fn the_other_resources_of_both_sides_get_a_copy() {
         let world = world();
@@ -310,7 +313,8 @@ mod tests {
         world.nobody_receives_anything();
     }
 
-    /// §7: a resource that receives the original under RFC 6121 gets no copy. A resource with negative priority gets one.
+    /// §7: a resource that receives the original under RFC 6121 gets no copy. A resource with negative priority gets
+    /// one.
     #[test]
     fn bare_jid_message_is_copied_only_to_resources_that_do_not_receive_it() {
         let world = world();
@@ -326,7 +330,8 @@ mod tests {
         world.nobody_receives_anything();
     }
 
-    /// §7: an offline message is copied too. A resource that has not sent initial presence gets the message itself later.
+    /// §7: an offline message is copied too. A resource that has not sent initial presence gets the message itself
+    /// later.
     #[test]
     fn offline_message_is_copied_to_negative_priority_resources() {
         let offline = OfflineMessages::new(&xep0160_offline::Config::default());
@@ -481,8 +486,8 @@ mod tests {
         }
     }
 
-    /// T24: a genuine copy comes from the account's own JID, and a copy forged by a client is never delivered as one. The connection
-    /// manager strips it. If one got through, it would be an ordinary message from its sender.
+    /// T24: a genuine copy comes from the account's own JID, and a copy forged by a client is never delivered as one.
+    /// The connection manager strips it. If one got through, it would be an ordinary message from its sender.
     #[test]
     fn forged_carbon_is_never_delivered_as_a_carbon() {
         let forged = "<received xmlns='urn:xmpp:carbons:2'><forwarded xmlns='urn:xmpp:forward:0'>\

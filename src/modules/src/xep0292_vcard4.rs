@@ -1,7 +1,7 @@
 //! XEP-0292: vCard4 Over XMPP (version 0.12.0).
 //!
-//! A vCard4 is an item in a PEP node. This module adds the IQs of the specification's earlier versions, as a view of that node, and
-//! shows clients of vcard-temp the same profile.
+//! A vCard4 is an item in a PEP node. This module adds the IQs of the specification's earlier versions, as a view of
+//! that node, and shows clients of vcard-temp the same profile.
 
 mod link;
 mod merge;

@@ -1,7 +1,8 @@
 //! XEP-0355: Namespace Delegation (version 0.5), in admin mode.
 //!
-//! Requests in a delegated namespace to the host or to one of its accounts go to the component. The wrapper IQ's id encodes the request and
-//! is signed, so any router can forward the response, and a component can answer only the requests that it received.
+//! Requests in a delegated namespace to the host or to one of its accounts go to the component. The wrapper IQ's id
+//! encodes the request and is signed, so any router can forward the response, and a component can answer only the
+//! requests that it received.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -78,7 +79,8 @@ impl Delegation {
         Self { components, signing_key: OnceLock::new() }
     }
 
-    /// The component that a request is delegated to. The component's own requests in that namespace are answered by the server.
+    /// The component that a request is delegated to. The component's own requests in that namespace are answered by the
+    /// server.
     fn delegate_for(&self, request: &Envelope) -> Option<&Jid> {
         let namespace = &request.payload.as_ref()?.namespace;
         let from = request.from.as_ref()?;
@@ -109,7 +111,8 @@ impl Delegation {
         Ok(())
     }
 
-    /// Extracts the response for the requester from a component's wrapper IQ. `None` if the signature in the wrapper's id is invalid.
+    /// Extracts the response for the requester from a component's wrapper IQ. `None` if the signature in the wrapper's
+    /// id is invalid.
     async fn unwrap_response(&self, context: &Context<'_>, wrapper: &Envelope) -> Option<Envelope> {
         let (signature, fields) = wrapper.id.as_deref()?.strip_prefix(ID_PREFIX)?.split_once(':')?;
         let expected = self.sign(context, wrapper.from.as_ref()?, fields).await.ok()?;

@@ -1,4 +1,5 @@
-//! XEP-0356: Privileged Entity (version 0.4.1). A component acts for the accounts of its host, within its configured privileges (T57).
+//! XEP-0356: Privileged Entity (version 0.4.1). A component acts for the accounts of its host, within its configured
+//! privileges (T57).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -133,7 +134,8 @@ impl PrivilegedEntities {
     }
 }
 
-/// Sends the message that a component has wrapped in a message to the host, on behalf of the host or one of its accounts.
+/// Sends the message that a component has wrapped in a message to the host, on behalf of the host or one of its
+/// accounts.
 fn send_message(context: &Context<'_>, privileges: &Privileges, wrapper: &Element) -> Result<(), StanzaError> {
     let inner = wrapper.child(ns::FORWARD, "forwarded").and_then(inner_stanza);
     let mut message = inner.filter(|it| matches!(it.kind, StanzaType::Message(_))).ok_or(Condition::BadRequest)?;
@@ -154,7 +156,8 @@ fn send_message(context: &Context<'_>, privileges: &Privileges, wrapper: &Elemen
     Ok(())
 }
 
-/// Applies a component's roster set, or sends its other request on behalf of the account. [`ResponseForwarder`] returns that one's response.
+/// Applies a component's roster set, or sends its other request on behalf of the account. [`ResponseForwarder`] returns
+/// that one's response.
 async fn send_request(
     context: &mut Context<'_>,
     privileges: &Privileges,
@@ -193,8 +196,8 @@ async fn send_request(
     )
 }
 
-/// Removes the copy of the request from an error. slixmpp does not check the type of a forwarded response, so Slidge would take the
-/// `<item/>` that it has asked for as an existing bookmark.
+/// Removes the copy of the request from an error. slixmpp does not check the type of a forwarded response, so Slidge
+/// would take the `<item/>` that it has asked for as an existing bookmark.
 fn without_echoed_request(response: &Envelope) -> Envelope {
     let mut response = response.clone();
     if response.kind.is_error()

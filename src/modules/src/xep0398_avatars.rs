@@ -1,8 +1,9 @@
 //! XEP-0398: User Avatar to vCard-Based Avatars Conversion (version 1.0.0).
 //!
-//! The PEP avatar (XEP-0084) is the account's avatar. Saving a vCard publishes its photo to PEP, reading a vCard returns the PEP avatar as
-//! its photo, and presence carries the avatar's hash (XEP-0153). Readers without access to the avatar's nodes see no photo. Any recipient
-//! of the user's directed presence, such as a room, counts as a presence subscriber.
+//! The PEP avatar (XEP-0084) is the account's avatar. Saving a vCard publishes its photo to PEP, reading a vCard
+//! returns the PEP avatar as its photo, and presence carries the avatar's hash (XEP-0153). Readers without access to
+//! the avatar's nodes see no photo. Any recipient of the user's directed presence, such as a room, counts as a presence
+//! subscriber.
 
 use std::sync::Arc;
 
@@ -83,7 +84,8 @@ fn avatar_publications(card: &Element) -> Vec<Publication> {
     ]
 }
 
-/// The hash of the current avatar. `None` if the last item's id is not a hash, as for the item that disables the avatar.
+/// The hash of the current avatar. `None` if the last item's id is not a hash, as for the item that disables the
+/// avatar.
 async fn current_hash(context: &Context<'_>, nodes: &mut Transaction<'_>) -> Result<Option<String>, Refusal> {
     Ok(nodes
         .last_item_id(context, METADATA_NODE)

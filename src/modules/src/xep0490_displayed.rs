@@ -1,5 +1,5 @@
-//! XEP-0490: Message Displayed Synchronization (version 1.0.1), with server assist: a `<displayed/>` in an outgoing message is taken
-//! out and published to the sender's PEP node.
+//! XEP-0490: Message Displayed Synchronization (version 1.0.1), with server assist: a `<displayed/>` in an outgoing
+//! message is taken out and published to the sender's PEP node.
 
 use std::sync::Arc;
 
@@ -34,8 +34,8 @@ pub(crate) const NODE: &str = "urn:xmpp:mds:displayed:0";
 pub struct Config {
     /// Enables the module. While it is disabled, its requests get `service-unavailable`.
     pub enabled: bool,
-    /// Tells clients that they can send their read state inside a chat marker (server assist). Vesta accepts that either way. Gajim 2.1
-    /// crashes when its user reads a message if this is on.
+    /// Tells clients that they can send their read state inside a chat marker (server assist). Vesta accepts that
+    /// either way. Gajim 2.1 crashes when its user reads a message if this is on.
     pub announce_server_assist: bool,
 }
 

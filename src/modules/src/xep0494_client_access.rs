@@ -1,7 +1,7 @@
 //! XEP-0494: Client Access Management (version 0.1.0).
 //!
-//! Users list the clients that have logged in with SASL2, and revoke them. A revoked client that still knows the password can log in
-//! again.
+//! Users list the clients that have logged in with SASL2, and revoke them. A revoked client that still knows the
+//! password can log in again.
 
 use std::sync::Arc;
 

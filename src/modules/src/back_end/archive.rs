@@ -1,4 +1,5 @@
-//! The archived messages of a room, or of one account's conversation. Commands read them from the database, so no shard waits.
+//! The archived messages of a room, or of one account's conversation. Commands read them from the database, so no shard
+//! waits.
 
 use std::collections::BTreeMap;
 

@@ -38,7 +38,8 @@ pub(super) struct Content {
     /// Further XML elements of the message, each with its namespace.
     #[schemars(extend("x-private" = true))]
     payload: Option<Prose>,
-    /// Up to 255 bytes that identify the request within the domain. For 24 hours, a repeat gets the same answer and sends nothing.
+    /// Up to 255 bytes that identify the request within the domain. For 24 hours, a repeat gets the same answer and
+    /// sends nothing.
     #[schemars(extend("x-private" = true, "x-header" = "Idempotency-Key"))]
     idempotency_key: Option<String>,
 }

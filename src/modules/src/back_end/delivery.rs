@@ -1,5 +1,5 @@
-//! Takes a message through the operator's rules and the [steps of a submission](vesta_engine::submission). The sender's copy is stored
-//! last, so a refused message leaves no trace.
+//! Takes a message through the operator's rules and the [steps of a submission](vesta_engine::submission). The sender's
+//! copy is stored last, so a refused message leaves no trace.
 
 use std::sync::Arc;
 
@@ -15,8 +15,8 @@ use super::bounce::{Refuser, explain};
 use super::requests::RunStep;
 use super::sender;
 
-/// For this long after the first attempt, a repeat relies on the shards' deduplication window, which also completes an interrupted
-/// delivery. A later repeat searches the message store first.
+/// For this long after the first attempt, a repeat relies on the shards' deduplication window, which also completes an
+/// interrupted delivery. A later repeat searches the message store first.
 const DEDUPLICATED_MS: u64 = 30_000;
 /// The allowance for the routers' clocks in that search.
 pub(super) const CLOCK_SKEW_MS: u64 = 300_000;
@@ -88,7 +88,8 @@ impl Attempt {
         if error.kind == ErrorKind::Unavailable {
             return Err(unknown_outcome(error));
         }
-        // Filters and rate limits come before deduplication, so they can refuse the copy of a message that another attempt has delivered.
+        // Filters and rate limits come before deduplication, so they can refuse the copy of a message that another
+        // attempt has delivered.
         if self.is_stored(call, recipient).await? {
             return Ok(());
         }

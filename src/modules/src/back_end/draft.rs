@@ -9,7 +9,8 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, MessageType, StanzaType, ns}
 
 const STREAM_HEADER: &str = "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>";
 
-/// The namespaces whose elements only the server adds. Clients trust a pubsub event from a bare JID, which this message comes from.
+/// The namespaces whose elements only the server adds. Clients trust a pubsub event from a bare JID, which this message
+/// comes from.
 const RESERVED_NAMESPACES: [&str; 8] = [
     ns::STANZA_ID,
     ns::DELAY,
@@ -84,7 +85,8 @@ impl Draft {
     }
 }
 
-/// Whether a value can be part of a command's output. Parsers limit the depth, and an object with `$notice` would be rendered as text.
+/// Whether a value can be part of a command's output. Parsers limit the depth, and an object with `$notice` would be
+/// rendered as text.
 pub(super) fn is_custom_data(value: &Value) -> bool {
     fn fits(value: &Value, depth: u32) -> bool {
         match value {

@@ -1,5 +1,6 @@
-//! Idempotency keys. The first attempt stores the message's id under the key before it sends anything. Each repeat sends the message with
-//! that id, unless an attempt has succeeded, and the shards deduplicate it. So attempts need no lock, and a dead router blocks no key.
+//! Idempotency keys. The first attempt stores the message's id under the key before it sends anything. Each repeat
+//! sends the message with that id, unless an attempt has succeeded, and the shards deduplicate it. So attempts need no
+//! lock, and a dead router blocks no key.
 
 use std::time::Duration;
 

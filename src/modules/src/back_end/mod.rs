@@ -1,4 +1,5 @@
-//! Lets an app's back end send, read, edit and delete the messages of its users and rooms. It is off by default, because it allows impersonation.
+//! Lets an app's back end send, read, edit and delete the messages of its users and rooms. It is off by default,
+//! because it allows impersonation.
 //!
 //! | file | subject |
 //! |---|---|
@@ -51,7 +52,8 @@ const NAME: &str = "back_end";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Lets administrators and `back-end` tokens send, read, edit and delete the messages of the domain's users and rooms.
+    /// Lets administrators and `back-end` tokens send, read, edit and delete the messages of the domain's users and
+    /// rooms.
     pub enabled: bool,
 }
 

@@ -39,7 +39,8 @@ pub(super) struct Presence {
     account: String,
     /// Whether a device is connected.
     online: bool,
-    /// `online`, `chat`, `away`, `xa` or `dnd`. Without a connection `offline`, or `detached` while a session awaits resumption.
+    /// `online`, `chat`, `away`, `xa` or `dnd`. Without a connection `offline`, or `detached` while a session awaits
+    /// resumption.
     presence: String,
     status_text: Option<String>,
     /// When an offline user's presence ended.

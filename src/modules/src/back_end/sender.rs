@@ -27,7 +27,8 @@ impl Request for CheckSender {
     type Response = Option<Checked>;
 }
 
-/// Returns the message as the modules have changed it, and whether the sender archives it. `None` if a module has handled it.
+/// Returns the message as the modules have changed it, and whether the sender archives it. `None` if a module has
+/// handled it.
 pub(super) async fn check(
     call: &CommandContext,
     sender: &BareJid,

@@ -1,7 +1,7 @@
 //! Joins messages with their corrections (XEP-0308), which are later entries of the same archive.
 //!
-//! Pages run backwards, so a correction is read before its original. The cursor carries the corrections whose originals are on later pages.
-//! A correction without an original is a message of its own, as clients show it.
+//! Pages run backwards, so a correction is read before its original. The cursor carries the corrections whose originals
+//! are on later pages. A correction without an original is a message of its own, as clients show it.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -84,7 +84,8 @@ impl PageBuilder {
             && newest.next().is_some()
     }
 
-    /// The page, newest first, and the next cursor. `unread_before` is the oldest id that was read, if the archive may have older ones.
+    /// The page, newest first, and the next cursor. `unread_before` is the oldest id that was read, if the archive may
+    /// have older ones.
     pub(super) fn finish(mut self, unread_before: Option<StoredId>) -> (Vec<(StoredId, Versions)>, Option<String>) {
         let first_unlisted = self.by_first_id.range(..self.before).nth_back(self.limit);
         let next = first_unlisted.map(|(id, _)| StoredId(id.0 + 1)).or(unread_before);

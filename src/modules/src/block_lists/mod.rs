@@ -1,5 +1,5 @@
-//! Shared real-time block lists: pubsub nodes whose item ids are the SHA-256 of a bare JID or a domain. Listed users cannot write to
-//! strangers, or take part in rooms of which they are not members.
+//! Shared real-time block lists: pubsub nodes whose item ids are the SHA-256 of a bare JID or a domain. Listed users
+//! cannot write to strangers, or take part in rooms of which they are not members.
 //!
 //! | file | subject |
 //! |---|---|
@@ -28,8 +28,8 @@ pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "privacy", "spam", 3)
     .with_events(&["fetch_failed", "fetched", "refused"])
     .with_declarations(commands::declare);
 
-/// The largest response from a list's service. Prosody ignores paging, and sends the whole list in one stanza. The stanza must fit into
-/// a message between nodes.
+/// The largest response from a list's service. Prosody ignores paging, and sends the whole list in one stanza. The
+/// stanza must fit into a message between nodes.
 pub const RESPONSE_BYTES_MAX: usize = 8 << 20;
 
 /// Key `block_lists`.
@@ -38,7 +38,8 @@ pub const RESPONSE_BYTES_MAX: usize = 8 << 20;
 pub struct Config {
     /// Enables the module. It does nothing until `sources` is set.
     pub enabled: bool,
-    /// The lists, each as `SERVICE/NODE`, such as `xmppbl.org/muc_bans_sha256`. A list on another server needs federation.
+    /// The lists, each as `SERVICE/NODE`, such as `xmppbl.org/muc_bans_sha256`. A list on another server needs
+    /// federation.
     pub sources: Vec<Source>,
 }
 

@@ -59,7 +59,8 @@ impl From<Source> for String {
 
 vesta_engine::encoded! {
     pub(super) in "urn:vesta:block-lists";
-    /// `version` changes with the entries. `problem` is that of the last finished attempt. `retry_at` is the time of the next one.
+    /// `version` changes with the entries. `problem` is that of the last finished attempt. `retry_at` is the time of
+    /// the next one.
     #[derive(Default, Serialize, Deserialize)]
     Status = "status" {
         version: String = "version", count: u64 = "count", attempted_at: u64 = "attempted", fetched_at: u64 = "fetched",

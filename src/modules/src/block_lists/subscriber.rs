@@ -20,7 +20,8 @@ use crate::entity::payload_of;
 
 const FETCH_INTERVAL_MS: u64 = 3_600_000;
 const RETRY_INTERVAL_MS: u64 = 60_000;
-/// Connection managers can learn of a new list a few seconds after the routers. Until then they refuse its large response.
+/// Connection managers can learn of a new list a few seconds after the routers. Until then they refuse its large
+/// response.
 const SETTINGS_DELAY_MS: u64 = 5_000;
 const ENTRIES_MAX: usize = 100_000;
 const PAGE_SIZE: usize = 250;

@@ -1,7 +1,8 @@
 //! Keeps a router's cached groups and shared bookmarks current.
 //!
-//! Every router that leads a shard is told of each change. A router may have missed changes before it led a shard, so it *catches up* with
-//! the store's log of changed groups in each new leadership. The first catch-up, and that after an import, empty the cache instead.
+//! Every router that leads a shard is told of each change. A router may have missed changes before it led a shard, so
+//! it *catches up* with the store's log of changed groups in each new leadership. The first catch-up, and that after an
+//! import, empty the cache instead.
 
 use std::any::Any;
 use std::collections::HashMap;
@@ -31,7 +32,8 @@ pub(super) struct HostGroups {
     index: Mutex<GroupIndex>,
     bookmarks: Mutex<Arc<BookmarkList>>,
     validity: Mutex<Validity>,
-    /// Lets one event at a time read from the store, so that the others share its result and an older read never replaces a newer one.
+    /// Lets one event at a time read from the store, so that the others share its result and an older read never
+    /// replaces a newer one.
     read_gate: Semaphore,
     /// The next read of missing entries. All queries that lack one wait for it together.
     next_read: Mutex<SharedRead>,
@@ -48,7 +50,8 @@ struct Validity {
     required: u64,
     /// The leadership in which each shard has caught up.
     checked_leaderships: HashMap<u32, Fence>,
-    /// Routers before protocol version 7 do not announce changes. While there are any, a catch-up is valid for the current second.
+    /// Routers before protocol version 7 do not announce changes. While there are any, a catch-up is valid for the
+    /// current second.
     checked_second: Option<u64>,
 }
 
@@ -68,8 +71,8 @@ impl Validity {
 }
 
 impl GroupCache {
-    /// A host's groups for a command, which must read the changes that concern it. While the module is disabled, members change without
-    /// a new version, so each command starts with an empty copy.
+    /// A host's groups for a command, which must read the changes that concern it. While the module is disabled,
+    /// members change without a new version, so each command starts with an empty copy.
     pub(super) fn for_command(engine: &Engine, host: &str) -> Arc<HostGroups> {
         engine.group_source::<Self>(host).unwrap_or(&Self::default()).host(host)
     }

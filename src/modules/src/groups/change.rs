@@ -1,5 +1,5 @@
-//! The records of changes to a group and to the bookmarks. A record is stored in the transaction that makes its change, until the change is
-//! published. A router that has the previous version uses it to read only the difference.
+//! The records of changes to a group and to the bookmarks. A record is stored in the transaction that makes its change,
+//! until the change is published. A router that has the previous version uses it to read only the difference.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -60,8 +60,8 @@ impl Encoded for PendingChange {
 
 vesta_engine::encoded! {
     pub(crate) in NAMESPACE;
-    /// `earlier` has the versions of bookmarks that clients may still show. That of a new bookmark has no recipients. Routers before
-    /// protocol version 10 leave `latest` empty.
+    /// `earlier` has the versions of bookmarks that clients may still show. That of a new bookmark has no recipients.
+    /// Routers before protocol version 10 leave `latest` empty.
     #[derive(Default)]
     PendingBookmarks = "before" { earlier: Vec<Bookmark> = Children, latest: Vec<BookmarkEdit> = Children }
 }

@@ -1,4 +1,5 @@
-//! The recently used part of a host's groups: accounts' memberships, headers, member lists, and the groups that are shown to a group.
+//! The recently used part of a host's groups: accounts' memberships, headers, member lists, and the groups that are
+//! shown to a group.
 //!
 //! A query returns `None` if it lacks an entry, and notes that in [`GroupIndex::missing`].
 

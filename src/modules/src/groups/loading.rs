@@ -1,6 +1,7 @@
 //! Reads the entries that a router's index lacks, and the changes to those that it has.
 //!
-//! A header is read before its members. They may thus be newer than the header, in which case its next version corrects them.
+//! A header is read before its members. They may thus be newer than the header, in which case its next version corrects
+//! them.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
@@ -62,7 +63,8 @@ impl GroupLoader<'_> {
         Ok(())
     }
 
-    /// Reads the entries that queries have lacked, with one statement for each kind. Returns the number of member lists.
+    /// Reads the entries that queries have lacked, with one statement for each kind. Returns the number of member
+    /// lists.
     pub(super) async fn read_missing(&self) -> Result<usize, StoreError> {
         lock(self.index).evict_after(ADDITIONS_PER_EVICTION);
         let mut missing = lock(self.index).take_missing();
@@ -155,7 +157,8 @@ impl GroupLoader<'_> {
         Ok(())
     }
 
-    /// Applies an unknown difference, in which any cached account may have joined. Forgets the members or all accounts, whichever are fewer.
+    /// Applies an unknown difference, in which any cached account may have joined. Forgets the members or all accounts,
+    /// whichever are fewer.
     async fn replace_group(
         &self,
         id: GroupId,

@@ -1,7 +1,7 @@
 //! Groups, which an administrator or a directory manages. Rosters and rooms refer to them and keep no copy.
 //!
-//! A group is an entity of the service `roster-groups.HOST`. Each router caches the groups that it has used. A change is stored, then
-//! applied by each router, and then announced to the rooms and online accounts that it concerns.
+//! A group is an entity of the service `roster-groups.HOST`. Each router caches the groups that it has used. A change
+//! is stored, then applied by each router, and then announced to the rooms and online accounts that it concerns.
 //!
 //! | part | subject |
 //! |---|---|
@@ -57,7 +57,8 @@ pub const UNSHARED_MEMBERS_MAX: usize = 100_000;
 pub struct Config {
     /// Enables the module. While it is off, groups are not shown in rosters and give no rights in rooms.
     pub enabled: bool,
-    /// Most members of a group that rosters show. A client can be sent about 10,000 presences at once, from all its groups and rooms.
+    /// Most members of a group that rosters show. A client can be sent about 10,000 presences at once, from all its
+    /// groups and rooms.
     pub members_max: usize,
 }
 

@@ -129,7 +129,8 @@ vesta_engine::shard_requests! {
     set GroupRenamed = "renamed" { old: String = "old", new: String = "new" } -> ();
 }
 
-/// An account with a value under this key has privacy rules for a roster group of this name, and is sent [`GroupRenamed`].
+/// An account with a value under this key has privacy rules for a roster group of this name, and is sent
+/// [`GroupRenamed`].
 pub(crate) fn privacy_reference_key(roster_name: &str) -> String {
     format!("privacy-lists:group:{}", hash_name(roster_name))
 }

@@ -232,7 +232,8 @@ impl LoadedGroup {
         group
     }
 
-    /// Applies a header and [`MemberChanges`]. The members are copied only if a room or an account still holds the previous version.
+    /// Applies a header and [`MemberChanges`]. The members are copied only if a room or an account still holds the
+    /// previous version.
     pub(super) fn edit(
         &mut self,
         host: &str,
@@ -262,7 +263,8 @@ impl LoadedGroup {
     }
 }
 
-/// Returns the changes that store an imported group. `label` is the group's name in rosters, and each member may have a roster name too.
+/// Returns the changes that store an imported group. `label` is the group's name in rosters, and each member may have a
+/// roster name too.
 ///
 /// # Errors
 /// A name is invalid.

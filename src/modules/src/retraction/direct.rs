@@ -236,7 +236,8 @@ pub(crate) async fn remove_from_both_archives(
     }
 }
 
-/// The entry in `owner`'s store with the same message as the entry `id` of `peer`. Of equal messages, the closest in time.
+/// The entry in `owner`'s store with the same message as the entry `id` of `peer`. Of equal messages, the closest in
+/// time.
 async fn find_copy(
     store: &dyn Store,
     owner: &BareJid,

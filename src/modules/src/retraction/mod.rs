@@ -1,17 +1,20 @@
-//! Removes a message from the places that hold it, after a retraction (XEP-0424), a moderation (XEP-0425) or an administrator's command.
+//! Removes a message from the places that hold it, after a retraction (XEP-0424), a moderation (XEP-0425) or an
+//! administrator's command.
 //!
-//! The stored entry is the one copy that every deletion changes, also clearing, expiry and erasure. The other places follow it:
+//! The stored entry is the one copy that every deletion changes, also clearing, expiry and erasure. The other places
+//! follow it:
 //!
-//! | place | how it follows |
-//! |---|---|
-//! | archive, offline storage | They share the entry, which becomes a tombstone or is deleted. Sender and recipient each have one |
-//! | search index | The store changes it in the entry's write |
-//! | inbox | It holds only ids, and reads the entry |
-//! | a room's history and subject | The room changes them together with the entry (`xep0045_muc/room/moderation`) |
-//! | a destroyed room's undelivered messages | Only an erasure can reach them (`xep0045_muc/mucsub/ended/retained`) |
-//! | queues of sessions | They are compared with the entries before they are sent again (`Engine::find_withdrawn`). An erasure also rewrites them (`vesta_wire::erasure`) |
-//! | deferred push notifications | The retraction cancels them (`xep0357_push/cancellation`) |
-//! | queues of webhooks | A waiting event is compared with the entry before it is sent (`admin/services/plugins/webhook_withdrawal`) |
+//! - archive, offline storage: They share the entry, which becomes a tombstone or is deleted. Sender and recipient each
+//!   have one
+//! - search index: The store changes it in the entry's write
+//! - inbox: It holds only ids, and reads the entry
+//! - a room's history and subject: The room changes them together with the entry (`xep0045_muc/room/moderation`)
+//! - a destroyed room's undelivered messages: Only an erasure can reach them (`xep0045_muc/mucsub/ended/retained`)
+//! - queues of sessions: They are compared with the entries before they are sent again (`Engine::find_withdrawn`). An
+//!   erasure also rewrites them (`vesta_wire::erasure`)
+//! - deferred push notifications: The retraction cancels them (`xep0357_push/cancellation`)
+//! - queues of webhooks: A waiting event is compared with the entry before it is sent
+//!   (`admin/services/plugins/webhook_withdrawal`)
 
 mod direct;
 mod scan;
@@ -68,7 +71,8 @@ impl Tombstone {
         StoredMessage { stanza: tombstone.to_bytes(""), ..*stored }
     }
 
-    /// Replaces a message in the context's store, and its other versions (XEP-0308) within `conversation`. Returns the new entries.
+    /// Replaces a message in the context's store, and its other versions (XEP-0308) within `conversation`. Returns the
+    /// new entries.
     pub(crate) async fn store(
         &self,
         context: &Context<'_>,

@@ -1,4 +1,5 @@
-//! The configuration with which a service's new rooms start. It is stored as a submitted form under the service's own address.
+//! The configuration with which a service's new rooms start. It is stored as a submitted form under the service's own
+//! address.
 
 use vesta_engine::hooks::Context;
 use vesta_engine::store::Change;

@@ -1,7 +1,7 @@
 //! Keeps a temporary room's archive for administrators after the room has ended.
 //!
-//! The messages move to an entity of the same service, `NAME~TIME~RANDOM`, which is no room. So searches, retention and erasure cover them
-//! like any other archive, and a later room of that name inherits nothing.
+//! The messages move to an entity of the same service, `NAME~TIME~RANDOM`, which is no room. So searches, retention and
+//! erasure cover them like any other archive, and a later room of that name inherits nothing.
 
 use vesta_engine::hooks::Context;
 use vesta_engine::store::{Change, RETENTION_DAYS_KEY};

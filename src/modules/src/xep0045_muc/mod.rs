@@ -1,8 +1,8 @@
 //! XEP-0045: Multi-User Chat (version 1.35.5).
 //!
-//! Each virtual host has one or more MUC services, each under its own domain ([`vesta_engine::service`]). A room lives on one shard, like
-//! an account. Its occupants, with their nicks, roles and presence, are replicated, so they stay in the room when its leader fails. Its
-//! configuration, affiliations, subject and archive are in the store.
+//! Each virtual host has one or more MUC services, each under its own domain ([`vesta_engine::service`]). A room lives
+//! on one shard, like an account. Its occupants, with their nicks, roles and presence, are replicated, so they stay in
+//! the room when its leader fails. Its configuration, affiliations, subject and archive are in the store.
 //!
 //! | part | subject |
 //! |---|---|
@@ -18,9 +18,9 @@
 //! | `kept_archives` | the archives of temporary rooms that have ended |
 //! | `removal` | revokes a removed account's affiliations |
 //!
-//! These optional parts are omitted: rooms do not rewrite nicks (status code 210), do not notify absent users of affiliation
-//! changes (101), and do not show absent members (102, 103). The shutdown notice (332) is not needed: in a cluster, rooms outlive the
-//! process that leads them, and a single process ends all sessions when it stops.
+//! These optional parts are omitted: rooms do not rewrite nicks (status code 210), do not notify absent users of
+//! affiliation changes (101), and do not show absent members (102, 103). The shutdown notice (332) is not needed: in a
+//! cluster, rooms outlive the process that leads them, and a single process ends all sessions when it stops.
 
 pub mod administration;
 mod defaults;

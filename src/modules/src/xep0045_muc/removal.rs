@@ -1,7 +1,8 @@
-//! Revokes a removed account's affiliations, subscriptions, reserved nicknames and hats in all rooms, so that the next owner of its name inherits
-//! none of them. Bans stay.
+//! Revokes a removed account's affiliations, subscriptions, reserved nicknames and hats in all rooms, so that the next
+//! owner of its name inherits none of them. Bans stay.
 //!
-//! The account's removal handler finds the rooms in the store and sends each a request, because only a room may write its own data.
+//! The account's removal handler finds the rooms in the store and sends each a request, because only a room may write
+//! its own data.
 
 use vesta_engine::hooks::{AccountError, Context};
 use vesta_engine::ports::OutcomeUnknown;

@@ -38,7 +38,8 @@ shard_requests! {
     pub(crate) enum RemovalRequest in "urn:vesta:rooms:account-removed";
     /// Revokes a removed account's affiliation, subscription, reserved nickname and hats.
     set Forget = "forget" { account: BareJid = "jid" } -> ();
-    /// Drops an account's messages from the in-memory history, and any subject that it set. `subject` is its last one in the archive.
+    /// Drops an account's messages from the in-memory history, and any subject that it set. `subject` is its last one
+    /// in the archive.
     set Erase = "erase" { author: Author = NameAndIds, subject: Vec<Element> = Children } -> ();
 }
 
@@ -71,7 +72,8 @@ encoded! { pub(crate) in ns::MUC_ADMIN; ItemList = "query" { items: Vec<Item> = 
 encoded! { pub(crate) in subscription::NAMESPACE; Subscribed = "subscribe" { nick: String = "nick" } }
 encoded! {
     pub in "urn:vesta:rooms:groups";
-    /// The affiliation that a room gives to the members of a group of its virtual host. `None` removes the group from the room.
+    /// The affiliation that a room gives to the members of a group of its virtual host. `None` removes the group from
+    /// the room.
     #[derive(Clone, Debug, PartialEq, Eq)]
     GroupAffiliation = "group" { group: String = "name", affiliation: Affiliation = AffiliationName }
 }

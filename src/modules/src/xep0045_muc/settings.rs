@@ -13,11 +13,11 @@ pub(super) const MODULE_NAME: &str = "muc";
 pub struct Config {
     /// Enables the room service.
     pub enabled: bool,
-    /// The room service runs at this subdomain of each virtual host, as in `coven@rooms.example.com`. Clients find it by service
-    /// discovery, so it needs a DNS record and a certificate only for federation.
+    /// The room service runs at this subdomain of each virtual host, as in `coven@rooms.example.com`. Clients find it
+    /// by service discovery, so it needs a DNS record and a certificate only for federation.
     pub subdomain: String,
-    /// Subdomains of further room services with the same settings, such as `["conference"]`. `vesta import` adds those of the rooms
-    /// that it imports.
+    /// Subdomains of further room services with the same settings, such as `["conference"]`. `vesta import` adds those
+    /// of the rooms that it imports.
     pub additional_services: Vec<String>,
     /// Subdomains of the room services that the host's service discovery omits.
     pub hidden_services: Vec<String>,
@@ -27,8 +27,8 @@ pub struct Config {
     pub creators: Vec<Account>,
     /// Groups of the virtual host whose members may create rooms whatever `creation` says.
     pub creator_groups: Vec<String>,
-    /// Accounts with owner rights in every room, such as `["nurse@example.com"]`. They see hidden rooms, and can create and destroy
-    /// rooms with ad-hoc commands (XEP-0050) whatever `creation` says.
+    /// Accounts with owner rights in every room, such as `["nurse@example.com"]`. They see hidden rooms, and can create
+    /// and destroy rooms with ad-hoc commands (XEP-0050) whatever `creation` says.
     pub administrators: Vec<Account>,
     /// Limits in rooms. Requests beyond a limit are refused. 0 disables a limit, except `occupant_list_max`.
     pub limits: Limits,
@@ -46,8 +46,8 @@ pub struct Limits {
     pub presences_per_minute: u32,
     /// Invitations, voice requests and registrations per account, room and minute.
     pub requests_per_minute: u32,
-    /// Most occupants that a joining user is told about, at most 8000. In a larger room, a new occupant is announced only on
-    /// speaking or moderating.
+    /// Most occupants that a joining user is told about, at most 8000. In a larger room, a new occupant is announced
+    /// only on speaking or moderating.
     pub occupant_list_max: u32,
     /// Messages per room and minute, from all occupants together.
     pub room_messages_per_minute: u32,

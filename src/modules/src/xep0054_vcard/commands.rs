@@ -78,8 +78,8 @@ impl Profile {
     }
 }
 
-/// Saves an administrator's edit. A changed email address also gets the password reset links. An unchanged one does not, because a client
-/// may have written it. Neither does a back end's, because a back end may not replace passwords.
+/// Saves an administrator's edit. A changed email address also gets the password reset links. An unchanged one does
+/// not, because a client may have written it. Neither does a back end's, because a back end may not replace passwords.
 pub async fn save_profile(call: &CommandContext, account: &BareJid, profile: Profile) -> Result<()> {
     let email_of = |profile: &Profile| profile.email.as_deref().unwrap_or_default().trim().to_owned();
     let old_email = email_of(&Profile::load_from_database(call, account).await?);

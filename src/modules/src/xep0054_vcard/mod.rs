@@ -1,7 +1,8 @@
 //! XEP-0054: vcard-temp (version 1.3.0).
 //!
-//! Stores one vCard per account. Everybody may read it, and only its owner may write it (§3.2). To other users, an account without a vCard
-//! looks like one that does not exist (§3.3). Writing another account's vCard is `forbidden`, whether or not the account exists.
+//! Stores one vCard per account. Everybody may read it, and only its owner may write it (§3.2). To other users, an
+//! account without a vCard looks like one that does not exist (§3.3). Writing another account's vCard is `forbidden`,
+//! whether or not the account exists.
 
 pub mod commands;
 pub mod photo;
@@ -39,9 +40,11 @@ pub(crate) const STORAGE_KEY: &str = "vcard";
 pub struct Config {
     /// Enables the module.
     pub enabled: bool,
-    /// Largest vCard in bytes, including its photo unless that is the current PEP avatar. A larger one is refused with `policy-violation`.
+    /// Largest vCard in bytes, including its photo unless that is the current PEP avatar. A larger one is refused with
+    /// `policy-violation`.
     pub bytes_max: usize,
-    /// Lets only administrators and the directory change vCards. With PEP, users can still publish an avatar and a nickname, but no vCard4.
+    /// Lets only administrators and the directory change vCards. With PEP, users can still publish an avatar and a
+    /// nickname, but no vCard4.
     pub read_only: bool,
     /// Lets everybody read the email addresses and telephone numbers that an app's back end or login token has set.
     pub publish_app_contact_details: bool,
@@ -82,7 +85,8 @@ pub(crate) trait VCardExtension: Send + Sync {
         Ok(())
     }
 
-    /// Called if a vCard is too large to store. Removes the parts that [`VCardExtension::before_send`] adds back, such as the avatar.
+    /// Called if a vCard is too large to store. Removes the parts that [`VCardExtension::before_send`] adds back, such
+    /// as the avatar.
     async fn strip_derived_parts(&self, _: &mut Context<'_>, _card: &mut Element) -> Result<(), StanzaError> {
         Ok(())
     }
@@ -171,7 +175,8 @@ impl Module for VCards {
 impl IqHandler for VCards {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         if request.is_set() {
-            // The server's own requests for an account have neither a resource nor, unlike a privileged component's, a recipient.
+            // The server's own requests for an account have neither a resource nor, unlike a privileged component's, a
+            // recipient.
             if self.is_read_only && (request.from.resource().is_some() || request.stanza.to.is_some()) {
                 return Err(
                     StanzaError::new(Condition::NotAllowed).with_text("Only an administrator can change your profile.")
@@ -247,7 +252,8 @@ mod tests {
         world.nobody_receives_anything();
     }
 
-    /// §3.3, T14: a missing vCard and a missing account get the same answer. §3.2: a write attempt does not distinguish them either.
+    /// §3.3, T14: a missing vCard and a missing account get the same answer. §3.2: a write attempt does not distinguish
+    /// them either.
     #[test]
     fn missing_vcard_and_missing_account_are_indistinguishable() {
         let world = world(1000);

@@ -1,7 +1,8 @@
 //! Hides the email addresses and telephone numbers that an app has set from all other users.
 //!
-//! An account stores the source of these fields beside its vCard. Once that is an app, it stays so, because clients and administrators
-//! write back what they have read. Imports and earlier releases store no source, so it is inferred for their vCards.
+//! An account stores the source of these fields beside its vCard. Once that is an app, it stays so, because clients and
+//! administrators write back what they have read. Imports and earlier releases store no source, so it is inferred for
+//! their vCards.
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;

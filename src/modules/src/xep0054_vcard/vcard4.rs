@@ -1,4 +1,5 @@
-//! Converts the text properties of a vCard4 (XEP-0292) to vcard-temp, and back. Both directions omit all other properties.
+//! Converts the text properties of a vCard4 (XEP-0292) to vcard-temp, and back. Both directions omit all other
+//! properties.
 
 use vesta_xmpp::{Element, ns};
 

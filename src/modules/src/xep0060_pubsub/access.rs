@@ -61,8 +61,8 @@ type AccessRule<Models, Outcome> = (&'static [Affiliation], Models, Option<bool>
 const ALL_ACCESS_MODELS: &[AccessModel] =
     &[AccessModel::Open, AccessModel::Presence, AccessModel::Roster, AccessModel::Authorize, AccessModel::Whitelist];
 
-/// The rules for subscribing and retrieving items. `qualifies` means that the requester meets the access model's condition: it sees an
-/// owner's presence, is in an allowed roster group, or has an approved subscription.
+/// The rules for subscribing and retrieving items. `qualifies` means that the requester meets the access model's
+/// condition: it sees an owner's presence, is in an allowed roster group, or has an approved subscription.
 #[rustfmt::skip]
 const READ_RULES: &[AccessRule<&[AccessModel], Access>] = &[
     // affiliation                   access model         qualifies

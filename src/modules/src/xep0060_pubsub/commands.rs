@@ -1,4 +1,5 @@
-//! The administrators' commands for the service's nodes. Each command sends XEP-0060 requests to the node from the service's own JID.
+//! The administrators' commands for the service's nodes. Each command sends XEP-0060 requests to the node from the
+//! service's own JID.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -30,7 +30,8 @@ pub(super) fn quota_exceeded(text: String) -> Refusal {
     Refusal::from(Condition::PolicyViolation).with_text(text)
 }
 
-/// The error for a requester without a presence subscription. It is the same whether or not the account or the node exists (T14).
+/// The error for a requester without a presence subscription. It is the same whether or not the account or the node
+/// exists (T14).
 pub(crate) fn presence_subscription_required() -> Refusal {
     pubsub_error(Condition::NotAuthorized, "presence-subscription-required")
 }

@@ -92,7 +92,8 @@ impl Transaction<'_> {
             self.notify_subscribers(context, name, Element::new(ns::PUBSUB_EVENT, "items").with("node", name)).await?;
             return Ok(None);
         };
-        // A generated id is derived from the stanza, so it stays the same if the request is retransmitted to another leader.
+        // A generated id is derived from the stanza, so it stays the same if the request is retransmitted to another
+        // leader.
         let id = item
             .attribute("id")
             .filter(|id| !id.is_empty())
@@ -202,7 +203,8 @@ impl Transaction<'_> {
         self.notify_subscribers(context, name, event).await
     }
 
-    /// Retracts the oldest item to make room for the item `id`, if the node is full and its `publish_node_full` is `retract-oldest`.
+    /// Retracts the oldest item to make room for the item `id`, if the node is full and its `publish_node_full` is
+    /// `retract-oldest`.
     async fn retract_oldest(&mut self, context: &mut Context<'_>, name: &str, id: &str) -> Result<(), Refusal> {
         let options = &self.node(name)?.options;
         if options.get("publish_node_full") != "retract-oldest" {

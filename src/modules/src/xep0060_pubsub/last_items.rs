@@ -1,7 +1,7 @@
 //! Sends a node's newest item to a new subscriber, or to a resource that has become available (§6.1.7).
 //!
-//! Every login asks each contact for the newest items of several nodes, so a node caches the finished notification until its items or
-//! options change. For a node that stores no items, this cache is the only copy.
+//! Every login asks each contact for the newest items of several nodes, so a node caches the finished notification
+//! until its items or options change. For a node that stores no items, this cache is the only copy.
 
 use bytes::Bytes;
 use vesta_engine::hooks::Context;
@@ -18,12 +18,13 @@ use crate::refusal::Refusal;
 
 /// The byte budget for the last published items that one account sends to a resource that becomes available.
 const LAST_ITEMS_SENT_BYTES_MAX: usize = 256 << 10;
-/// The maximum total size in bytes of the last published items that one account caches. One item may take half of it. Items that do not fit
-/// are read from the store each time.
+/// The maximum total size in bytes of the last published items that one account caches. One item may take half of it.
+/// Items that do not fit are read from the store each time.
 const LAST_ITEMS_CACHE_BYTES_MAX: usize = 32 << 10;
 
 impl Transaction<'_> {
-    /// Sends a node's newest item to a resource that has become available, if the node is configured to do so and the resource has access.
+    /// Sends a node's newest item to a resource that has become available, if the node is configured to do so and the
+    /// resource has access.
     pub(crate) async fn send_last_item_on_presence(
         &mut self,
         context: &mut Context<'_>,
@@ -42,7 +43,8 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Sends the newest item with its time of publication, unless the node's or the subscription's options disable that.
+    /// Sends the newest item with its time of publication, unless the node's or the subscription's options disable
+    /// that.
     pub(super) async fn send_last_item(&mut self, context: &Context<'_>, name: &str, to: &Jid) -> Result<(), Refusal> {
         let node = self.node(name)?;
         let now = context.now();
@@ -57,8 +59,8 @@ impl Transaction<'_> {
         let item = self.last_item(context, name).await?;
         if let Some(item) = item.filter(|item| unexpired.contains(&(item.published_at.0 * 1_000))) {
             let mut message = Notification::build_message(self.address.clone(), MessageType::Headline, item.content);
-            // Flagged as part of a burst that the client need not read at once, because a login triggers one such message for each contact
-            // and node.
+            // Flagged as part of a burst that the client need not read at once, because a login triggers one such
+            // message for each contact and node.
             message.flags.set(Flags::BULK);
             self.notifications.push(Notification {
                 node: name.to_owned(),

@@ -16,7 +16,8 @@ use super::transaction::{Request, Transaction, submitted_form, wrap_in_pubsub};
 use crate::entity::hash_name;
 use crate::refusal::Refusal;
 
-/// The attribute that marks a `<create/>` for an instant node. The service has chosen the node's name, so the result must include it.
+/// The attribute that marks a `<create/>` for an instant node. The service has chosen the node's name, so the result
+/// must include it.
 pub(super) const INSTANT_NODE_ATTRIBUTE: &str = "instant";
 
 pub(super) fn too_many_nodes(limit: u64, quota_subject: &str) -> Refusal {
@@ -58,7 +59,8 @@ impl Transaction<'_> {
         form.map_or(Ok(defaults.clone()), |form| defaults.with_form_applied(form)?.check_limits(&self.profile.limits))
     }
 
-    /// Adds a node. For PEP, this also checks the creator's permission and the node quota. The pubsub service checks both separately.
+    /// Adds a node. For PEP, this also checks the creator's permission and the node quota. The pubsub service checks
+    /// both separately.
     pub(super) fn add_node(
         &mut self,
         context: &Context<'_>,

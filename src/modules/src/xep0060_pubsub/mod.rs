@@ -1,21 +1,20 @@
 //! XEP-0060: Publish-Subscribe (version 1.30.0), for a service and for [PEP](crate::xep0163_pep).
 //!
-//! Nodes belong to an account (PEP) or to the pubsub service. Each node of the service has its own internal JID, made from the hash of its
-//! name, so the nodes are distributed over the shards. A request is one `Transaction`: its changes are durable before it is answered, and
-//! its notifications are delivered as state updates.
+//! Nodes belong to an account (PEP) or to the pubsub service. Each node of the service has its own internal JID, made
+//! from the hash of its name, so the nodes are distributed over the shards. A request is one `Transaction`: its changes
+//! are durable before it is answered, and its notifications are delivered as state updates.
 //!
-//! | file | subject |
-//! |---|---|
-//! | `settings`, `errors` | the configuration; the error conditions |
-//! | `options`, `access`, `node` | a node's configuration; access control; a node's members and stored form |
-//! | `transaction` | loads nodes, dispatches a request, and commits |
-//! | `lifecycle`, `items`, `subscriptions`, `management` | the requests (§8.1 to §8.4; §6.5, §7; §5.6 to §6.4; §8.6 to §8.9) |
-//! | `notifications`, `discovery` | event notifications and their recipients; disco for nodes |
-//! | `last_items` | sends and caches the nodes' newest items |
-//! | `owner_view` | items that only a personal node's account sees |
-//! | `service`, `directory` | the service's domain; the catalog of its nodes |
-//! | `commands`, `configuration`, `requests` | the administrators' commands; their typed fields; their requests to nodes |
-//! | `stored`, `personal_data` | whole nodes, for imports and exports; an account's data in other owners' nodes |
+//! - `settings`, `errors`: the configuration; the error conditions
+//! - `options`, `access`, `node`: a node's configuration; access control; a node's members and stored form
+//! - `transaction`: loads nodes, dispatches a request, and commits
+//! - `lifecycle`, `items`, `subscriptions`, `management`: the requests (§8.1 to §8.4; §6.5, §7; §5.6 to §6.4; §8.6
+//!   to §8.9)
+//! - `notifications`, `discovery`: event notifications and their recipients; disco for nodes
+//! - `last_items`: sends and caches the nodes' newest items
+//! - `owner_view`: items that only a personal node's account sees
+//! - `service`, `directory`: the service's domain; the catalog of its nodes
+//! - `commands`, `configuration`, `requests`: the administrators' commands; their typed fields; their requests to nodes
+//! - `stored`, `personal_data`: whole nodes, for imports and exports; an account's data in other owners' nodes
 //!
 //! There are no collection nodes, and a JID has at most one subscription per node.
 

@@ -18,7 +18,8 @@ use vesta_xmpp::{BareJid, Element, Jid, ns};
 use super::access::Affiliation;
 use super::options::Options;
 
-/// The triggers of the table `catalog_entries` also name this key, and rely on the length of a node's internal localpart.
+/// The triggers of the table `catalog_entries` also name this key, and rely on the length of a node's internal
+/// localpart.
 pub(crate) const NODES_KEY: &str = "pubsub";
 pub(super) const MEMBER_KEY_PREFIX: &str = "pubsub:member:";
 

@@ -1,4 +1,5 @@
-//! Builds event notifications and selects their recipients. They are collected during a transaction, and sent once it is durable.
+//! Builds event notifications and selects their recipients. They are collected during a transaction, and sent once it
+//! is durable.
 
 use bytes::Bytes;
 use vesta_engine::DeliveryClass;
@@ -18,7 +19,8 @@ pub(crate) struct Notification {
     pub(crate) message: Envelope,
     /// Explicit recipients.
     pub(super) recipients: Vec<Jid>,
-    /// For PEP: the accounts whose sessions get the notification if their capabilities ask for the node. May include the owner.
+    /// For PEP: the accounts whose sessions get the notification if their capabilities ask for the node. May include
+    /// the owner.
     pub(crate) pep_contacts: Audience,
 }
 
@@ -95,7 +97,8 @@ impl Transaction<'_> {
         let subscriptions = node.members.values().flat_map(|member| &member.subscriptions);
         let subscribers =
             subscriptions.filter(|it| it.delivery_enabled && it.is_active(now)).map(|it| it.jid.clone()).collect();
-        // Under these access models, a subscriber loses access only through a change of affiliation, which also ends the subscription.
+        // Under these access models, a subscriber loses access only through a change of affiliation, which also ends
+        // the subscription.
         let skips_access_check = matches!(node.options.access_model(), AccessModel::Open | AccessModel::Authorize);
         let subscribers =
             if skips_access_check { subscribers } else { self.filter_by_access(context, node, subscribers).await? };

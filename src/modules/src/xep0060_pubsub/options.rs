@@ -68,8 +68,8 @@ const OPTION_FIELDS: &[(&str, OptionKind, &str, &str)] = &[
 /// Predefined option values, as (name, value) pairs. The names omit the prefix `pubsub#`.
 pub(crate) type Preset = &'static [(&'static str, &'static str)];
 
-/// A node's options, holding only the values that differ from the defaults in `OPTION_FIELDS`. Stored nodes rely on those defaults, so they must
-/// not change.
+/// A node's options, holding only the values that differ from the defaults in `OPTION_FIELDS`. Stored nodes rely on
+/// those defaults, so they must not change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Options(BTreeMap<&'static str, Vec<String>>);
 

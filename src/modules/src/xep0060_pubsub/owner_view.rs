@@ -50,7 +50,8 @@ impl Transaction<'_> {
             .set(account, uses_capabilities);
     }
 
-    /// Sends a session `item` in place of a last item, unless the node's options disable last items. The node need not exist.
+    /// Sends a session `item` in place of a last item, unless the node's options disable last items. The node need not
+    /// exist.
     pub(crate) fn send_as_last_item(&mut self, name: &str, item: Element, session: &Jid) {
         if self.options(name).is_none_or(|it| {
             it.get("send_last_published_item") == "on_sub_and_presence" && it.is_enabled("deliver_notifications")
@@ -65,7 +66,8 @@ impl Transaction<'_> {
 }
 
 impl Notification {
-    /// Moves `account` and its sessions to a copy whose item has another payload. Returns `None` if there is no payload.
+    /// Moves `account` and its sessions to a copy whose item has another payload. Returns `None` if there is no
+    /// payload.
     pub(crate) fn split_off(&mut self, account: &Jid, replace: impl FnOnce(Element) -> Element) -> Option<Self> {
         let mut rest = self.message.to_element().ok()?;
         let event = rest.take_child(ns::PUBSUB_EVENT, "event")?;

@@ -1,4 +1,5 @@
-//! Exports and erases an account's data in nodes that outlive it: its memberships, its name as their creator, and its items.
+//! Exports and erases an account's data in nodes that outlive it: its memberships, its name as their creator, and its
+//! items.
 
 use std::collections::BTreeSet;
 
@@ -63,7 +64,8 @@ impl PersonalData for PubsubPersonalData {
     }
 }
 
-/// Retracts the account's items from all nodes, and others' read markers (XEP-0490) and notification settings (XEP-0492) for it.
+/// Retracts the account's items from all nodes, and others' read markers (XEP-0490) and notification settings
+/// (XEP-0492) for it.
 async fn retract_items(data: &PubsubPersonalData, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
     let head = stored_item_prefix(&erasure.account);
     let mut after = database::Item::default();
@@ -91,7 +93,8 @@ async fn retract_items(data: &PubsubPersonalData, call: &CommandContext, erasure
     }
 }
 
-/// Builds the request that erases `account` as the creator of the stored `nodes`. `None` if it has created none of them.
+/// Builds the request that erases `account` as the creator of the stored `nodes`. `None` if it has created none of
+/// them.
 fn erase_request(nodes: &Element, account: &BareJid) -> Option<Erase> {
     let is_creator = nodes.children().any(|node| refers_to(node, "creator", account));
     is_creator.then(|| Erase { account: account.clone() })

@@ -1,10 +1,11 @@
-//! Enforces the quota `bytes_max`, which covers everything that is stored for an account's nodes, or for one node of the service.
+//! Enforces the quota `bytes_max`, which covers everything that is stored for an account's nodes, or for one node of
+//! the service.
 //!
-//! Items and nodes count together. Members have a separate quota of the same size, so that subscribers cannot keep an owner from
-//! publishing.
+//! Items and nodes count together. Members have a separate quota of the same size, so that subscribers cannot keep an
+//! owner from publishing.
 //!
-//! In PEP, [essential nodes](Transaction::is_essential) have a reserve beyond the quotas, so that other nodes cannot break encryption or
-//! bookmarks. Movim, for example, creates a node for each post.
+//! In PEP, [essential nodes](Transaction::is_essential) have a reserve beyond the quotas, so that other nodes cannot
+//! break encryption or bookmarks. Movim, for example, creates a node for each post.
 
 use vesta_engine::hooks::Context;
 use vesta_engine::store::ItemEntry;
@@ -103,7 +104,8 @@ impl Transaction<'_> {
         }
     }
 
-    /// Refuses a request that has grown the nodes or the members past the quota. Shrinking is allowed even while over the quota.
+    /// Refuses a request that has grown the nodes or the members past the quota. Shrinking is allowed even while over
+    /// the quota.
     pub(super) async fn check_metadata_growth(
         &mut self,
         context: &Context<'_>,

@@ -1,4 +1,5 @@
-//! The pubsub service: a request that names a node is routed to that node's internal JID, and the service itself answers the rest.
+//! The pubsub service: a request that names a node is routed to that node's internal JID, and the service itself
+//! answers the rest.
 
 use std::sync::Arc;
 
@@ -126,8 +127,8 @@ impl Service for Pubsub {
     }
 }
 
-/// Lets recipients recognise the notifications of a request that is retransmitted to a new leader (P2). They are numbered from the last,
-/// because the retransmission may find no old item to retract first.
+/// Lets recipients recognise the notifications of a request that is retransmitted to a new leader (P2). They are
+/// numbered from the last, because the retransmission may find no old item to retract first.
 fn pass_on_dedup_key(request: &Envelope, notifications: &mut [Notification]) {
     let Some(key) = request.unstored_dedup_key() else { return };
     for (number, notification) in (1_u64..).zip(notifications.iter_mut().rev()) {
@@ -148,8 +149,8 @@ impl Pubsub {
             || self.profile.administrators.iter().any(|it| it.as_str() == jid.bare_str())
     }
 
-    /// §8.1.2: generates a name for an instant node, and forwards the request to that node's internal JID. Returns `false` for other
-    /// stanzas.
+    /// §8.1.2: generates a name for an instant node, and forwards the request to that node's internal JID. Returns
+    /// `false` for other stanzas.
     fn name_instant_node(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
         if stanza.kind != StanzaType::Iq(IqType::Set) {
             return false;
@@ -203,7 +204,8 @@ impl Pubsub {
         outcome
     }
 
-    /// Checks that `from` may create a node. Requests to other nodes run concurrently, so requests in progress can exceed the quotas.
+    /// Checks that `from` may create a node. Requests to other nodes run concurrently, so requests in progress can
+    /// exceed the quotas.
     async fn check_may_create_node(&self, context: &Context<'_>, from: &Jid) -> Result<(), Refusal> {
         let store = context.store();
         let domain = context.account.jid.domain();
@@ -260,8 +262,8 @@ impl Pubsub {
                 &load_memberships(context, &context.account.jid, from).await?,
                 context.now(),
             ))),
-            // No nodes are stored under the service's own JID, so a transaction on that JID is empty. It correctly answers the remaining
-            // requests, which name no node.
+            // No nodes are stored under the service's own JID, so a transaction on that JID is empty. It correctly
+            // answers the remaining requests, which name no node.
             (ns::PUBSUB | ns::PUBSUB_OWNER, StanzaType::Iq(_), _) => {
                 Transaction::open(context, &self.profile).await?.handle_request(context, from, stanza).await
             }
@@ -292,8 +294,8 @@ impl Pubsub {
         Ok(Items { node: None, items: items.collect() }.to_element().with_children(set))
     }
 
-    /// Handles directed presence: the service forwards it to each node that the sender is subscribed to, and those nodes send their last
-    /// items.
+    /// Handles directed presence: the service forwards it to each node that the sender is subscribed to, and those
+    /// nodes send their last items.
     async fn handle_presence(
         &self,
         context: &mut Context<'_>,

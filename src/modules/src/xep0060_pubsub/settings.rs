@@ -58,15 +58,16 @@ pub enum Creation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {
-    /// Most nodes that one account may create. In PEP, it may have as many again for encryption keys, its profile and its bookmarks.
+    /// Most nodes that one account may create. In PEP, it may have as many again for encryption keys, its profile and
+    /// its bookmarks.
     pub nodes_per_account: u64,
     /// Most items per node, which is also what `max_items = max` means.
     pub items_max: u64,
     /// Largest payload of an item, in bytes.
     pub item_bytes_max: u64,
-    /// Most bytes of items, with their ids and their nodes' names and options: per node in the service, per account in PEP. Subscriptions
-    /// and affiliations have a separate quota of the same size. In PEP, the profile and bookmarks may use a sixteenth more, and
-    /// encryption keys an eighth.
+    /// Most bytes of items, with their ids and their nodes' names and options: per node in the service, per account in
+    /// PEP. Subscriptions and affiliations have a separate quota of the same size. In PEP, the profile and bookmarks
+    /// may use a sixteenth more, and encryption keys an eighth.
     pub bytes_max: u64,
     /// Most subscribers and affiliates: per node in the service, per account in PEP.
     pub subscribers_max: u64,

@@ -64,8 +64,8 @@ impl NodeSnapshot {
     }
 }
 
-/// Returns the store changes that write an account's PEP nodes or a node of the pubsub service, and the names of the nodes that had an
-/// invalid option.
+/// Returns the store changes that write an account's PEP nodes or a node of the pubsub service, and the names of the
+/// nodes that had an invalid option.
 pub(crate) fn store_changes_for_nodes(
     profile: &ServiceProfile,
     owner: &BareJid,
@@ -133,7 +133,8 @@ pub(crate) async fn load_items(context: &mut Context<'_>, names: &[&str]) -> Res
     rows.into_iter().map(Item::parse).collect()
 }
 
-/// Reads all nodes stored under `owner`, with every option. `owner` is an account, or the internal JID of a node of the pubsub service.
+/// Reads all nodes stored under `owner`, with every option. `owner` is an account, or the internal JID of a node of the
+/// pubsub service.
 ///
 /// # Errors
 /// Fails if the store fails or a stored value is malformed.

@@ -44,8 +44,8 @@ fn with_options(mut subscription: Subscription, options: Option<&Element>) -> Re
     Ok(subscription)
 }
 
-/// Builds the answer to a user's request for their own subscriptions or affiliations. `members` holds each node's name with the user's
-/// membership in it.
+/// Builds the answer to a user's request for their own subscriptions or affiliations. `members` holds each node's name
+/// with the user's membership in it.
 pub(super) fn memberships_result(verb: &Element, members: &[(String, Member)], now: Timestamp) -> Element {
     let mut list = Element::new(ns::PUBSUB, verb.name()).with_optional("node", verb.attribute("node"));
     for (node, member) in members.iter().filter(|(node, _)| verb.attribute("node").is_none_or(|asked| asked == node)) {

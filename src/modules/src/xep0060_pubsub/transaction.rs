@@ -1,5 +1,5 @@
-//! A transaction on an account's PEP nodes, or on one node of the pubsub service: loads the nodes, dispatches a request, and commits its
-//! changes in one write.
+//! A transaction on an account's PEP nodes, or on one node of the pubsub service: loads the nodes, dispatches a
+//! request, and commits its changes in one write.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,8 @@ use crate::refusal::Refusal;
 
 /// The maximum size of a node name or an item id in bytes.
 pub(super) const NAME_BYTES_MAX: usize = 1_023;
-/// An account's cache keeps a node's item index only up to this many entries, so that an idle session uses little memory.
+/// An account's cache keeps a node's item index only up to this many entries, so that an idle session uses little
+/// memory.
 const CACHED_INDEX_ENTRIES_MAX: usize = 4;
 /// The maximum number of owners whose rosters are consulted for the access models `presence` and `roster`.
 const OWNER_ROSTERS_CHECKED_MAX: usize = 8;
@@ -102,8 +103,9 @@ pub(super) fn wrap_in_pubsub(child: Element) -> Option<Element> {
     Some(Element::new(child.namespace(), "pubsub").with_child(child))
 }
 
-/// A set of changes to an account's PEP nodes, or to one node of the pubsub service. They apply to the in-memory state at once, and to the
-/// store with [`Transaction::commit`]. If the transaction is dropped instead, the next one reloads the state.
+/// A set of changes to an account's PEP nodes, or to one node of the pubsub service. They apply to the in-memory state
+/// at once, and to the store with [`Transaction::commit`]. If the transaction is dropped instead, the next one reloads
+/// the state.
 pub(crate) struct Transaction<'p> {
     pub(super) profile: &'p ServiceProfile,
     /// The address that hosts the nodes: the account's JID for PEP, or the service's domain.
@@ -249,8 +251,8 @@ impl<'p> Transaction<'p> {
         }
         self.invalidate_last_items();
         if !self.profile.is_pep {
-            // Ask to keep a node of the pubsub service in memory, because it may have more subscribers than the shard's share of the
-            // ordinary cache can hold.
+            // Ask to keep a node of the pubsub service in memory, because it may have more subscribers than the shard's
+            // share of the ordinary cache can hold.
             context.account.keep_cached();
             return context.account.cache(self.state);
         }

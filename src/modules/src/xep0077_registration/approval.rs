@@ -1,7 +1,7 @@
 //! Registrations that wait for an administrator.
 //!
-//! Their verifiers are stored under the same user name at a domain that is never served. So a pending registration is no account: it cannot
-//! log in, receive messages or appear in a group. Only the shard of the future account writes it.
+//! Their verifiers are stored under the same user name at a domain that is never served. So a pending registration is
+//! no account: it cannot log in, receive messages or appear in a group. Only the shard of the future account writes it.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -28,7 +28,8 @@ fn hash_function(name: &str) -> Option<Hash> {
 }
 
 impl AdvertisedCaps {
-    /// Reads the capabilities in `parent`. Prefers XEP-0390's if their hash function is supported, otherwise XEP-0115's.
+    /// Reads the capabilities in `parent`. Prefers XEP-0390's if their hash function is supported, otherwise
+    /// XEP-0115's.
     pub(super) fn parse(parent: &Element) -> Option<Self> {
         let version_2 = |element: &Element| {
             let name = element.attribute("algo")?;
@@ -132,8 +133,8 @@ fn hash_input_v1(info: &Info) -> Option<String> {
             form_parts.extend(values);
         }
     }
-    // The hash input does not delimit its sections, so a response could move a feature into another section and keep the hash. Such a
-    // response must not reach the shared cache.
+    // The hash input does not delimit its sections, so a response could move a feature into another section and keep
+    // the hash. Such a response must not reach the shared cache.
     let hides_notify_feature = identity_parts
         .iter()
         .map(String::as_str)

@@ -1,8 +1,8 @@
 //! XEP-0115 and XEP-0390: Entity Capabilities.
 //!
-//! Advertises the server's own capabilities in the stream features, and finds out from which PEP nodes a session wants notifications. The
-//! lookup tries the account's cache, the router's cache, the database, and finally the client itself. A client's answer enters the router's
-//! cache and the database only if it matches the advertised hash.
+//! Advertises the server's own capabilities in the stream features, and finds out from which PEP nodes a session wants
+//! notifications. The lookup tries the account's cache, the router's cache, the database, and finally the client
+//! itself. A client's answer enters the router's cache and the database only if it matches the advertised hash.
 
 mod hashes;
 pub(crate) mod remote;
@@ -83,8 +83,8 @@ struct SessionCaps {
     session_id: u64,
     /// The disco node that the session advertises ([`AdvertisedCaps::node`]).
     node: String,
-    /// The PEP nodes from which the session wants notifications. While a disco#info query to the client is pending, the previous set stays
-    /// in effect.
+    /// The PEP nodes from which the session wants notifications. While a disco#info query to the client is pending, the
+    /// previous set stays in effect.
     interests: Interests,
 }
 
@@ -162,7 +162,8 @@ impl Capabilities {
         cache.insert(key, interests);
     }
 
-    /// Whether an available session wants a node's notifications. If its client must be queried, `listener` gets the result later.
+    /// Whether an available session wants a node's notifications. If its client must be queried, `listener` gets the
+    /// result later.
     pub(crate) async fn wants_notifications_for(
         self: &Arc<Self>,
         context: &mut Context<'_>,
@@ -176,7 +177,8 @@ impl Capabilities {
         session_caps(context, session.key.number).is_some_and(|cached_caps| cached_caps.interests.contains(node))
     }
 
-    /// Handles a session's presence. `listener` gets the newly requested nodes, immediately or when the client has answered.
+    /// Handles a session's presence. `listener` gets the newly requested nodes, immediately or when the client has
+    /// answered.
     pub(crate) async fn handle_session_presence(
         self: &Arc<Self>,
         context: &mut Context<'_>,

@@ -1,4 +1,5 @@
-//! Tracks the capabilities of contacts on other servers, from the presence that they send to an account. These are cached, not stored.
+//! Tracks the capabilities of contacts on other servers, from the presence that they send to an account. These are
+//! cached, not stored.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,8 +20,8 @@ const TRACKED_RESOURCES_MAX: usize = 1_024;
 #[derive(Default)]
 struct RemoteResources(HashMap<Jid, (String, Option<Interests>)>);
 
-/// The addresses that get a node's notification for a remote contact: the resources that want it, or the bare JID if no resource is known
-/// (XEP-0163 §4.3.2).
+/// The addresses that get a node's notification for a remote contact: the resources that want it, or the bare JID if no
+/// resource is known (XEP-0163 §4.3.2).
 pub(crate) fn notification_recipients(context: &Context<'_>, contact: &Jid, node: &str) -> Vec<Jid> {
     let all = context.account.cached::<RemoteResources>().into_iter().flat_map(|resources| &resources.0);
     let mut contact_resources = all.filter(|(resource, _)| resource.bare_str() == contact.as_str()).peekable();

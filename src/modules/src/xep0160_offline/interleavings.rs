@@ -1,9 +1,11 @@
-//! Property tests of the delivery guarantees (P1 to P3) for one sender and one recipient. However the recipient's connects and disconnects
-//! interleave with the steps of a slow store, no message is reordered, lost, or delivered twice to one session.
+//! Property tests of the delivery guarantees (P1 to P3) for one sender and one recipient. However the recipient's
+//! connects and disconnects interleave with the steps of a slow store, no message is reordered, lost, or delivered
+//! twice to one session.
 //!
-//! Order is guaranteed per address, so the bare JID and the full JID are checked separately. With an archive, a message that is not
-//! archived (a receipt, for example) is stored only after it could not be delivered, so it may follow messages that were archived in the
-//! meantime. The tests therefore check the order of archived messages if there is an archive, and of all messages otherwise.
+//! Order is guaranteed per address, so the bare JID and the full JID are checked separately. With an archive, a message
+//! that is not archived (a receipt, for example) is stored only after it could not be delivered, so it may follow
+//! messages that were archived in the meantime. The tests therefore check the order of archived messages if there is an
+//! archive, and of all messages otherwise.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

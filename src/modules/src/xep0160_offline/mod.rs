@@ -1,17 +1,17 @@
 //! XEP-0160: Best Practices for Handling Offline Messages (version 1.0.1), with the delay stamps of XEP-0203.
 //!
-//! This module decides which messages are stored as offline messages. A message that cannot be delivered to any resource goes into the
-//! account's message store. The engine flushes offline messages to the first session that sends presence with a non-negative priority (§2),
-//! in arrival order and stamped with their arrival time. A message stops being an offline message only after it was flushed and a second
-//! copy exists elsewhere. A failure between the two steps loses no message, and a session that has received one is not sent it again. If a
-//! client reads the archive before it sends that presence, the messages that it found there are not flushed to it.
+//! This module decides which messages are stored as offline messages. A message that cannot be delivered to any
+//! resource goes into the account's message store. The engine flushes offline messages to the first session that sends
+//! presence with a non-negative priority (§2), in arrival order and stamped with their arrival time. A message stops
+//! being an offline message only after it was flushed and a second copy exists elsewhere. A failure between the two
+//! steps loses no message, and a session that has received one is not sent it again. If a client reads the archive
+//! before it sends that presence, the messages that it found there are not flushed to it.
 //!
-//! | message (§3) | handling |
-//! |---|---|
-//! | `normal`, `chat` | stored |
-//! | with chat states (XEP-0085) and nothing else | dropped: it is not meant to be stored, and no sender would act on an error |
-//! | with the hint `no-store` (XEP-0334) | bounced, so that the sender knows |
-//! | `groupchat`, `headline`, `error` | never reach this module: RFC 6121 §8.5.2.2 applies first |
+//! - `normal`, `chat`: stored
+//! - with chat states (XEP-0085) and nothing else: dropped: it is not meant to be stored, and no sender would act on an
+//!   error
+//! - with the hint `no-store` (XEP-0334): bounced, so that the sender knows
+//! - `groupchat`, `headline`, `error`: never reach this module: RFC 6121 §8.5.2.2 applies first
 
 #[cfg(test)]
 mod interleavings;
@@ -71,12 +71,12 @@ const PROCESSING_HINTS_SPEC: Spec = Spec {
 pub struct Config {
     /// Enables the module. While it is disabled, messages to offline users bounce.
     pub enabled: bool,
-    /// Most offline messages per account. Further messages bounce with `service-unavailable` and are not archived for the recipient.
-    /// Messages that a session leaves unacknowledged become offline messages up to this limit. The rest stay in the archive, or
-    /// bounce if there is none.
+    /// Most offline messages per account. Further messages bounce with `service-unavailable` and are not archived for
+    /// the recipient. Messages that a session leaves unacknowledged become offline messages up to this limit. The rest
+    /// stay in the archive, or bounce if there is none.
     ///
-    /// So that one sender cannot block the others, a sender with fewer than a tenth of these messages can still store that many, until
-    /// the account has twice the limit.
+    /// So that one sender cannot block the others, a sender with fewer than a tenth of these messages can still store
+    /// that many, until the account has twice the limit.
     pub messages_max: u64,
 }
 
@@ -112,7 +112,8 @@ impl OfflineMessages {
         if offline_count < self.messages_max {
             return Ok(true);
         }
-        // A remote domain can invent any number of senders, so remote senders may use only half of the extra capacity above the limit.
+        // A remote domain can invent any number of senders, so remote senders may use only half of the extra capacity
+        // above the limit.
         let is_local = sender.as_ref().is_some_and(|sender| sender.domain() == context.host.domain);
         let reserve = self.messages_max / if is_local { 1 } else { 2 };
         let per_sender_quota = self.messages_max / 10;
@@ -138,9 +139,11 @@ impl OfflineMessages {
     }
 }
 
-/// Cached offline message counts per sender for an account that is over its limit, so that a flood costs only one query.
+/// Cached offline message counts per sender for an account that is over its limit, so that a flood costs only one
+/// query.
 struct SenderCounts {
-    /// The account's offline message count at the last update. If it has dropped since, messages were delivered and `counts` is stale.
+    /// The account's offline message count at the last update. If it has dropped since, messages were delivered and
+    /// `counts` is stale.
     offline_count: u64,
     counts: BTreeMap<BareJid, u64>,
 }

@@ -1,4 +1,5 @@
-//! XEP-0013: Flexible Offline Message Retrieval (version 1.3). A client lists, reads and removes its offline messages itself.
+//! XEP-0013: Flexible Offline Message Retrieval (version 1.3). A client lists, reads and removes its offline messages
+//! itself.
 
 use std::sync::Arc;
 use std::time::Duration;

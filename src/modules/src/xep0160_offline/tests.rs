@@ -68,7 +68,8 @@ fn offline_messages_are_delivered_in_order_after_initial_presence() {
     world.nobody_receives_anything();
 }
 
-/// §2: a resource with negative priority gets no offline messages. They are delivered once, when it raises its priority.
+/// §2: a resource with negative priority gets no offline messages. They are delivered once, when it raises its
+/// priority.
 #[test]
 fn negative_priority_resource_gets_no_offline_messages() {
     let world = world(500);
@@ -176,7 +177,8 @@ fn offline_messages_spanning_several_pages_arrive_in_order() {
     world.nobody_receives_anything();
 }
 
-/// P2: after a leader failure, at most one page of messages may be flushed again, which the receiving sessions can deduplicate.
+/// P2: after a leader failure, at most one page of messages may be flushed again, which the receiving sessions can
+/// deduplicate.
 #[test]
 fn flush_marks_each_page_delivered_before_reading_the_next() {
     let world = world(500);
@@ -276,7 +278,8 @@ fn messages_older_than_the_queried_mam_range_are_flushed() {
     assert_eq!(received_bodies(&juliet), [""; 0], "no older offline message remains");
 }
 
-/// RFC 6121 §8.5.3.1: a resource with negative priority never gets offline messages, so direct delivery cannot reorder them.
+/// RFC 6121 §8.5.3.1: a resource with negative priority never gets offline messages, so direct delivery cannot reorder
+/// them.
 #[test]
 fn negative_priority_resource_gets_only_messages_to_its_full_jid() {
     let world = world(500);
@@ -304,7 +307,8 @@ fn mam_query_for_a_future_time_does_not_suppress_later_messages() {
     assert_eq!(received_bodies(&juliet), ["now"]);
 }
 
-/// RFC 6120 §10.1: a request is processed after the client's earlier stanzas, and still belongs to that client's session.
+/// RFC 6120 §10.1: a request is processed after the client's earlier stanzas, and still belongs to that client's
+/// session.
 #[test]
 fn mam_query_includes_the_message_sent_just_before_it() {
     let world = world_with_archive();
@@ -320,7 +324,8 @@ fn mam_query_includes_the_message_sent_just_before_it() {
     assert!(juliet.take_received().is_some_and(|answer| !answer.kind.is_error()));
 }
 
-/// A message that cannot be stored offline is not bounced while its sender's other messages are still being flushed to a slow recipient.
+/// A message that cannot be stored offline is not bounced while its sender's other messages are still being flushed to
+/// a slow recipient.
 #[test]
 fn unstorable_message_is_delivered_immediately_during_a_flush() {
     let world = world(500);
@@ -408,8 +413,8 @@ fn offline_messages_are_flushed_when_the_store_recovers() {
     assert_eq!(received_bodies(&juliet), ["1"]);
 }
 
-/// F11: a new leader does not query an unavailable store for offline messages, because all stanzas to the account would wait for the
-/// answer.
+/// F11: a new leader does not query an unavailable store for offline messages, because all stanzas to the account would
+/// wait for the answer.
 #[test]
 fn new_leader_delivers_unstored_messages_while_store_is_unavailable() {
     let world = world(500);
@@ -427,7 +432,8 @@ fn new_leader_delivers_unstored_messages_while_store_is_unavailable() {
     romeo.receives_nothing();
 }
 
-/// P2, P3: the leader fails during a flush, and the sender keeps sending. The new leader does not know yet that offline messages remain.
+/// P2, P3: the leader fails during a flush, and the sender keeps sending. The new leader does not know yet that offline
+/// messages remain.
 #[test]
 fn leader_change_during_flush_neither_reorders_nor_duplicates_messages() {
     let world = world(500);
@@ -448,7 +454,8 @@ fn leader_change_during_flush_neither_reorders_nor_duplicates_messages() {
     assert_eq!(received_bodies(&juliet), [""; 0]);
 }
 
-/// RFC 6121 §8.5.3.1. Messages are ordered per address (P3), so offline messages to the bare JID do not delay those to a full JID.
+/// RFC 6121 §8.5.3.1. Messages are ordered per address (P3), so offline messages to the bare JID do not delay those to
+/// a full JID.
 #[test]
 fn resource_without_presence_gets_messages_to_its_full_jid() {
     for world in [world(500), world_with_archive()] {

@@ -51,8 +51,8 @@ pub(crate) struct Publication {
     pub(crate) payload: Element,
 }
 
-/// A one-time conversion of an account's legacy data, such as its vCard photo, into PEP items, run when its nodes are first used. The
-/// legacy data stays in the store.
+/// A one-time conversion of an account's legacy data, such as its vCard photo, into PEP items, run when its nodes are
+/// first used. The legacy data stays in the store.
 pub(crate) struct LegacyImport {
     pub(crate) storage_key: &'static str,
     pub(crate) convert: fn(&Element) -> Vec<Publication>,
@@ -134,8 +134,8 @@ impl Pep {
         nodes.commit(context).await
     }
 
-    /// Commits a transaction, then updates the nodes that mirror its changed nodes. Appends each successful commit's notifications to
-    /// `notifications`.
+    /// Commits a transaction, then updates the nodes that mirror its changed nodes. Appends each successful commit's
+    /// notifications to `notifications`.
     pub(crate) async fn commit(
         &self,
         context: &mut Context<'_>,

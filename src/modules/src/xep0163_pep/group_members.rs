@@ -1,5 +1,5 @@
-//! Asks the members of shared groups for their last items. They are asked in batches, because the answers of a large group would overflow
-//! the session's outbox.
+//! Asks the members of shared groups for their last items. They are asked in batches, because the answers of a large
+//! group would overflow the session's outbox.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Encodes the internal `interest` signal, which tells a contact's shard the PEP nodes whose last items a session wants.
+//! Encodes the internal `interest` signal, which tells a contact's shard the PEP nodes whose last items a session
+//! wants.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -15,8 +16,8 @@ pub(super) fn encode<'a>(nodes: impl IntoIterator<Item = &'a String>) -> Bytes {
 
 type NodeNames = Arc<[String]>;
 
-/// Decodes the node lists in `interest` signals, and caches the latest, because a session that logs in sends the same list to all its
-/// contacts.
+/// Decodes the node lists in `interest` signals, and caches the latest, because a session that logs in sends the same
+/// list to all its contacts.
 #[derive(Default)]
 pub(super) struct Decoder(Mutex<Option<(Vec<u8>, NodeNames)>>);
 

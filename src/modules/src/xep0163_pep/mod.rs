@@ -1,7 +1,7 @@
 //! XEP-0163: Personal Eventing Protocol (version 1.2.2), on the nodes of [XEP-0060](crate::xep0060_pubsub).
 //!
-//! The publisher's shard decides who has access, and the recipient's shard knows its sessions' capabilities. So the publisher keeps
-//! no state about its contacts, and the two exchange signals:
+//! The publisher's shard decides who has access, and the recipient's shard knows its sessions' capabilities. So the
+//! publisher keeps no state about its contacts, and the two exchange signals:
 //!
 //! | signal | from | effect |
 //! |---|---|---|
@@ -10,7 +10,8 @@
 //!
 //! Contacts on other servers are the exception: the publisher caches their capabilities, and notifies them itself.
 //!
-//! `conversion` lets other modules import older data and mirror one node in another. `overlay` lets them add items that are not stored.
+//! `conversion` lets other modules import older data and mirror one node in another. `overlay` lets them add items that
+//! are not stored.
 
 pub(crate) mod commands;
 mod conversion;
@@ -233,7 +234,8 @@ impl Pep {
         self.commit_and_notify(context, nodes).await
     }
 
-    /// The error to return to `from`. Strangers get the same error for all but open nodes, so they cannot probe for nodes (T14).
+    /// The error to return to `from`. Strangers get the same error for all but open nodes, so they cannot probe for
+    /// nodes (T14).
     async fn mask_error_for_strangers(
         &self,
         context: &mut Context<'_>,
@@ -397,7 +399,8 @@ impl InterestListener for Pep {
     }
 }
 
-/// When a contact approves the account's subscription request, the account's sessions get that contact's last items (§4.3.4).
+/// When a contact approves the account's subscription request, the account's sessions get that contact's last items
+/// (§4.3.4).
 #[async_trait]
 impl Hook<InboundSubscription> for Pep {
     async fn on(&self, context: &mut Context<'_>, event: &mut InboundSubscription) -> Flow {
@@ -475,8 +478,8 @@ impl DiscoNodes for Pep {
 
 #[async_trait]
 impl Hook<GranteeRemoved> for Pep {
-    /// Removes a deleted account's affiliations and subscriptions, but keeps its bans. One stored record holds all three, so the record is
-    /// rewritten instead of deleted.
+    /// Removes a deleted account's affiliations and subscriptions, but keeps its bans. One stored record holds all
+    /// three, so the record is rewritten instead of deleted.
     async fn on(&self, context: &mut Context<'_>, event: &mut GranteeRemoved) -> Flow {
         if !context.routes.is_host(context.account.jid.domain()) {
             return Flow::Continue;

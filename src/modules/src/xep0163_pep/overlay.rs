@@ -28,7 +28,8 @@ pub(crate) trait NodeOverlay: Send + Sync {
         notifications: &mut Vec<Notification>,
     ) -> Result<Option<Element>, Refusal>;
 
-    /// Sends a node's last item to one of the account's sessions. Returns `false` if it has nothing to add, and has sent nothing.
+    /// Sends a node's last item to one of the account's sessions. Returns `false` if it has nothing to add, and has
+    /// sent nothing.
     async fn send_last_item(&self, _: &Pep, _: &mut Context<'_>, _node: &str, _to: &Jid) -> Result<bool, Refusal> {
         Ok(false)
     }

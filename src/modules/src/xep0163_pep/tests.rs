@@ -43,8 +43,8 @@ pub(crate) fn private_storage_query(content: &str) -> String {
     format!("<query xmlns='jabber:iq:private'>{content}</query>")
 }
 
-/// Sends presence whose caps hash says that the client wants the node `claimed`, and answers the server's disco#info query with the node
-/// `answered`. Returns the messages received.
+/// Sends presence whose caps hash says that the client wants the node `claimed`, and answers the server's disco#info
+/// query with the node `answered`. Returns the messages received.
 pub(crate) fn advertise_caps(actor: &Actor<'_>, claimed: &str, answered: &str) -> Vec<String> {
     let hash = encode_base64(&Hash::Sha1.compute_digest(format!("client/pc//<{claimed}+notify<").as_bytes()));
     actor.sends(&format!("<presence><c xmlns='{}' hash='sha-1' node='app' ver='{hash}'/></presence>", ns::CAPS));

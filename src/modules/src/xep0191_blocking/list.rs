@@ -1,7 +1,8 @@
 //! A block list and its stored form.
 //!
-//! XEP-0191 has only blocked addresses. A list that release 0.1.2 has imported from a privacy list can also have exceptions, and the item
-//! [`BlockList::EVERYONE`]. The most specific address decides. A release that does not know exceptions blocks each item entirely.
+//! XEP-0191 has only blocked addresses. A list that release 0.1.2 has imported from a privacy list can also have
+//! exceptions, and the item [`BlockList::EVERYONE`]. The most specific address decides. A release that does not know
+//! exceptions blocks each item entirely.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,8 @@ use vesta_engine::store::Change;
 pub(crate) const STORAGE_KEY: &str = "blocklist";
 /// The key of an empty value that exists if the list has exceptions, so that other accounts need no query for them.
 pub(super) const HAS_EXCEPTIONS_KEY: &str = "blocklist-exceptions";
-/// An exception's key continues with `RESOURCE/:BARE-JID`. That is a grant's key, so the engine follows renames and removals.
+/// An exception's key continues with `RESOURCE/:BARE-JID`. That is a grant's key, so the engine follows renames and
+/// removals.
 pub(super) const EXCEPTION_PREFIX: &str = "blocklist-exception:";
 
 /// A kind of stanza that a privacy list can tell apart (XEP-0016 §2.1).
@@ -55,7 +57,8 @@ impl Traffic {
 pub struct BlockList {
     /// The blocked addresses, as clients see them.
     pub(super) items: BTreeSet<String>,
-    /// The traffic that passes anyway. With all kinds, an address is exempt from broader items. With some, its own item is partial.
+    /// The traffic that passes anyway. With all kinds, an address is exempt from broader items. With some, its own item
+    /// is partial.
     pub(super) exceptions: BTreeMap<String, BTreeSet<Traffic>>,
 }
 
@@ -163,7 +166,8 @@ impl BlockList {
         }
     }
 
-    /// Blocks addresses entirely, which ends the exceptions within them. An address's own exemption applies again once it is unblocked.
+    /// Blocks addresses entirely, which ends the exceptions within them. An address's own exemption applies again once
+    /// it is unblocked.
     pub(super) fn block(&mut self, addresses: &BTreeSet<String>) {
         self.exceptions.retain(|address, traffic| {
             !has_broader_item(addresses, address) && (is_everything(traffic) || !addresses.contains(address))
@@ -171,7 +175,8 @@ impl BlockList {
         self.items.extend(addresses.iter().cloned());
     }
 
-    /// Unblocks addresses. A broader item still applies to them, unless it is [`Self::EVERYONE`] or they had an exception from it.
+    /// Unblocks addresses. A broader item still applies to them, unless it is [`Self::EVERYONE`] or they had an
+    /// exception from it.
     pub(super) fn unblock(&mut self, addresses: &BTreeSet<String>) {
         self.items.retain(|item| !addresses.contains(item));
         for address in addresses {

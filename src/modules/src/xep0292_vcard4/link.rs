@@ -1,11 +1,9 @@
 //! Links the vCard4's node to the vcard-temp, by the rules of [`merge`].
 //!
-//! | request | effect on the other format |
-//! |---|---|
-//! | read the vcard-temp | its gaps are filled from the vCard4, if the reader may read that |
-//! | save the vcard-temp | an existing vCard4 gets the changes |
-//! | read the vCard4 | a reader who would get none gets the converted vcard-temp |
-//! | publish the vCard4 | the vcard-temp gets the changes if the node is open, and otherwise loses the outdated fields |
+//! - read the vcard-temp: its gaps are filled from the vCard4, if the reader may read that
+//! - save the vcard-temp: an existing vCard4 gets the changes
+//! - read the vCard4: a reader who would get none gets the converted vcard-temp
+//! - publish the vCard4: the vcard-temp gets the changes if the node is open, and otherwise loses the outdated fields
 
 use std::sync::Arc;
 
@@ -77,7 +75,8 @@ impl VCardTempLink {
         Ok(())
     }
 
-    /// Updates the vcard-temp after a request that may have changed the vCard4, which was `before`, or its access model.
+    /// Updates the vcard-temp after a request that may have changed the vCard4, which was `before`, or its access
+    /// model.
     pub(super) async fn apply_changes(
         &self,
         pep: &Pep,
@@ -181,8 +180,8 @@ fn asks_for_current_item(pubsub: &Element) -> bool {
     pubsub.child(ns::RSM, "set").is_none() && items.children().all(|item| item.attribute("id") == Some(ITEM_ID))
 }
 
-/// Whether `reader` gets a vcard-temp with its gaps filled. Administrators and back ends read with the account's bare JID, and get only
-/// what is stored.
+/// Whether `reader` gets a vcard-temp with its gaps filled. Administrators and back ends read with the account's bare
+/// JID, and get only what is stored.
 fn sees_filled_gaps(context: &Context<'_>, reader: &Jid) -> bool {
     reader.as_str() != context.account.jid.as_str()
 }

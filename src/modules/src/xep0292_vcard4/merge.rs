@@ -1,14 +1,17 @@
-//! The rules by which an account's vcard-temp and vCard4 show one profile. They work property by property, and do no I/O.
+//! The rules by which an account's vcard-temp and vCard4 show one profile. They work property by property, and do no
+//! I/O.
 //!
-//! The two cards are stored separately, because each has properties that the other lacks, and because everybody may read a vcard-temp
-//! while a vCard4 has its node's access model. A write to one card changes only those properties of the other that the writer has changed.
-//! So a client loses nothing that it could not see, and a property that only a private vCard4 has stays there.
+//! The two cards are stored separately, because each has properties that the other lacks, and because everybody may
+//! read a vcard-temp while a vCard4 has its node's access model. A write to one card changes only those properties of
+//! the other that the writer has changed. So a client loses nothing that it could not see, and a property that only a
+//! private vCard4 has stays there.
 
 use vesta_xmpp::Element;
 
 use crate::xep0054_vcard::vcard4::{NAMESPACE, PROPERTIES, Property, from_vcard_temp, to_vcard_temp};
 
-/// A card of either format, reduced to the values that both can express. Types such as "work" are left out, because clients drop them.
+/// A card of either format, reduced to the values that both can express. Types such as "work" are left out, because
+/// clients drop them.
 pub(super) struct Values(Element);
 
 impl Values {

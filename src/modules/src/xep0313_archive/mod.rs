@@ -1,15 +1,15 @@
 //! XEP-0313: Message Archive Management (version 1.1.3) for users' archives, with the extended query fields.
 //!
-//! The messages that a user sends and receives are kept in the account's message store, one entry per message regardless of how many
-//! resources received it. A message is delivered once it is durable, and then carries its archive id (XEP-0359). A table (`rules`) and the
-//! owner's preferences (`preferences`, XEP-0441) decide which messages are archived. `pages` handles paging, the query form and the
-//! metadata.
+//! The messages that a user sends and receives are kept in the account's message store, one entry per message
+//! regardless of how many resources received it. A message is delivered once it is durable, and then carries its
+//! archive id (XEP-0359). A table (`rules`) and the owner's preferences (`preferences`, XEP-0441) decide which messages
+//! are archived. `pages` handles paging, the query form and the metadata.
 //!
-//! No handler is registered for queries to another account's archive. The engine answers them with `service-unavailable`, which reveals
-//! nothing about the account (T14).
+//! No handler is registered for queries to another account's archive. The engine answers them with
+//! `service-unavailable`, which reveals nothing about the account (T14).
 //!
-//! Room messages are not stored in users' archives (§5.1.1 leaves this open). Rooms archive them, and use the same paging code.
-//! `xep0045_muc/mucsub/user_archive` can merge them into the results of a user's query.
+//! Room messages are not stored in users' archives (§5.1.1 leaves this open). Rooms archive them, and use the same
+//! paging code. `xep0045_muc/mucsub/user_archive` can merge them into the results of a user's query.
 
 #[cfg(test)]
 mod clock_tests;
@@ -90,16 +90,17 @@ const PREFERENCES_SPEC: Spec = Spec {
 pub struct Config {
     /// Enables the module. While it is disabled, nothing is archived and existing archives cannot be queried.
     pub enabled: bool,
-    /// What is archived for users who have set no preference: `always` (everything), `roster` (conversations with contacts) or
-    /// `never`. An archived message takes about 500 bytes for the sender and the same for the recipient.
+    /// What is archived for users who have set no preference: `always` (everything), `roster` (conversations with
+    /// contacts) or `never`. An archived message takes about 500 bytes for the sender and the same for the recipient.
     pub default: DefaultPolicy,
     /// Days after which archived messages are deleted, also in rooms. 0 keeps them forever.
     pub retention_days: u32,
-    /// What happens to the content of a retracted or removed message, also in rooms. Users never see it again. `keep` shows it in
-    /// audited archive searches. `auto` is `delete`, except that a database from before release 0.1.3 keeps retracted one-to-one messages.
+    /// What happens to the content of a retracted or removed message, also in rooms. Users never see it again. `keep`
+    /// shows it in audited archive searches. `auto` is `delete`, except that a database from before release 0.1.3 keeps
+    /// retracted one-to-one messages.
     pub retracted_messages: RetractedMessages,
-    /// What happens to a temporary room's archive when the room ends. `keep` shows it in audited archive searches until its retention
-    /// ends. `auto` is `keep`, except with a database from before release 0.1.3.
+    /// What happens to a temporary room's archive when the room ends. `keep` shows it in audited archive searches until
+    /// its retention ends. `auto` is `keep`, except with a database from before release 0.1.3.
     pub temporary_rooms: TemporaryRooms,
     /// Messages per page if the client requests no page size.
     pub page_default: u32,

@@ -1,7 +1,7 @@
 //! Answers archive queries: result pages, the query form and the metadata.
 //!
-//! Archive ids increase with time, so all time and id filters reduce to one range of ids. A page is read with one extra message, whose
-//! absence shows that the page is the last.
+//! Archive ids increase with time, so all time and id filters reduce to one range of ids. A page is read with one extra
+//! message, whose absence shows that the page is the last.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,7 +24,8 @@ use vesta_xmpp::{Element, Envelope, Flags, MessageType, StanzaError, StanzaType,
 
 use super::{Config, PAGE_MESSAGES_MAX};
 
-/// The maximum total size of a page's messages in bytes. A session's outbox holds several such pages. A larger page is truncated.
+/// The maximum total size of a page's messages in bytes. A session's outbox holds several such pages. A larger page is
+/// truncated.
 pub(crate) const PAGE_BYTES_MAX: usize = 512 * 1024;
 
 /// The maximum number of message ids in one query.
@@ -115,7 +116,8 @@ impl IqHandler for QueryHandler {
     }
 }
 
-/// The ids of the messages with these words. The index also has the words of the retracted messages that are kept for audits.
+/// The ids of the messages with these words. The index also has the words of the retracted messages that are kept for
+/// audits.
 async fn search_unretracted(
     context: &Context<'_>,
     text: &str,
@@ -151,8 +153,8 @@ impl QueryHandler {
         }
     }
 
-    /// Runs a `<query/>` on the archive of the context's account, and returns the result messages and the `<fin/>`. `redact` reduces a
-    /// message to the parts that the requester may see.
+    /// Runs a `<query/>` on the archive of the context's account, and returns the result messages and the `<fin/>`.
+    /// `redact` reduces a message to the parts that the requester may see.
     ///
     /// # Errors
     /// The errors of XEP-0313 §4, and store errors.
@@ -277,8 +279,9 @@ impl QueryHandler {
     }
 }
 
-/// The id of the newest message that the client has once it has read this page, counting messages that it had before the query. Offline
-/// messages up to that id need not be delivered to it. `None` if the query skips messages, or if the id is not needed yet.
+/// The id of the newest message that the client has once it has read this page, counting messages that it had before
+/// the query. Offline messages up to that id need not be delivered to it. `None` if the query skips messages, or if the
+/// id is not needed yet.
 async fn newest_read_id(
     context: &mut Context<'_>,
     session: &Session,

@@ -1,7 +1,7 @@
 //! XEP-0441: a user's archiving preferences.
 //!
-//! An account's preferences are stored under one key. They are cached with the account after the first read, so a message needs no store
-//! query for them.
+//! An account's preferences are stored under one key. They are cached with the account after the first read, so a
+//! message needs no store query for them.
 
 use std::sync::Arc;
 

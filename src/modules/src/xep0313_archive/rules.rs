@@ -2,8 +2,9 @@
 
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
-/// A rule: a message flag, whether a message with that flag is archived, and the source of the rule. The first matching rule decides, and
-/// a message that matches none is not archived. The rules apply only to the types `chat` and `normal` (XEP-0313 §5.1.1).
+/// A rule: a message flag, whether a message with that flag is archived, and the source of the rule. The first matching
+/// rule decides, and a message that matches none is not archived. The rules apply only to the types `chat` and `normal`
+/// (XEP-0313 §5.1.1).
 type Rule = (Flags, bool, &'static str);
 
 #[rustfmt::skip]

@@ -1,4 +1,5 @@
-//! Transcript tests of the message archive. Their archive ids are message store ids: the time in milliseconds, shifted, in hexadecimal.
+//! Transcript tests of the message archive. Their archive ids are message store ids: the time in milliseconds, shifted,
+//! in hexadecimal.
 
 use vesta_engine::engine::AdminCommand;
 use vesta_engine::roster::RosterItem;
@@ -126,8 +127,8 @@ fn delivered_message_carries_the_recipients_archive_id() {
     world.nobody_receives_anything();
 }
 
-/// With archiving enabled, a message between online users makes no store calls except to write the sender's and the recipient's archive
-/// entries.
+/// With archiving enabled, a message between online users makes no store calls except to write the sender's and the
+/// recipient's archive entries.
 #[test]
 fn message_between_online_users_costs_only_two_store_writes() {
     let world = world(Config::default());
@@ -315,7 +316,8 @@ fn metadata_has_first_and_last_message() {
     );
 }
 
-/// §5.1.1: each account's archive gets one entry, however many resources receive the message. A message to oneself is stored once.
+/// §5.1.1: each account's archive gets one entry, however many resources receive the message. A message to oneself is
+/// stored once.
 #[test]
 fn message_is_archived_once_per_account() {
     let world = world(Config::default());
@@ -407,7 +409,8 @@ fn archiving_preferences_are_stored_and_size_limited() {
     get(&prefs("roster", "", ""));
 }
 
-/// While the store is unavailable, uncached archiving preferences are unknown, so messages can be neither archived nor delivered.
+/// While the store is unavailable, uncached archiving preferences are unknown, so messages can be neither archived nor
+/// delivered.
 #[test]
 fn store_outage_bounces_archivable_messages_but_not_other_stanzas() {
     let world = world(Config::default());
@@ -582,7 +585,8 @@ fn unacked_message_is_flushed_before_newer_offline_messages() {
     world.connect_available(JULIET).receives_nothing();
 }
 
-/// P1, P2: a failed leader may have stored a message without delivering it to every session. The new leader completes the delivery, once.
+/// P1, P2: a failed leader may have stored a message without delivering it to every session. The new leader completes
+/// the delivery, once.
 #[test]
 fn new_leader_completes_delivery_of_an_already_stored_message() {
     let world = world(Config::default());
@@ -657,7 +661,8 @@ fn undelivered_query_results_are_not_rerouted() {
     laptop.receives_nothing();
 }
 
-/// A retransmitted message is deduplicated in the sender's and the recipient's archive, also by a shard's new leader (P2).
+/// A retransmitted message is deduplicated in the sender's and the recipient's archive, also by a shard's new leader
+/// (P2).
 #[test]
 fn retransmitted_message_is_stored_and_delivered_once() {
     let world = world(Config::default());
@@ -720,7 +725,8 @@ fn a_removed_account_leaves_no_archive() {
     expect_page(&juliet, "", true, &[]);
 }
 
-/// T25: the connection manager strips stanza ids that are forged in the server's name. This tests the function that it calls.
+/// T25: the connection manager strips stanza ids that are forged in the server's name. This tests the function that it
+/// calls.
 #[test]
 fn forged_stanza_id_is_stripped_at_the_edge() {
     let forged = "<message xmlns='jabber:client'><body>Hi</body>\

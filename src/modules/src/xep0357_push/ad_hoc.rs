@@ -1,4 +1,5 @@
-//! The ad-hoc commands (XEP-0050) that register and unregister a device, with the names and fields of Conversations' push proxy.
+//! The ad-hoc commands (XEP-0050) that register and unregister a device, with the names and fields of Conversations'
+//! push proxy.
 //!
 //! The service forwards each command to its sender's account, which holds the devices and responds.
 

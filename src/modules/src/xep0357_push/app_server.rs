@@ -1,7 +1,9 @@
-//! Registers and removes the devices of the built-in app server. All of this runs in the context of the device's account.
+//! Registers and removes the devices of the built-in app server. All of this runs in the context of the device's
+//! account.
 //!
-//! A device is part of a push registration. So it ends with that registration's credential generation, and needs no export or erasure
-//! of its own. An empty value whose key is the token's hash lets the store's index find a token's earlier holder.
+//! A device is part of a push registration. So it ends with that registration's credential generation, and needs no
+//! export or erasure of its own. An empty value whose key is the token's hash lets the store's index find a token's
+//! earlier holder.
 
 use std::sync::Arc;
 
@@ -18,8 +20,8 @@ use super::registration::{NativeDevice, Registration};
 use super::{Config, stored};
 use crate::entity::{parse_boolean, service_address};
 
-/// Tells a token's earlier holder to remove it. It goes through the address `TOKEN-HASH@push.DOMAIN`, because either account may have
-/// blocked the other. The topic is the earlier holder.
+/// Tells a token's earlier holder to remove it. It goes through the address `TOKEN-HASH@push.DOMAIN`, because either
+/// account may have blocked the other. The topic is the earlier holder.
 pub(super) const TAKEOVER_SIGNAL: &str = "push-takeover";
 /// A token has more than one holder only if `share_tokens` was on.
 const HOLDERS_PER_TAKEOVER_MAX: u32 = 32;

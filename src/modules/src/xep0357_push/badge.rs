@@ -23,7 +23,8 @@ pub(crate) async fn unread_total_changed(context: &mut Context<'_>) {
     }
 }
 
-/// The inbox's unread total. Without the inbox, the messages that the device has missed, or the offline messages if they are more.
+/// The inbox's unread total. Without the inbox, the messages that the device has missed, or the offline messages if
+/// they are more.
 pub(super) async fn count(context: &mut Context<'_>, missed_messages: u64) -> Option<u64> {
     let count = match crate::xep0430_inbox::unread_total(context).await.transpose() {
         Some(total) => total,

@@ -1,5 +1,5 @@
-//! Cancels notifications that still wait, as they do during a provider's outage: those of a retracted message, and those of a registration
-//! that has ended, which a phone's next user must not get.
+//! Cancels notifications that still wait, as they do during a provider's outage: those of a retracted message, and
+//! those of a registration that has ended, which a phone's next user must not get.
 
 use std::sync::Arc;
 

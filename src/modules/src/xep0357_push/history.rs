@@ -18,7 +18,8 @@ const ROOM_MESSAGES_REMEMBERED: usize = 32;
 /// Identifies a message that the module may see again.
 #[derive(Clone, Copy)]
 pub(super) enum MessageKey {
-    /// The id in the account's message store. An unacked message returns when its session is detached, and when it ends.
+    /// The id in the account's message store. An unacked message returns when its session is detached, and when it
+    /// ends.
     Stored(u64),
     /// The hash of a room's message. An occupant who is also a subscriber gets two copies.
     Room(u64),
@@ -27,7 +28,8 @@ pub(super) enum MessageKey {
 /// The rate limit's decision.
 pub(super) enum Admission {
     Send,
-    /// The notification waits. If it is the first to wait, the caller must call [`History::end_period`] after this delay.
+    /// The notification waits. If it is the first to wait, the caller must call [`History::end_period`] after this
+    /// delay.
     Deferred(Option<Duration>),
 }
 
@@ -125,7 +127,8 @@ impl Histories {
         account.cache_sized(self, bytes);
     }
 
-    /// Removes the text of deferred notifications. They are still sent, because each stands for its conversation's earlier messages too.
+    /// Removes the text of deferred notifications. They are still sent, because each stands for its conversation's
+    /// earlier messages too.
     pub(super) fn redact_deferred(&mut self, is_retracted: impl Fn(&Content) -> bool) {
         let quotas = self.0.iter_mut().flat_map(|(_, history)| &mut history.quotas);
         for content in quotas.flat_map(|quota| &mut quota.deferred).filter(|it| is_retracted(it)) {

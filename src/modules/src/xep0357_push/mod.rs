@@ -1,16 +1,17 @@
 //! XEP-0357: Push Notifications (version 0.4.1).
 //!
-//! A push registration belongs to the resource that made it. Its app server is notified of each message unless that client has an active
-//! session. This includes room messages, call proposals (XEP-0353), and messages that were unacknowledged when the connection was lost.
+//! A push registration belongs to the resource that made it. Its app server is notified of each message unless that
+//! client has an active session. This includes room messages, call proposals (XEP-0353), and messages that were
+//! unacknowledged when the connection was lost.
 //!
-//! A session whose resource has a push registration may hibernate (stay resumable for days without a connection), so a sleeping phone stays
-//! in its rooms.
+//! A session whose resource has a push registration may hibernate (stay resumable for days without a connection), so a
+//! sleeping phone stays in its rooms.
 //!
-//! Notifications are best effort. A registration is removed after `errors_max` consecutive permanent errors from the app server, when the
-//! account's logins are invalidated (as by a password change), or when its device is revoked.
+//! Notifications are best effort. A registration is removed after `errors_max` consecutive permanent errors from the
+//! app server, when the account's logins are invalidated (as by a password change), or when its device is revoked.
 //!
-//! A host with apps of its own also has a built-in app server, `push.DOMAIN`. Its devices are part of the account's registrations, and the
-//! account passes their notifications directly to the gateway.
+//! A host with apps of its own also has a built-in app server, `push.DOMAIN`. Its devices are part of the account's
+//! registrations, and the account passes their notifications directly to the gateway.
 //!
 //! | file | subject |
 //! |---|---|
@@ -92,17 +93,18 @@ pub struct Config {
     pub include_sender: bool,
     /// Tells third-party app servers the first 200 characters of an unencrypted message.
     pub include_body: bool,
-    /// Sent in place of a message's text, because some app servers for iOS wake the app only for a notification with a text. Empty
-    /// sends none.
+    /// Sent in place of a message's text, because some app servers for iOS wake the app only for a notification with a
+    /// text. Empty sends none.
     pub body_placeholder: String,
     /// A registration is removed after this many permanent errors in a row from its app server.
     pub errors_max: u32,
     /// Most registrations per account. A further one replaces the oldest.
     pub registrations_max: usize,
-    /// The built-in app server's address is `SUBDOMAIN.DOMAIN`. It exists only at a host that has an app in `push.apps`.
+    /// The built-in app server's address is `SUBDOMAIN.DOMAIN`. It exists only at a host that has an app in
+    /// `push.apps`.
     pub subdomain: String,
-    /// Lets several accounts register one device token, for apps that stay logged in to several accounts. Otherwise the account that
-    /// registers a token takes it over.
+    /// Lets several accounts register one device token, for apps that stay logged in to several accounts. Otherwise the
+    /// account that registers a token takes it over.
     pub share_tokens: bool,
     /// The connection to the push providers, if the host has an app.
     #[serde(skip)]

@@ -30,7 +30,8 @@ async fn load_registrations(context: &mut Context<'_>) -> Registrations {
     })
 }
 
-/// Whether the registration is enabled and its device has no active session that gets the messages for `to`, or for the bare JID.
+/// Whether the registration is enabled and its device has no active session that gets the messages for `to`, or for the
+/// bare JID.
 fn is_asleep(context: &Context<'_>, registration: &Registration, to: Option<&Jid>) -> bool {
     let is_active = |session: &Arc<Session>| {
         registration.belongs_to(session)
@@ -40,7 +41,8 @@ fn is_asleep(context: &Context<'_>, registration: &Registration, to: Option<&Jid
     registration.is_enabled() && !context.sessions().iter().any(is_active)
 }
 
-/// Whether a registration takes this kind of message. An iPhone with two tokens gets calls on the VoIP token, and all else on the other.
+/// Whether a registration takes this kind of message. An iPhone with two tokens gets calls on the VoIP token, and all
+/// else on the other.
 fn takes(registration: &Registration, summary: &Summary, all: &[Registration]) -> bool {
     let is_own_voip_token = |it: &Registration| {
         it.platform() == Some(Platform::ApnsVoip)
@@ -101,8 +103,8 @@ async fn native_content(context: &mut Context<'_>, summary: &Summary) -> Content
 }
 
 impl Notifier {
-    /// Notifies the sleeping devices of a message, or only the device of `session`. `is_unacked` says that the message has been
-    /// waiting in that session's queue.
+    /// Notifies the sleeping devices of a message, or only the device of `session`. `is_unacked` says that the message
+    /// has been waiting in that session's queue.
     async fn notify(&self, context: &mut Context<'_>, stanza: &Envelope, session: Option<&Session>, is_unacked: bool) {
         let all = load_registrations(context).await;
         let is_selected = |it: &&Registration| {
@@ -198,7 +200,8 @@ impl Watcher for Notifier {
 
     async fn message(&self, context: &mut Context<'_>, stanza: &Envelope) {
         if is_notifiable(context, stanza) {
-            // A room sends a separate message to each resource of an occupant, so only the addressed resource is notified.
+            // A room sends a separate message to each resource of an occupant, so only the addressed resource is
+            // notified.
             let is_for_occupant = is_groupchat(stanza) && !stanza.flags.has(Flags::FEED);
             let resource = if is_for_occupant { stanza.to.as_ref().and_then(Jid::resource) } else { None };
             let session = context.sessions().into_iter().find(|it| Some(it.jid.resource()) == resource);
@@ -255,7 +258,8 @@ impl Hook<SessionActivity> for Notifier {
     }
 }
 
-/// The last unacked message of each kind (alert, call, other) that is not muted, oldest first. A third-party app server needs only one.
+/// The last unacked message of each kind (alert, call, other) that is not muted, oldest first. A third-party app server
+/// needs only one.
 async fn unacked_to_notify(
     context: &mut Context<'_>,
     session: &Session,

@@ -38,8 +38,8 @@ impl Target {
 pub(super) struct Registration {
     pub(super) target: Target,
     pub(super) resource: String,
-    /// The id of the registering device, or empty without SASL2. Registrations stored by release 0.1.1 have neither this field nor
-    /// `generation`.
+    /// The id of the registering device, or empty without SASL2. Registrations stored by release 0.1.1 have neither
+    /// this field nor `generation`.
     pub(super) device: Option<String>,
     pub(super) generation: Option<CredentialGeneration>,
     /// The publish options for a third-party app server, which usually hold a secret.
@@ -118,7 +118,8 @@ impl Registration {
         }
     }
 
-    /// Identifies a native device's token without revealing it. A browser's secret is included, so its endpoint alone takes nothing over.
+    /// Identifies a native device's token without revealing it. A browser's secret is included, so its endpoint alone
+    /// takes nothing over.
     pub(super) fn token_hash(&self) -> Option<String> {
         let Device { platform, token, auth, .. } = &self.native.as_ref()?.address;
         Some(hash_name(&format!("{} {token}{auth}", platform.name())))

@@ -50,7 +50,8 @@ impl Requests {
     }
 }
 
-/// Removes the registrations for a service or one of its nodes. A device that a command has registered stays, to be enabled again.
+/// Removes the registrations for a service or one of its nodes. A device that a command has registered stays, to be
+/// enabled again.
 async fn disable(context: &mut Context<'_>, target: &Target) -> Result<(), StoreError> {
     let mut all = stored::load_valid(context).await?.to_vec();
     all.retain_mut(|it| {
@@ -73,7 +74,8 @@ impl Hook<AccessRevoked> for Requests {
     }
 }
 
-/// Removes the registrations of `device`. Without a device, removes all except those of the session that has changed the password.
+/// Removes the registrations of `device`. Without a device, removes all except those of the session that has changed
+/// the password.
 async fn revoke_registrations(context: &mut Context<'_>, device: Option<&str>) -> Result<(), StoreError> {
     let mut all = stored::load_all(context).await?.to_vec();
     if all.is_empty() {

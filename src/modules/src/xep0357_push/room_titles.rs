@@ -1,4 +1,5 @@
-//! The titles of rooms in notifications. A host's accounts share a cache, so a message to a large group costs one read per router.
+//! The titles of rooms in notifications. A host's accounts share a cache, so a message to a large group costs one read
+//! per router.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -1,7 +1,7 @@
 //! Loads, caches and saves an account's registrations, oldest first.
 //!
-//! The list is one value. Each native device also has an empty value under its [`token_key`], by which the store's index of keys finds
-//! the accounts that hold a token.
+//! The list is one value. Each native device also has an empty value under its [`token_key`], by which the store's
+//! index of keys finds the accounts that hold a token.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,8 +18,8 @@ use crate::entity::parse_stored_xml;
 pub(crate) const STORAGE_KEY: &str = "push";
 /// The signal by which an account tells the built-in app server that it has removed or disabled a device.
 pub(super) const DEVICE_REMOVED_SIGNAL: &str = "push-device-removed";
-/// How long a check of the credential generation holds for an offline account. A revocation removes registrations at once, so this only
-/// bounds the effect of one that was interrupted.
+/// How long a check of the credential generation holds for an offline account. A revocation removes registrations at
+/// once, so this only bounds the effect of one that was interrupted.
 const ACCESS_CHECK_INTERVAL_MS: u64 = 300_000;
 
 pub(super) type Registrations = Arc<[Registration]>;
@@ -56,7 +56,8 @@ pub(super) async fn read_valid(store: &dyn Store, account: &BareJid) -> Result<V
     Ok(all)
 }
 
-/// Loads the registrations of the account's current credential generation, which rises when its earlier logins must end.
+/// Loads the registrations of the account's current credential generation, which rises when its earlier logins must
+/// end.
 pub(super) async fn load_valid(context: &mut Context<'_>) -> Result<Registrations, StoreError> {
     let all = load_all(context).await?;
     let is_recent = |ValidAt(time): &ValidAt| time.0.abs_diff(context.now().0) < ACCESS_CHECK_INTERVAL_MS;
@@ -146,12 +147,13 @@ pub(super) async fn remove(
     Ok(count)
 }
 
-/// Lets a session hibernate (stay resumable for days) if its resource has a push registration. Guest sessions never hibernate, because
-/// anybody can create them.
+/// Lets a session hibernate (stay resumable for days) if its resource has a push registration. Guest sessions never
+/// hibernate, because anybody can create them.
 pub(super) async fn allow_hibernation(context: &Context<'_>, session: &Session, all: &[Registration]) {
     let may_hibernate = all.iter().any(|it| it.is_enabled() && it.resource == session.jid.resource())
         && !context.is_guest(&session.jid);
-    // Setting the session's flag fails only when this router stops leading the shard. It is tried again when the session is detached.
+    // Setting the session's flag fails only when this router stops leading the shard. It is tried again when the
+    // session is detached.
     if let Err(error) = context.set_slot(session, Slot::WAKEABLE_BY_PUSH, may_hibernate.then(Default::default)).await {
         tracing::debug!(session = %session.jid, ?error, "cannot mark a session with push notifications");
     }

@@ -62,8 +62,8 @@ fn has_child_in(message: &Element, namespaces: &[&str]) -> bool {
     message.children().any(|child| namespaces.contains(&child.namespace()))
 }
 
-/// The keys by which a retraction can name a message, and the key that the message names if it is a retraction itself. A key covers the
-/// author and an id. The last key is for the room, which announces a moderator's retraction.
+/// The keys by which a retraction can name a message, and the key that the message names if it is a retraction itself.
+/// A key covers the author and an id. The last key is for the room, which announces a moderator's retraction.
 fn retraction_keys(message: &Element, from: &Jid, is_from_occupant: bool) -> ([u64; 4], Option<u64>) {
     let summary = inbox::Summary::of(message);
     let author = if is_from_occupant { from.as_str() } else { from.bare_str() };

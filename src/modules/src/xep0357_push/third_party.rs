@@ -52,7 +52,8 @@ struct ResponseHandler {
     target: Target,
 }
 
-/// Whether an error counts towards removing the registration (§7.1). Errors from a failing or unreachable app server do not.
+/// Whether an error counts towards removing the registration (§7.1). Errors from a failing or unreachable app server do
+/// not.
 fn is_permanent_error(response: &Envelope) -> bool {
     use Condition::{InternalServerError, RemoteServerNotFound, RemoteServerTimeout, ServiceUnavailable};
     let error = response.to_element().ok().and_then(|iq| iq.child(ns::CLIENT, "error").map(StanzaError::from_element));

@@ -158,7 +158,8 @@ impl PersonalData for UploadedFiles {
 
     async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> PlainResult<()> {
         let Some(home) = home_entity(&erasure.account) else { return Ok(()) };
-        // The periodic cleanup deletes the files under former names, and those that share a folder with a renamed account's.
+        // The periodic cleanup deletes the files under former names, and those that share a folder with a renamed
+        // account's.
         let (_, others) = records_by_owner(call.database(), &home, &erasure.account).await?;
         if !others.is_empty() {
             return Ok(());

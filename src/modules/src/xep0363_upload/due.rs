@@ -1,8 +1,9 @@
 //! Tells the connection managers' sweep which folders may have objects to delete.
 //!
-//! Each entity has one *marker*, the key `upload-due:HOST:TIME:OWNER`, so the store's index of keys orders a host's entities by time. The
-//! time is no later than the first expiry of a record. Only a completed sweep of the folder postpones it, so a failed one is repeated.
-//! An entity of an earlier release gets its marker from the managers' scan of all folders.
+//! Each entity has one *marker*, the key `upload-due:HOST:TIME:OWNER`, so the store's index of keys orders a host's
+//! entities by time. The time is no later than the first expiry of a record. Only a completed sweep of the folder
+//! postpones it, so a failed one is repeated. An entity of an earlier release gets its marker from the managers' scan
+//! of all folders.
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
@@ -64,7 +65,8 @@ pub(super) async fn owners(context: &Context<'_>, after: Option<String>) -> Resu
     Ok(DueOwners { owners, next: keys.get(PAGE_SIZE as usize - 1).cloned() })
 }
 
-/// Schedules the current entity's next sweep after one that has kept `kept` files, or removes an entity without records.
+/// Schedules the current entity's next sweep after one that has kept `kept` files, or removes an entity without
+/// records.
 pub(super) async fn reschedule(context: &mut Context<'_>, kept: u64) -> Result<(), StoreError> {
     let live = records::load_unexpired(context).await?;
     let old = markers(context).await?;

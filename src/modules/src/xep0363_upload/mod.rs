@@ -1,7 +1,8 @@
-//! XEP-0363: HTTP File Upload (version 1.2.0): slots, quotas and expiry. Connection managers transfer and store the bytes.
+//! XEP-0363: HTTP File Upload (version 1.2.0): slots, quotas and expiry. Connection managers transfer and store the
+//! bytes.
 //!
-//! The service keeps each account's file metadata under one internal JID, made from the hash of the account's JID (the "owner"). A
-//! connection manager keeps no state about an upload slot. It sends its `requests` through
+//! The service keeps each account's file metadata under one internal JID, made from the hash of the account's JID (the
+//! "owner"). A connection manager keeps no state about an upload slot. It sends its `requests` through
 //! [`Service::call`](vesta_engine::service::Service::call).
 
 pub(crate) mod commands;
@@ -47,9 +48,11 @@ pub(crate) const SUBDOMAIN: &str = "upload";
 pub struct Config {
     /// Enables the service `upload.DOMAIN`, if there is a URL for it.
     pub enabled: bool,
-    /// The URL at which clients reach the web listener for files, such as `https://files.example.com`. Default: `web.public_url`.
+    /// The URL at which clients reach the web listener for files, such as `https://files.example.com`. Default:
+    /// `web.public_url`.
     pub url: String,
-    /// Replaces `url` for sessions on the plaintext HTTP listener. The server sets it when `url` is the default one for `localhost`.
+    /// Replaces `url` for sessions on the plaintext HTTP listener. The server sets it when `url` is the default one for
+    /// `localhost`.
     #[serde(skip)]
     pub plain_url: Option<String>,
     /// Largest file.

@@ -1,7 +1,8 @@
 //! Which account owns a file.
 //!
-//! A file's URL names the entity of the address that uploaded it, so its record stays there after a rename. The record then names its owner,
-//! and the entity has a key by which that owner finds it. A later account of the old name shares the entity, but not these files.
+//! A file's URL names the entity of the address that uploaded it, so its record stays there after a rename. The record
+//! then names its owner, and the entity has a key by which that owner finds it. A later account of the old name shares
+//! the entity, but not these files.
 
 use vesta_engine::hooks::Context;
 use vesta_engine::rename::{Rename, StoredValues};

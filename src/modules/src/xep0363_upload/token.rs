@@ -1,6 +1,7 @@
 //! The signed token in a file's URL: the file's id, its owner, and a MAC of both, in hexadecimal.
 //!
-//! The file's owner is masked in the token. Otherwise a download link would tell the occupants of an anonymous room who has sent it.
+//! The file's owner is masked in the token. Otherwise a download link would tell the occupants of an anonymous room who
+//! has sent it.
 
 use vesta_xmpp::Secret;
 use vesta_xmpp::sasl::{Hash, scram};

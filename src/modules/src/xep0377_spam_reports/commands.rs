@@ -42,7 +42,8 @@ impl PersonalData for ReportsAboutAccount {
     }
 }
 
-/// Builds the request that erases the reports about `account` from one reporter's stored `reports`. `None` if there are none.
+/// Builds the request that erases the reports about `account` from one reporter's stored `reports`. `None` if there are
+/// none.
 fn erase_request(reports: &Element, account: &BareJid) -> Option<Erase> {
     let is_reported = reports.children().any(|report| refers_to(report, "jid", account));
     is_reported.then(|| Erase { account: account.clone() })

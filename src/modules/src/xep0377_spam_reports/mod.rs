@@ -1,6 +1,7 @@
 //! XEP-0377: Blocking Command Reports (version 0.4.1): reports that come with a block (XEP-0191).
 //!
-//! Reports are stored with the reporter's account, for `vesta ctl report list`, and can be sent to administrators as messages.
+//! Reports are stored with the reporter's account, for `vesta ctl report list`, and can be sent to administrators as
+//! messages.
 
 pub(crate) mod commands;
 mod requests;

@@ -1,7 +1,7 @@
 //! Sorts and searches a host's reports, through a catalog of the reporters.
 //!
-//! Each field has two orders: by a reporter's highest value, and by the lowest. So the first reports in either direction are among those of
-//! equally many first reporters.
+//! Each field has two orders: by a reporter's highest value, and by the lowest. So the first reports in either
+//! direction are among those of equally many first reporters.
 
 use schemars::JsonSchema;
 use serde::Deserialize;

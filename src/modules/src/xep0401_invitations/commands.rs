@@ -51,8 +51,8 @@ struct AccountInvitations;
 
 #[async_trait]
 impl PersonalData for AccountInvitations {
-    /// Deletes the invitations that the account has created, and those issued or claimed for its user name. They can be deleted directly
-    /// from the database, because the service does not cache them.
+    /// Deletes the invitations that the account has created, and those issued or claimed for its user name. They can be
+    /// deleted directly from the database, because the service does not cache them.
     async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
         let account = &erasure.account;
         let Some(service) = token_store_address(account.domain()) else { return Ok(()) };

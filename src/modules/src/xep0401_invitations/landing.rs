@@ -48,7 +48,8 @@ pub async fn find(call: &CommandContext, host: &str, token: &str) -> Result<Opti
 
 /// Creates the account to which it is sent, exactly as a client's registration does (XEP-0445).
 ///
-/// It fails with `Conflict` if the name is taken, `NotFound` if the invitation is unusable, and `Invalid` if the password is.
+/// It fails with `Conflict` if the name is taken, `NotFound` if the invitation is unusable, and `Invalid` if the
+/// password is.
 #[derive(Serialize, Deserialize)]
 pub struct RegisterInvited {
     /// The invitation's token.

@@ -1,8 +1,9 @@
-//! XEP-0401: Ad-hoc Account Invitation Generation (version 0.6.0), with pre-authenticated subscriptions (XEP-0379) and registration
-//! (XEP-0445).
+//! XEP-0401: Ad-hoc Account Invitation Generation (version 0.6.0), with pre-authenticated subscriptions (XEP-0379) and
+//! registration (XEP-0445).
 //!
-//! An invitation is a link with a single-use token. It makes its recipient a contact of its creator, lets the recipient register an
-//! account, or both. `tokens` stores invitations, `commands` has the administrators' commands, and `landing` serves the landing page.
+//! An invitation is a link with a single-use token. It makes its recipient a contact of its creator, lets the recipient
+//! register an account, or both. `tokens` stores invitations, `commands` has the administrators' commands, and
+//! `landing` serves the landing page.
 
 pub(crate) mod commands;
 pub mod landing;
@@ -145,8 +146,8 @@ impl Module for Invitations {
     }
 }
 
-/// Revokes an account's invitations when its logins are invalidated, as by a password change, because the invitations were issued under the
-/// old credentials.
+/// Revokes an account's invitations when its logins are invalidated, as by a password change, because the invitations
+/// were issued under the old credentials.
 #[async_trait]
 impl Hook<AccessRevoked> for Invitations {
     fn applies(&self, event: &AccessRevoked) -> bool {
@@ -295,7 +296,8 @@ impl DiscoNodes for Invitations {
     }
 }
 
-/// XEP-0379 §3.4: approves a subscription request that has a valid token. A request with an invalid token goes to the user as usual.
+/// XEP-0379 §3.4: approves a subscription request that has a valid token. A request with an invalid token goes to the
+/// user as usual.
 #[async_trait]
 impl Hook<InboundSubscription> for Invitations {
     fn applies(&self, InboundSubscription { stanza }: &InboundSubscription) -> bool {
@@ -342,7 +344,8 @@ impl RegistrationHandler for Invitations {
             return Err(error);
         }
         context.count_event("invitations", "registered", 1);
-        // The invitation is used up and removed when its creator's account receives the new user's subscription request.
+        // The invitation is used up and removed when its creator's account receives the new user's subscription
+        // request.
         match invitation.terms.contact() {
             Some(creator) => subscribe_mutually(context, creator, Some(preauth)).await.map(|()| None),
             None => call_service(context, Revoke { id: invitation.id }).await.map(|_| None),

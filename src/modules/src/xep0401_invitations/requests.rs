@@ -34,8 +34,8 @@ vesta_engine::shard_requests! {
 
 vesta_engine::encoded! {
     pub(crate) in NAMESPACE;
-    /// Who invites, and to what. An administrator is an `issuer` instead of a `creator`. That invitation ends with the issuer's
-    /// credential `generation`, and with the token whose hash is `api_token`.
+    /// Who invites, and to what. An administrator is an `issuer` instead of a `creator`. That invitation ends with the
+    /// issuer's credential `generation`, and with the token whose hash is `api_token`.
     #[derive(Default)]
     Terms = "terms" {
         creator: Option<BareJid> = "creator",

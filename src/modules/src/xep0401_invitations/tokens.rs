@@ -1,5 +1,6 @@
-//! Stores a host's open invitations as key-value data of the service `invitations.HOST`. Only the leader of that service's shard writes
-//! them, so a token can be used only once. Only a token's hash is stored; it is also the invitation's id.
+//! Stores a host's open invitations as key-value data of the service `invitations.HOST`. Only the leader of that
+//! service's shard writes them, so a token can be used only once. Only a token's hash is stored; it is also the
+//! invitation's id.
 
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Arc;
@@ -51,8 +52,8 @@ pub(super) fn is_unexpired(now: Timestamp, invitation: &Invitation) -> bool {
     DateTime::parse(&invitation.expires).is_some_and(|expires| expires > DateTime::from_unix_ms(now.0))
 }
 
-/// Whether the issuing administrator's logins and API token have not been revoked since the invitation was issued. The administrator may
-/// belong to another host.
+/// Whether the issuing administrator's logins and API token have not been revoked since the invitation was issued. The
+/// administrator may belong to another host.
 async fn has_valid_issuer(store: &dyn Store, terms: &Terms) -> Result<bool, StoreError> {
     if let Some(hash) = &terms.api_token
         && !store.has_api_token(hash).await?

@@ -60,8 +60,8 @@ fn group_by_name<'a>(elements: impl Iterator<Item = &'a Element>) -> BTreeMap<(&
     groups
 }
 
-/// Builds the native bookmark from one that a legacy client has saved. Such clients drop unknown extensions, so the earlier ones are kept
-/// (§3.4).
+/// Builds the native bookmark from one that a legacy client has saved. Such clients drop unknown extensions, so the
+/// earlier ones are kept (§3.4).
 fn update_native(conference: &Element, before: Option<&Element>) -> Element {
     let old = before.and_then(|it| it.child(NATIVE_NODE, "extensions"));
     let kept = group_by_name(old.into_iter().flat_map(Element::children));
@@ -79,7 +79,8 @@ fn update_native(conference: &Element, before: Option<&Element>) -> Element {
     translated.with_children(Some(extensions).filter(|it| !it.nodes().is_empty()))
 }
 
-/// Adds the attributes and children that a legacy client has saved in a bookmark and that the native format cannot express.
+/// Adds the attributes and children that a legacy client has saved in a bookmark and that the native format cannot
+/// express.
 fn with_legacy_parts(conference: Element, before: Option<&Element>) -> Element {
     let Some(before) = before else { return conference };
     let attributes = before

@@ -1,7 +1,8 @@
-//! XEP-0402: PEP Native Bookmarks (version 1.2.0), kept in sync with XEP-0048's bookmarks in PEP and in private XML storage.
+//! XEP-0402: PEP Native Bookmarks (version 1.2.0), kept in sync with XEP-0048's bookmarks in PEP and in private XML
+//! storage.
 //!
-//! The two PEP nodes mirror each other, and private storage is a view of them. Data that only one format can express is preserved: URL
-//! bookmarks in the legacy node, and extensions in the native node.
+//! The two PEP nodes mirror each other, and private storage is a view of them. Data that only one format can express is
+//! preserved: URL bookmarks in the legacy node, and extensions in the native node.
 //!
 //! | file | subject |
 //! |---|---|

@@ -1,7 +1,7 @@
 //! Shows an account its shared bookmarks in both PEP nodes, and keeps them out of the nodes' stored items.
 //!
-//! A client may remove a shared bookmark. The request succeeds and its notifications lack the bookmark, so that no client joins the room
-//! again in response. Nothing is stored, and the next read has the bookmark again.
+//! A client may remove a shared bookmark. The request succeeds and its notifications lack the bookmark, so that no
+//! client joins the room again in response. Nothing is stored, and the next read has the bookmark again.
 
 use std::sync::Arc;
 
@@ -130,7 +130,8 @@ impl<'p> MergedView<'p> {
         Ok(self.nodes.options(node).is_some() && self.nodes.load_item(context, node, id).await?.is_some())
     }
 
-    /// Notifies the account's sessions of the current state of these rooms and URLs, unless it has its own bookmarks for them.
+    /// Notifies the account's sessions of the current state of these rooms and URLs, unless it has its own bookmarks
+    /// for them.
     pub(super) async fn announce(mut self, context: &mut Context<'_>, mut changed: Vec<&str>) -> Result<(), Refusal> {
         let (id, own) = self.own_list(context).await?;
         let own_targets = targets(&own);

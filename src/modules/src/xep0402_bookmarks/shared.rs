@@ -1,4 +1,5 @@
-//! An account's [shared bookmarks](crate::groups::bookmarks) as clients see them, and how to recognize them in a client's write.
+//! An account's [shared bookmarks](crate::groups::bookmarks) as clients see them, and how to recognize them in a
+//! client's write.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,8 +14,8 @@ use crate::groups::bookmarks::{Bookmark, Nickname, Target};
 use crate::xep0054_vcard;
 use crate::xep0060_pubsub::Notification;
 
-/// Smack and Spark do not save a bookmark that has this child. For clients that save it, the child has a digest of the bookmark, which
-/// identifies an unchanged one even after an administrator has edited or withdrawn it.
+/// Smack and Spark do not save a bookmark that has this child. For clients that save it, the child has a digest of the
+/// bookmark, which identifies an unchanged one even after an administrator has edited or withdrawn it.
 const MARKER_NAME: &str = "shared_bookmark";
 const MARKER_NAMESPACE: &str = "http://jivesoftware.com/jeps/bookmarks";
 
@@ -143,7 +144,8 @@ fn marked_digest(entry: &Element) -> Option<&str> {
     entry.child(MARKER_NAMESPACE, MARKER_NAME)?.attribute("digest")
 }
 
-/// Hashes a bookmark's meaning. Clients differ in the order of fields, the spelling of booleans, and whether they write empty fields.
+/// Hashes a bookmark's meaning. Clients differ in the order of fields, the spelling of booleans, and whether they write
+/// empty fields.
 fn digest(target: &str, entry: &Element) -> String {
     let attributes = entry.attributes().filter_map(|(_, name, value)| match (name, parse_boolean(value)) {
         ("jid" | "url" | "rss", _) => None,

@@ -74,7 +74,8 @@ impl Conversation {
         context.store().log_page(self.archive_owner(context), &StoredQuery { peer, ..query }).await
     }
 
-    /// Finds the last message without a timeline: the recorded one is deleted or blocked, or the archive is older than the inbox.
+    /// Finds the last message without a timeline: the recorded one is deleted or blocked, or the archive is older than
+    /// the inbox.
     pub(super) async fn find_last(
         &self,
         context: &Context<'_>,
@@ -95,7 +96,8 @@ impl Conversation {
         Ok(messages.into_iter().find(|message| message.id == timeline.shown))
     }
 
-    /// The position of the message with this `id` attribute, origin id or stanza id. `None` if it is not found after `read`.
+    /// The position of the message with this `id` attribute, origin id or stanza id. `None` if it is not found after
+    /// `read`.
     pub(super) async fn find_position(
         &self,
         context: &mut Context<'_>,
@@ -139,7 +141,8 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Counting back from the end stays exact after old messages have expired. In a long backlog, a user often reads from the start.
+    /// Counting back from the end stays exact after old messages have expired. In a long backlog, a user often reads
+    /// from the start.
     async fn run(&self, context: &Context<'_>) -> Result<Option<Position>, StoreError> {
         let unread = self.end.count.saturating_sub(self.read.count);
         let passes = [

@@ -1,4 +1,5 @@
-//! The total unread count for push notifications. The groups' counts are read once, and then follow the messages that reach the account.
+//! The total unread count for push notifications. The groups' counts are read once, and then follow the messages that
+//! reach the account.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,8 @@ use super::groups::{self, Group, Selection};
 use super::message::{Kind, Summary, hash};
 use crate::xep0045_muc::mucsub;
 
-/// How long the groups' counts are cached. No event tells the account that a room's messages have expired or were deleted.
+/// How long the groups' counts are cached. No event tells the account that a room's messages have expired or were
+/// deleted.
 const LIFETIME_MS: u64 = 10 * 60 * 1_000;
 /// The approximate memory use of one cached count.
 const COUNT_BYTES: usize = 128;
@@ -59,7 +61,8 @@ impl GroupCounts {
     }
 }
 
-/// The number of unread messages in the account's one-to-one conversations and subscribed rooms. `None` if the inbox is disabled.
+/// The number of unread messages in the account's one-to-one conversations and subscribed rooms. `None` if the inbox is
+/// disabled.
 pub(crate) async fn unread_total(context: &mut Context<'_>) -> Result<Option<u64>, StoreError> {
     if !context.hooks.has_module(NAME) {
         return Ok(None);

@@ -1,9 +1,12 @@
-//! The cache of an account's one-to-one conversations. It holds those that were needed so far, and the totals of the others.
+//! The cache of an account's one-to-one conversations. It holds those that were needed so far, and the totals of the
+//! others.
 //!
-//! A conversation is loaded before it changes. So the store is current for all the others, and loading one waits for no write.
+//! A conversation is loaded before it changes. So the store is current for all the others, and loading one waits for no
+//! write.
 //!
-//! An entry's key ends in the peer's JID, so the engine moves it when the peer is renamed, and deletes it when the peer is removed.
-//! A guest is removed on leaving, and its address is never reused, so that entry has a key which the engine leaves alone.
+//! An entry's key ends in the peer's JID, so the engine moves it when the peer is renamed, and deletes it when the peer
+//! is removed. A guest is removed on leaving, and its address is never reused, so that entry has a key which the engine
+//! leaves alone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +29,8 @@ const CHAT_BYTES: usize = 448;
 const ABSENT_BYTES: usize = 96;
 /// With more addresses that have no conversation, the cache is dropped.
 const ABSENT_MAX: usize = 1_024;
-/// With more such addresses, which include the evicted ones, an eviction loads all conversations. So a flood stops waiting for writes.
+/// With more such addresses, which include the evicted ones, an eviction loads all conversations. So a flood stops
+/// waiting for writes.
 const SINGLE_EVICTIONS_MAX: usize = 32;
 /// Reading this many conversations at once costs about as much as looking one up.
 const CHATS_PER_LOOKUP: u64 = 8;
@@ -36,7 +40,8 @@ const CHATS_PER_LOOKUP: u64 = 8;
 pub(super) struct Chat {
     pub(super) timeline: Timeline,
     pub(super) read: Position,
-    /// Whether the user has written to the peer, or the peer was a contact when the conversation began or the inbox was full.
+    /// Whether the user has written to the peer, or the peer was a contact when the conversation began or the inbox was
+    /// full.
     pub(super) is_accepted: bool,
     pub(super) is_with_guest: bool,
 }
@@ -136,7 +141,8 @@ impl Chats {
         Ok(())
     }
 
-    /// Loads the conversation of an address, and returns its peer: a room's occupant if it has one, and otherwise the bare JID.
+    /// Loads the conversation of an address, and returns its peer: a room's occupant if it has one, and otherwise the
+    /// bare JID.
     pub(super) async fn load_for(&mut self, context: &Context<'_>, address: &Jid) -> Result<Jid, StoreError> {
         if !context.routes.is_host(address.domain()) {
             self.load(context, address).await?;
@@ -161,7 +167,8 @@ impl Chats {
         Ok(())
     }
 
-    /// Loads `limit` conversations from one end of a selection. Returns the farthest one's last id, or `None` if there are fewer.
+    /// Loads `limit` conversations from one end of a selection. Returns the farthest one's last id, or `None` if there
+    /// are fewer.
     pub(super) async fn load_range(
         &mut self,
         context: &Context<'_>,
@@ -175,8 +182,8 @@ impl Chats {
         Ok(if is_full_page { found.last().map(|chat| chat.last_id) } else { None })
     }
 
-    /// Loads the conversation that a new one [displaces](vesta_engine::Store::inbox_displaced_chat), and returns its peer. With `None`,
-    /// the caller must choose among all conversations.
+    /// Loads the conversation that a new one [displaces](vesta_engine::Store::inbox_displaced_chat), and returns its
+    /// peer. With `None`, the caller must choose among all conversations.
     pub(super) async fn load_displaced(
         &mut self,
         context: &Context<'_>,

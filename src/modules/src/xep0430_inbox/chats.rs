@@ -11,7 +11,8 @@ use super::cache::{Chat, Chats};
 use super::message::{Kind, Summary};
 use super::{Config, Inbox, NAME};
 
-/// Removes the oldest conversations beyond the limits. Strangers have their own limit, so they displace only each other.
+/// Removes the oldest conversations beyond the limits. Strangers have their own limit, so they displace only each
+/// other.
 async fn evict(
     context: &mut Context<'_>,
     chats: &mut Chats,
@@ -48,7 +49,8 @@ async fn evict(
     Ok(changes)
 }
 
-/// Accepts the loaded conversations with strangers who have become contacts, because the store's index does not know the roster.
+/// Accepts the loaded conversations with strangers who have become contacts, because the store's index does not know
+/// the roster.
 async fn accept_contacts(context: &mut Context<'_>, chats: &mut Chats) -> Result<Vec<Change>, StoreError> {
     let roster = context.roster().await?;
     let contacts =
@@ -149,8 +151,8 @@ pub(super) async fn remove(
     Ok(change)
 }
 
-/// Loads a message's conversation, and returns its peer. Private messages in a room belong to the occupant, and a local service's own
-/// notices to none.
+/// Loads a message's conversation, and returns its peer. Private messages in a room belong to the occupant, and a local
+/// service's own notices to none.
 async fn load_peer(
     context: &Context<'_>,
     chats: &mut Chats,

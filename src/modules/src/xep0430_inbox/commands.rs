@@ -1,4 +1,5 @@
-//! The admin commands that read a user's inbox and mark a conversation as read, and the export of the positions that rooms store.
+//! The admin commands that read a user's inbox and mark a conversation as read, and the export of the positions that
+//! rooms store.
 
 use std::sync::Arc;
 

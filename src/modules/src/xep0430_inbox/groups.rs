@@ -1,7 +1,7 @@
 //! Reads an account's groups: its subscriptions, and the rooms that it has joined.
 //!
-//! The rooms' values come from the store in batched reads, so a subscribed room is neither loaded nor interrupted. Read markers are stored
-//! in the account. The later of the two positions applies.
+//! The rooms' values come from the store in batched reads, so a subscribed room is neither loaded nor interrupted. Read
+//! markers are stored in the account. The later of the two positions applies.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -175,7 +175,8 @@ async fn load_positions(context: &Context<'_>) -> Result<(Vec<Group>, Vec<Change
     Ok((groups, markers.into_keys().map(|key| Change::DataRemove { key }).collect()))
 }
 
-/// The most recently read of the joined rooms that confirm the account's access. A room that does not answer is left out.
+/// The most recently read of the joined rooms that confirm the account's access. A room that does not answer is left
+/// out.
 async fn accessible(context: &Context<'_>, mut joined: Vec<Group>) -> Result<Vec<Group>, StoreError> {
     joined.sort_by_key(|group| std::cmp::Reverse(group.read));
     joined.truncate(JOINED_ROOMS_MAX);

@@ -193,7 +193,8 @@ async fn count_unloaded_above(
     }
 }
 
-/// The groups and the loaded one-to-one conversations, newest first. Deletes those of the latter whose messages have expired.
+/// The groups and the loaded one-to-one conversations, newest first. Deletes those of the latter whose messages have
+/// expired.
 async fn loaded_entries(context: &mut Context<'_>, chats: Chats, cutoff: StoredId) -> Result<Vec<Entry>, StoreError> {
     let mut entries = Vec::new();
     let mut expired = Vec::new();
@@ -232,7 +233,8 @@ fn select(all: &[Entry], request: &PageRequest) -> Range<usize> {
     }
 }
 
-/// Reads the last messages, and drops the entries beyond the page's size. Deletes the one-to-one conversations that have no message left.
+/// Reads the last messages, and drops the entries beyond the page's size. Deletes the one-to-one conversations that
+/// have no message left.
 async fn add_messages(context: &mut Context<'_>, entries: &mut Vec<Entry>) -> Result<(), StoreError> {
     let ids = context.load_archive_ids().await?;
     let mut length = 0;

@@ -1,6 +1,7 @@
 //! XEP-0430: Inbox (version 0.2.0).
 //!
-//! The inbox is an index of the archives. It stores counters and archive ids, in the same write as each message, and never a message's text.
+//! The inbox is an index of the archives. It stores counters and archive ids, in the same write as each message, and
+//! never a message's text.
 //!
 //! | file | subject |
 //! |---|---|
@@ -66,9 +67,11 @@ const NAMESPACE: &str = "urn:xmpp:inbox:1";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Keeps each user's list of conversations with unread counts. It covers the messages that are archived from then on.
+    /// Keeps each user's list of conversations with unread counts. It covers the messages that are archived from then
+    /// on.
     pub enabled: bool,
-    /// Most conversations in an inbox with contacts, and with others to whom the user has written. The oldest is dropped.
+    /// Most conversations in an inbox with contacts, and with others to whom the user has written. The oldest is
+    /// dropped.
     pub conversations_max: usize,
     /// Most unanswered conversations with strangers in an inbox. The oldest is dropped.
     pub strangers_max: usize,
@@ -80,7 +83,8 @@ impl Default for Config {
     }
 }
 
-/// The inbox module. It must run before `displayed`, which removes markers from messages, and before `push`, which reads the counts.
+/// The inbox module. It must run before `displayed`, which removes markers from messages, and before `push`, which
+/// reads the counts.
 pub struct Inbox {
     pub(crate) config: Config,
     /// The personal nodes, if XEP-0490 is enabled.

@@ -1,4 +1,5 @@
-//! The inbox's values in a room: one timeline, and for each reader the position of their subscription, first join or last message.
+//! The inbox's values in a room: one timeline, and for each reader the position of their subscription, first join or
+//! last message.
 //!
 //! A message writes the timeline and its sender's position, however many readers the room has.
 

@@ -116,7 +116,8 @@ fn ban_ann(owner: &Actor<'_>) {
     set(owner, DEN, &format!("<query xmlns='{}'><item jid='{ANN}' affiliation='outcast'/></query>", ns::MUC_ADMIN));
 }
 
-/// Runs a test for a one-to-one conversation and for a group. It gets Ann and Ben, and the addresses at which Ann and Ben are reached.
+/// Runs a test for a one-to-one conversation and for a group. It gets Ann and Ben, and the addresses at which Ann and
+/// Ben are reached.
 fn in_chat_and_group(config: &str, test: impl Fn(&World, [&Actor<'_>; 2], [&str; 2])) {
     for addresses in [[ANN, BEN], [DEN, DEN]] {
         let world = world(config);

@@ -1,7 +1,7 @@
 //! The stored state of a conversation: a message counter, and the archive ids of the newest messages.
 //!
-//! A reader's unread count is the counter minus its value at the reader's [`Position`]. A room therefore needs one timeline for all its
-//! readers. Values are stored as hexadecimal numbers with spaces between them.
+//! A reader's unread count is the counter minus its value at the reader's [`Position`]. A room therefore needs one
+//! timeline for all its readers. Values are stored as hexadecimal numbers with spaces between them.
 
 use bytes::Bytes;
 use vesta_engine::message_store::StoredId;
@@ -72,8 +72,8 @@ impl Timeline {
         true
     }
 
-    /// Stops counting the recent message that has an id with the hash `target`, and returns whether it counted. The room itself has no
-    /// `author`, and may retract any message. Call it before [`Timeline::record`].
+    /// Stops counting the recent message that has an id with the hash `target`, and returns whether it counted. The
+    /// room itself has no `author`, and may retract any message. Call it before [`Timeline::record`].
     pub(super) fn retract(
         &mut self,
         author: Option<u64>,

@@ -55,8 +55,8 @@ fn mentioned_address(element: &Element) -> Option<Jid> {
     }
 }
 
-/// Whether lower-case `text` contains `word`, other than inside a longer word. Letters without case, as in Chinese and Thai, do not
-/// extend a word, because many such scripts have no spaces.
+/// Whether lower-case `text` contains `word`, other than inside a longer word. Letters without case, as in Chinese and
+/// Thai, do not extend a word, because many such scripts have no spaces.
 fn contains_word(text: &str, word: &str) -> bool {
     let extends_word = |character: char| character.is_lowercase() || character.is_numeric();
     text.match_indices(word)

@@ -1,7 +1,8 @@
 //! XEP-0492: Chat Notification Settings (version 0.2.0).
 //!
-//! Clients keep the settings in PEP, and push and the inbox read them. A room's `<notify/>` is an extension of its bookmark (XEP-0402).
-//! The XEP names no place for other chats, so theirs is an item of a private node, with the chat's bare JID as its id.
+//! Clients keep the settings in PEP, and push and the inbox read them. A room's `<notify/>` is an extension of its
+//! bookmark (XEP-0402). The XEP names no place for other chats, so theirs is an item of a private node, with the chat's
+//! bare JID as its id.
 //!
 //! `mentions` decides whether a message mentions the user. `rename` moves the setting for a renamed contact.
 
@@ -28,7 +29,8 @@ pub(crate) use self::mentions::is_mentioned;
 
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "messages", "push", 2)]);
 
-/// The XEP whose settings this module reads. It gives a server no part, so the manual lists it among the XEPs between clients.
+/// The XEP whose settings this module reads. It gives a server no part, so the manual lists it among the XEPs between
+/// clients.
 pub const SPEC: Spec = Spec {
     number: 492,
     title: "Chat notification settings",
@@ -146,8 +148,8 @@ impl Settings {
         })
     }
 
-    /// Whether an ordinary message causes no notification on a client that has no setting for its own type. Only a room's `<never/>` also
-    /// mutes its private messages.
+    /// Whether an ordinary message causes no notification on a client that has no setting for its own type. Only a
+    /// room's `<never/>` also mutes its private messages.
     pub(crate) fn is_muted(&self, conversation: &str) -> bool {
         match conversation.split_once('/') {
             Some((room, _)) => self.0.get(room).is_some_and(|levels| levels.other == Level::Never),

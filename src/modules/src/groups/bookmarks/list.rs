@@ -1,4 +1,5 @@
-//! A host's bookmarks and their stored form: a version, one value per bookmark, and one value per account that bookmarks name.
+//! A host's bookmarks and their stored form: a version, one value per bookmark, and one value per account that
+//! bookmarks name.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -140,7 +141,8 @@ impl BookmarkList {
         values
     }
 
-    /// The changes that turn the stored list `before` into this one. The version comes last, so routers ignore a half-imported list.
+    /// The changes that turn the stored list `before` into this one. The version comes last, so routers ignore a
+    /// half-imported list.
     pub fn changes_since(&self, before: &Self) -> Vec<Change> {
         let changed = before.differing_from(self).chain(self.differing_from(before));
         let accounts = changed.flat_map(|it| &it.accounts).cloned().collect();

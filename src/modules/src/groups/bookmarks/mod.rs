@@ -10,5 +10,6 @@ pub(crate) mod requests;
 pub use self::bookmark::{Bookmark, Nickname, Target};
 pub use self::list::{BookmarkList, bookmarks_address};
 
-/// Tells an account that it may have gained or lost bookmarks, or that they have changed. The body has one target per line.
+/// Tells an account that it may have gained or lost bookmarks, or that they have changed. The body has one target per
+/// line.
 pub(crate) const CHANGE_SIGNAL: &str = "shared-bookmarks";

@@ -1,5 +1,5 @@
-//! The administrative requests to the entity that holds a host's bookmarks, and their XML encoding. The entity also accepts a group's
-//! `Remove`, `Replace` and `Publish`.
+//! The administrative requests to the entity that holds a host's bookmarks, and their XML encoding. The entity also
+//! accepts a group's `Remove`, `Replace` and `Publish`.
 
 use vesta_engine::shard_request::Child;
 

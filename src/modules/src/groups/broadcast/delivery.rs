@@ -1,7 +1,8 @@
-//! Delivers a broadcast in batches, and stores its progress, so that a job can complete it after a failover or a restart.
+//! Delivers a broadcast in batches, and stores its progress, so that a job can complete it after a failover or a
+//! restart.
 //!
-//! Each copy is [submitted](vesta_engine::submission) in the sender's name, so it is filtered, stored and pushed like a direct message.
-//! Its id comes from the original, so the recipients of a repeated batch deduplicate it.
+//! Each copy is [submitted](vesta_engine::submission) in the sender's name, so it is filtered, stored and pushed like a
+//! direct message. Its id comes from the original, so the recipients of a repeated batch deduplicate it.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -37,7 +37,8 @@ const ALL: &str = "all";
 pub struct Config {
     /// Enables the module. It does nothing until `senders` or `members` is set.
     pub enabled: bool,
-    /// Users who can write to any group at `GROUP@broadcast.DOMAIN`, and to everybody who is online at `all@broadcast.DOMAIN`.
+    /// Users who can write to any group at `GROUP@broadcast.DOMAIN`, and to everybody who is online at
+    /// `all@broadcast.DOMAIN`.
     pub senders: Vec<Account>,
     /// Lets each group's members write to that group.
     pub members: bool,

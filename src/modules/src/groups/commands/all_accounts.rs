@@ -1,4 +1,5 @@
-//! Groups that contain every account. They store their members like any other, so rosters, rooms and rules need no special case.
+//! Groups that contain every account. They store their members like any other, so rosters, rooms and rules need no
+//! special case.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +27,8 @@ pub(super) async fn count(call: &CommandContext, host: &str) -> Result<usize> {
     Ok((call.database().account_count(host).await? as usize).saturating_sub(probes))
 }
 
-/// Adds the accounts that the group lacks, from the host's first `pages_max` pages. A complete group costs only a comparison of counts.
+/// Adds the accounts that the group lacks, from the host's first `pages_max` pages. A complete group costs only a
+/// comparison of counts.
 pub(super) async fn fill(call: &CommandContext, host: &str, group: &BareJid, pages_max: usize) -> Result<()> {
     let database = call.database();
     let wanted = count(call, host).await?;

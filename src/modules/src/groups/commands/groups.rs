@@ -99,7 +99,8 @@ struct GroupPersonalData;
 
 #[async_trait]
 impl PersonalData for GroupPersonalData {
-    /// Updates the properties in which the importer and Openfire's REST API keep the administrators of the account's groups.
+    /// Updates the properties in which the importer and Openfire's REST API keep the administrators of the account's
+    /// groups.
     async fn rename(&self, call: &CommandContext, rename: &Rename) -> PlainResult<()> {
         let domain = service_domain(rename.new.domain());
         for (group, _) in stored_values(call.database(), &domain, &member_key(&rename.new)).await? {
@@ -171,7 +172,8 @@ impl Group {
         header.ok_or_else(|| ErrorKind::NotFound.because(no_group(&self.name)))
     }
 
-    /// The group's current version, which is shared with the router's cache. Reads only the changes since the cached one.
+    /// The group's current version, which is shared with the router's cache. Reads only the changes since the cached
+    /// one.
     pub async fn current(&self, call: &CommandContext) -> Result<Arc<roster::Group>> {
         self.address(call)?;
         let groups = GroupCache::for_command(&call.engine(), self.domain.as_str());

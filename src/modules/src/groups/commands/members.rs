@@ -29,7 +29,8 @@ pub(super) async fn page(
 ) -> Result<Page<Member>> {
     let size = database.group_size(group).await?;
     let window = Window::of(listing);
-    // A list that is sorted in memory has numbers as cursors. Later pages keep the first one's method, even if the size has changed.
+    // A list that is sorted in memory has numbers as cursors. Later pages keep the first one's method, even if the size
+    // has changed.
     let uses_index = if listing.paging.cursor.is_some() && !listing.has_default_order() {
         listing.paging.position().is_err()
     } else {
@@ -44,7 +45,8 @@ pub(super) async fn page(
     window.page(members.filter(matches), size as usize, |it| it.account.clone())
 }
 
-/// A cursor is the address of the page's first member. Unless the order is the default, a slash and the sort key follow.
+/// A cursor is the address of the page's first member. Unless the order is the default, a slash and the sort key
+/// follow.
 async fn indexed_page(
     database: &dyn Database,
     host: &str,

@@ -1,5 +1,5 @@
-//! Renames a group. A group's address is the hash of its name, so a copy takes its place. Both exist until every reference has moved, so
-//! nobody loses a contact or a right in between. Repeating an interrupted rename completes it.
+//! Renames a group. A group's address is the hash of its name, so a copy takes its place. Both exist until every
+//! reference has moved, so nobody loses a contact or a right in between. Repeating an interrupted rename completes it.
 
 use schemars::JsonSchema;
 use serde::Deserialize;

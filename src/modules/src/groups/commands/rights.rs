@@ -1,5 +1,5 @@
-//! Decides who may change a group that rooms, settings or filter rules refer to. Such a change grants or revokes rights, so it needs the
-//! role that could do so directly, unless an administrator has delegated the group.
+//! Decides who may change a group that rooms, settings or filter rules refer to. Such a change grants or revokes
+//! rights, so it needs the role that could do so directly, unless an administrator has delegated the group.
 
 use vesta_management::coded::{ErrorKind, Result};
 use vesta_management::{CommandContext, Role};
@@ -39,7 +39,8 @@ pub(super) async fn check(
     Err(ErrorKind::Forbidden.because(notice))
 }
 
-/// Whether the caller could change the group's affiliations. Rooms of a disabled service count, because it may be enabled again.
+/// Whether the caller could change the group's affiliations. Rooms of a disabled service count, because it may be
+/// enabled again.
 async fn controls_rooms(call: &CommandContext, host: &str, name: &str) -> Result<bool> {
     if call.caller_has_role(Role::Operator) {
         return Ok(true);

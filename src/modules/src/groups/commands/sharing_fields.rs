@@ -30,7 +30,8 @@ impl SharedWith {
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct SharingFields {
-    /// Whose rosters show the group. "groups" means its members and those of the viewer groups. A new group is shared with its members.
+    /// Whose rosters show the group. "groups" means its members and those of the viewer groups. A new group is shared
+    /// with its members.
     pub(super) shared_with: Option<SharedWith>,
     /// The other groups whose members see it.
     pub(super) viewer_groups: Option<Vec<String>>,

@@ -1,4 +1,5 @@
-//! Tells routers and online accounts of changed bookmarks. As with a group, a change is recorded until all of them have been told.
+//! Tells routers and online accounts of changed bookmarks. As with a group, a change is recorded until all of them have
+//! been told.
 
 use std::collections::BTreeSet;
 
@@ -74,7 +75,8 @@ pub(crate) async fn signal_moved_members(
     signal(context, &Vec::from_iter(targets), Audience::from_iter(before.members() ^ after.members())).await
 }
 
-/// Removes a deleted group from the bookmarks. The cache cannot tell whether that is needed: a bookmark may be being saved right now.
+/// Removes a deleted group from the bookmarks. The cache cannot tell whether that is needed: a bookmark may be being
+/// saved right now.
 pub(crate) async fn forget_group(context: &Context<'_>, name: &str) -> Result<(), StanzaError> {
     let Some(entity) = bookmarks_address(&context.host.domain) else { return Ok(()) };
     context

@@ -1,7 +1,7 @@
 //! Tells routers, rooms and online accounts of a stored change.
 //!
-//! The change is recorded under [`PENDING_CHANGE_KEY`] in the transaction that makes it, until all of them have been told. A job publishes
-//! it again after a failure.
+//! The change is recorded under [`PENDING_CHANGE_KEY`] in the transaction that makes it, until all of them have been
+//! told. A job publishes it again after a failure.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +47,8 @@ pub(crate) fn unreachable_router_error(context: &Context<'_>) -> StanzaError {
 }
 
 impl PendingChange {
-    /// Publishes the change in the group's context. An unreachable router or room does not keep the others from learning of it.
+    /// Publishes the change in the group's context. An unreachable router or room does not keep the others from
+    /// learning of it.
     pub(crate) async fn publish(&self, context: &mut Context<'_>, cache: &GroupCache) -> Result<(), StanzaError> {
         let groups = cache.current(context).await?;
         let name = self.before.name.clone();
@@ -101,7 +102,8 @@ impl PendingChange {
     }
 }
 
-/// Sends a request to the groups service once on each other router that leads a shard. Returns whether all have answered.
+/// Sends a request to the groups service once on each other router that leads a shard. Returns whether all have
+/// answered.
 pub(crate) async fn tell_other_routers(
     context: &Context<'_>,
     request: &(impl ShardRequest<Response = LedShards> + Clone),

@@ -1,7 +1,7 @@
 //! Works out whose roster and presence a change of a group affects.
 //!
-//! Users fall into a few classes, by whether they were and are members and viewers. All users of a class get the same notice, so the
-//! work does not depend on the number of pairs.
+//! Users fall into a few classes, by whether they were and are members and viewers. All users of a class get the same
+//! notice, so the work does not depend on the number of pairs.
 
 use std::collections::BTreeSet;
 
@@ -25,10 +25,12 @@ pub(crate) struct Notice {
 }
 
 impl Notice {
-    /// Encodes the notice in parts. Each has three lines: the viewers' domain, the contacts, and the viewers' exceptions.
+    /// Encodes the notice in parts. Each has three lines: the viewers' domain, the contacts, and the viewers'
+    /// exceptions.
     pub(crate) fn encode(&self) -> Vec<Bytes> {
         let Self { contacts, viewers } = self;
-        // The accounts that are left out of a domain cannot be split. Without them, some viewers get the same presence again.
+        // The accounts that are left out of a domain cannot be split. Without them, some viewers get the same presence
+        // again.
         let exceptions =
             viewers.exceptions.iter().filter(|it| viewers.exceptions.len() <= ADDRESSES_MAX || !viewers.covers(it));
         let lists = [Vec::from_iter(contacts.iter().map(Jid::as_str)), exceptions.map(Jid::as_str).collect()];

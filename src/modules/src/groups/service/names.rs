@@ -1,6 +1,7 @@
 //! Members' names in rosters, which come from their vCards.
 //!
-//! A name follows the changes of administrators and directories only. A user's own change would cost a push to everybody who sees the group.
+//! A name follows the changes of administrators and directories only. A user's own change would cost a push to
+//! everybody who sees the group.
 
 use async_trait::async_trait;
 use futures_util::future::try_join_all;

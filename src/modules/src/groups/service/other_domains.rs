@@ -1,7 +1,8 @@
 //! Subscriptions with members on other domains.
 //!
-//! A group cannot give away the presence of another domain's user. So an account that sees such a member asks once for a subscription, and
-//! cancels it when the member is gone. The member's own requests are approved for as long as the group allows, and leave no roster item.
+//! A group cannot give away the presence of another domain's user. So an account that sees such a member asks once for
+//! a subscription, and cancels it when the member is gone. The member's own requests are approved for as long as the
+//! group allows, and leave no roster item.
 
 use std::collections::BTreeSet;
 

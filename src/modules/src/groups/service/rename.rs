@@ -1,5 +1,5 @@
-//! Gives a renamed account its place in groups and shared bookmarks. The engine would move the stored values, but routers, rooms and
-//! rosters must hear of it.
+//! Gives a renamed account its place in groups and shared bookmarks. The engine would move the stored values, but
+//! routers, rooms and rosters must hear of it.
 
 use std::sync::Arc;
 

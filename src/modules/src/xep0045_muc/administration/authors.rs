@@ -24,10 +24,11 @@ const RECORD_KEYS: [&str; 2] = [ROOM_KEY, KEPT_ARCHIVE_KEY];
 const ALL_IDS: Ids = StoredId(0)..=StoredId(u64::MAX);
 const NO_IDS: Ids = StoredId(1)..=StoredId(0);
 
-/// The authors under which [`Database::message_holders`] lists these accounts' messages. `None` while the index is incomplete.
+/// The authors under which [`Database::message_holders`] lists these accounts' messages. `None` while the index is
+/// incomplete.
 ///
-/// A message from before release 0.1.3 may have only an occupant id, from which nobody can compute the account. So this adds the accounts'
-/// occupant ids in each room that has such messages from their lifetime.
+/// A message from before release 0.1.3 may have only an occupant id, from which nobody can compute the account. So this
+/// adds the accounts' occupant ids in each room that has such messages from their lifetime.
 pub async fn indexed_authors(
     database: &dyn Database,
     accounts: &[AccountId],
@@ -114,7 +115,8 @@ impl<'a> RoomMessages<'a> {
         self.unread.is_none()
     }
 
-    /// Returns the next page, which may be empty. Every room that may have a text of the account yields at least one page.
+    /// Returns the next page, which may be empty. Every room that may have a text of the account yields at least one
+    /// page.
     pub(super) async fn next(&mut self) -> Result<Option<(BareJid, Vec<StoredMessage>)>, StoreError> {
         if self.is_room_complete()
             && let Some((room, record, ids)) = self.next_room().await?

@@ -57,7 +57,8 @@ typed_form!(Configuration {
     /// Whether only owners and administrators can speak.
     #[schemars(extend("x-column" = false))]
     announcements: bool = "x-muc#roomconfig_announcements",
-    /// Days after which messages are deleted, including existing ones. The domain's retention applies if it is shorter, or with 0.
+    /// Days after which messages are deleted, including existing ones. The domain's retention applies if it is shorter,
+    /// or with 0.
     #[schemars(extend("x-column" = false))]
     retention_days: u32 = "x-muc#roomconfig_retention_days",
     /// Whether users can subscribe, if modules.mucsub is enabled. Switching it off ends all subscriptions.

@@ -136,7 +136,8 @@ async fn send_to_room<R: ShardRequest>(call: &CommandContext, room: &BareJid, re
     none_if_not_found(call.request(room, request).await)?.ok_or_else(|| no_room(room))
 }
 
-/// Resolves a room's occupant JIDs to real JIDs, and leaves other addresses unchanged. Empty if the room does not exist.
+/// Resolves a room's occupant JIDs to real JIDs, and leaves other addresses unchanged. Empty if the room does not
+/// exist.
 pub async fn real_addresses(call: &CommandContext, room: &BareJid, targets: &[Jid]) -> Result<Vec<Jid>> {
     if check_room(call, room).is_err() {
         return Ok(Vec::new());

@@ -71,7 +71,8 @@ impl PersonalData for RoomPersonalData {
         Ok(())
     }
 
-    /// Whether a room relayed the message for `account`: an invitation, a decline (XEP-0045 §7.8.2) or a private message.
+    /// Whether a room relayed the message for `account`: an invitation, a decline (XEP-0045 §7.8.2) or a private
+    /// message.
     async fn has_relayed_message(
         &self,
         call: &CommandContext,
@@ -125,7 +126,8 @@ async fn erase_messages(call: &CommandContext, erasure: &mut Erasure, id: Accoun
     Ok(())
 }
 
-/// Replaces the sender's real JID in a child of the `muc#user` element. `None` if the message does not have the old one.
+/// Replaces the sender's real JID in a child of the `muc#user` element. `None` if the message does not have the old
+/// one.
 fn with_new_real_jid(stored: &[u8], child: &str, attribute: &str, rename: &Rename) -> Option<Vec<u8>> {
     let mut message = Envelope::read_standalone(stored).ok()?;
     let mut user = take_child(&mut message, ns::MUC_USER, "x")?;

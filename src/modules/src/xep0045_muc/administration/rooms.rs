@@ -89,8 +89,8 @@ impl EditableFields {
     }
 }
 
-/// Fails if the room is on an older router, which would ignore `announcements` or `retention_days`, or if it cannot have
-/// subscriptions.
+/// Fails if the room is on an older router, which would ignore `announcements` or `retention_days`, or if it cannot
+/// have subscriptions.
 fn check_supported(wanted: &Configuration, current: &Configuration) -> Result<()> {
     if wanted.subscriptions == Some(true) && current.subscriptions.is_none() {
         return Err(ErrorKind::Invalid.because(super::subscriptions::disabled().at("subscriptions")));

@@ -50,10 +50,11 @@ struct NewSubscription {
     room: Room,
     /// The user's address.
     member: Address,
-    /// The user's nickname in the room. By default the current one, the reserved one, or the address's part before the @.
+    /// The user's nickname in the room. By default the current one, the reserved one, or the address's part before the
+    /// @.
     nick: Option<String>,
-    /// Any of messages, subject, presence, participants, affiliations, subscribers, config and system. By default the current ones, or
-    /// messages and subject.
+    /// Any of messages, subject, presence, participants, affiliations, subscribers, config and system. By default the
+    /// current ones, or messages and subject.
     #[serde(default)]
     events: Vec<String>,
 }

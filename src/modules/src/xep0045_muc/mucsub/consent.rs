@@ -1,5 +1,5 @@
-//! Decides whom a moderator may subscribe. Every user can create a room, so without these checks a subscription would be a way to message
-//! people past their block lists and the operator's rules.
+//! Decides whom a moderator may subscribe. Every user can create a room, so without these checks a subscription would
+//! be a way to message people past their block lists and the operator's rules.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,14 +18,15 @@ use crate::xep0045_muc::room::{Effects, Room};
 use crate::xep0045_muc::subscription::protocol::Request;
 use crate::xep0045_muc::subscription::{MODULE_NAME, SubscribeOthers, subscriptions_of};
 
-/// The account's value that lists the rooms that it has left, one per line. It is not in the room, which its owner can recreate.
+/// The account's value that lists the rooms that it has left, one per line. It is not in the room, which its owner can
+/// recreate.
 const LEFT_ROOMS_KEY: &str = "mucsub-left";
 const LEFT_ROOMS_MAX: usize = 1_000;
 /// The signal from a room to an account that has unsubscribed.
 const LEFT_SIGNAL: &str = "mucsub-left";
 
-/// Whether the requester needs no consent. An admin command has checked its caller's domain and the account. A service's administrator
-/// has authority only over the accounts of its host.
+/// Whether the requester needs no consent. An admin command has checked its caller's domain and the account. A
+/// service's administrator has authority only over the accounts of its host.
 pub(super) async fn is_waived(context: &Context<'_>, room: &Room, request: &Request<'_>) -> Result<bool, StanzaError> {
     let Request { requester, account, .. } = request;
     Ok(requester.as_str() == room.jid.domain()
@@ -34,8 +35,8 @@ pub(super) async fn is_waived(context: &Context<'_>, room: &Room, request: &Requ
             && context.store().access(account).await?.is_some()))
 }
 
-/// Checks that the requester may subscribe the request's account. The account must exist, or its name's next owner would inherit the
-/// subscription. All refusals are alike, so a block looks like a missing account.
+/// Checks that the requester may subscribe the request's account. The account must exist, or its name's next owner
+/// would inherit the subscription. All refusals are alike, so a block looks like a missing account.
 pub(super) async fn check(
     context: &Context<'_>,
     policy: SubscribeOthers,

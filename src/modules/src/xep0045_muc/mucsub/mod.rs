@@ -1,4 +1,5 @@
-//! MUC/Sub (`urn:xmpp:mucsub:0`), ejabberd's extension of rooms: a subscriber receives a room's events, and speaks in it, without joining.
+//! MUC/Sub (`urn:xmpp:mucsub:0`), ejabberd's extension of rooms: a subscriber receives a room's events, and speaks in
+//! it, without joining.
 //!
 //! | part | subject |
 //! |---|---|
@@ -10,10 +11,12 @@
 //! | `catch_up` | delivers the messages that a subscriber has missed |
 //! | `user_archive` | merges subscribed rooms into a user's archive queries |
 //!
-//! The protocol and the stored forms are in `subscription`, and the room's own rules for subscribers in `room/subscribers`.
+//! The protocol and the stored forms are in `subscription`, and the room's own rules for subscribers in
+//! `room/subscribers`.
 //!
-//! A subscription is one value in the room's data, under a grant's key. The account has no copy that could disagree with it: the index of
-//! grants lists an account's rooms. The room treats a subscriber as an occupant without sessions, so one set of rules serves both.
+//! A subscription is one value in the room's data, under a grant's key. The account has no copy that could disagree
+//! with it: the index of grants lists an account's rooms. The room treats a subscriber as an occupant without sessions,
+//! so one set of rules serves both.
 
 mod catch_up;
 pub(crate) mod consent;
@@ -41,8 +44,8 @@ pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "apps", "mucsub", 1)]
 
 /// The disco feature of an account whose archive queries include its subscribed rooms.
 const USER_ARCHIVE_FEATURE: &str = "urn:vesta:mucsub:user-archive:0";
-/// The signal from a room to an account whose subscription has changed. Its topic is `subscribed`, with the stored value as its body, or
-/// `unsubscribed`.
+/// The signal from a room to an account whose subscription has changed. Its topic is `subscribed`, with the stored
+/// value as its body, or `unsubscribed`.
 pub const CHANGED_SIGNAL: &str = "mucsub-changed";
 
 /// The module that enables subscriptions in a host's rooms.

@@ -118,14 +118,16 @@ pub(crate) async fn list_own(
     Ok(Element::new(NAMESPACE, "subscriptions").with_children(items))
 }
 
-/// Applies the changes of affiliations that were made outside the room: in its groups, or in the service's configuration.
+/// Applies the changes of affiliations that were made outside the room: in its groups, or in the service's
+/// configuration.
 pub(crate) async fn review(context: &Context<'_>, room: &mut Room, effects: &mut Effects) -> Result<(), StanzaError> {
     if !std::mem::take(&mut room.subscribers.needs_review) {
         return Ok(());
     }
     let outdated = room.outdated_subscribers();
     if !outdated.is_empty() {
-        // A rename reaches a room and its groups in any order, and counts as a pending removal of the old address meanwhile.
+        // A rename reaches a room and its groups in any order, and counts as a pending removal of the old address
+        // meanwhile.
         let renamed = context.store().pending_removals(None, PENDING_RENAMES_MAX).await?;
         room.review_subscribers_except(outdated, &renamed, effects);
     }

@@ -58,7 +58,8 @@ impl SubscribedRoom {
         Some(Self { jid: jid.clone(), since: first.since.max(unexpired), nodes: first.nodes, ended_id })
     }
 
-    /// Like [`SubscribedRoom::load_all`], but a room with ended subscriptions is included, and begins with the first of those.
+    /// Like [`SubscribedRoom::load_all`], but a room with ended subscriptions is included, and begins with the first of
+    /// those.
     pub(super) async fn load_all_with_ended(context: &Context<'_>) -> Result<Vec<Self>, StoreError> {
         let current = Self::load_all(context).await?;
         let ended = Period::load_all(context).await?;

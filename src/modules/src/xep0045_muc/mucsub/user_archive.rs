@@ -1,6 +1,8 @@
-//! Answers a user's archive query from the user's own store and from those of the subscribed rooms (`modules.mucsub.in_user_archive`).
+//! Answers a user's archive query from the user's own store and from those of the subscribed rooms
+//! (`modules.mucsub.in_user_archive`).
 //!
-//! A room's message keeps the room's archive id. Results are ordered by time, and then by store, because two stores can assign the same id.
+//! A room's message keeps the room's archive id. Results are ordered by time, and then by store, because two stores can
+//! assign the same id.
 
 use async_trait::async_trait;
 use vesta_engine::archive_ids::ArchiveIds;
@@ -18,7 +20,8 @@ use crate::xep0313_archive::pages::{
     unfiltered_query,
 };
 
-/// A message's place in the merged archive: its id, and the index of its store. The user's own store comes after the rooms.
+/// A message's place in the merged archive: its id, and the index of its store. The user's own store comes after the
+/// rooms.
 type Place = (StoredId, usize);
 
 /// A user's archive together with the subscribed rooms.
@@ -101,7 +104,8 @@ impl MergedArchive {
         Ok(Some(own.or_else(in_room).ok_or(Condition::ItemNotFound)?))
     }
 
-    /// The query for each store that can have results. It reads one extra message, whose absence shows that the page is the last.
+    /// The query for each store that can have results. It reads one extra message, whose absence shows that the page is
+    /// the last.
     fn store_queries(
         &self,
         context: &Context<'_>,

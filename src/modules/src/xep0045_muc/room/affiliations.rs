@@ -83,9 +83,10 @@ impl Room {
         Ok(Query { items })
     }
 
-    /// Checks that `requester` may read an affiliation list (§9.2, §9.5, §10.5, §10.8, T35). Administrators may read the lists up to their
-    /// own affiliation. The configured roles may also read the member list. In a non-anonymous room, members and occupants may read the
-    /// lists of administrators and owners, and members may read the member list.
+    /// Checks that `requester` may read an affiliation list (§9.2, §9.5, §10.5, §10.8, T35). Administrators may read
+    /// the lists up to their own affiliation. The configured roles may also read the member list. In a non-anonymous
+    /// room, members and occupants may read the lists of administrators and owners, and members may read the member
+    /// list.
     pub(super) fn check_list_access(&self, requester: &Jid, list: Affiliation) -> Result<(), StanzaError> {
         let requester_affiliation = self.affiliation(requester);
         let role = self.participant(requester).map(|it| it.role);
@@ -106,13 +107,13 @@ impl Room {
         Err(Condition::Forbidden.into())
     }
 
-    /// Changes roles and affiliations atomically: all requested changes apply, or none. `invites` decides whether a members-only room invites
-    /// its new members.
+    /// Changes roles and affiliations atomically: all requested changes apply, or none. `invites` decides whether a
+    /// members-only room invites its new members.
     ///
     /// # Errors
-    /// Those of [`RoleChange::authorize`] and [`AffiliationChange::authorize`]; `item-not-found` for an unknown nick; `conflict` if the room would
-    /// lose its last owner, or a user would ban themselves; `bad-request` for an item that requests no change; `policy-violation` for too
-    /// many users, or too long a reason.
+    /// Those of [`RoleChange::authorize`] and [`AffiliationChange::authorize`]; `item-not-found` for an unknown nick;
+    /// `conflict` if the room would lose its last owner, or a user would ban themselves; `bad-request` for an item that
+    /// requests no change; `policy-violation` for too many users, or too long a reason.
     pub(crate) fn apply_changes(&mut self, requester: &Jid, query: &Query, invites: bool) -> Result<Effects, Refusal> {
         if query.items.is_empty() {
             return Err(Condition::BadRequest.into());
@@ -192,7 +193,8 @@ impl Room {
         Ok(())
     }
 
-    /// Sets a user's affiliation and applies its consequences. `nick` is reserved for the user; an empty one removes the reservation.
+    /// Sets a user's affiliation and applies its consequences. `nick` is reserved for the user; an empty one removes
+    /// the reservation.
     pub(super) fn set_affiliation(
         &mut self,
         person: &BareJid,
@@ -214,7 +216,8 @@ impl Room {
         }
     }
 
-    /// Revokes a removed account's affiliation, subscription, reserved nick and hats in this room. A ban stays. The room may be left without an owner.
+    /// Revokes a removed account's affiliation, subscription, reserved nick and hats in this room. A ban stays. The
+    /// room may be left without an owner.
     pub(crate) fn revoke_account(&mut self, account: &BareJid) -> Effects {
         let mut effects = Effects::default();
         self.end_subscription(account, &mut effects);
@@ -309,8 +312,8 @@ impl Room {
         Ok(())
     }
 
-    /// XEP-0045 §10.6: refuses changes that remove the last owner. A room may already have none, if an administrator created it or the
-    /// owner's account was removed.
+    /// XEP-0045 §10.6: refuses changes that remove the last owner. A room may already have none, if an administrator
+    /// created it or the owner's account was removed.
     fn check_owners(&self, changes: &[Change]) -> Result<(), Refusal> {
         let is_owner =
             |(user, it): (&BareJid, &Affiliate)| (it.affiliation == Affiliation::Owner).then(|| user.clone());
@@ -387,8 +390,8 @@ impl Room {
         }
     }
 
-    /// Whether `person`'s affiliation applies to `occupant`: `person` is the occupant's account, or its domain if the account has no
-    /// affiliation of its own.
+    /// Whether `person`'s affiliation applies to `occupant`: `person` is the occupant's account, or its domain if the
+    /// account has no affiliation of its own.
     fn affiliation_applies_to(&self, occupant: &Occupant, person: &BareJid) -> bool {
         let is_in_domain = || person.local().is_none() && occupant.jid.domain() == person.as_str();
         occupant.jid == *person || (is_in_domain() && self.listed_affiliation(&occupant.jid) == Affiliation::None)

@@ -1,7 +1,7 @@
 //! Lets an erasure find the rooms that have an account's texts outside their archives, or under an occupant id only.
 //!
-//! Stored texts get a [`Mark`]. Unarchived messages exist only in memory and must leave nothing in the database, so each process lists
-//! their authors itself.
+//! Stored texts get a [`Mark`]. Unarchived messages exist only in memory and must leave nothing in the database, so
+//! each process lists their authors itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,7 +1,7 @@
 //! The room's avatar (XEP-0486), which is the photo in its vCard.
 //!
-//! The XEP announces a change only with status 104 and in service discovery. Gajim and Dino instead wait for presence from the room's bare
-//! JID with the hash (XEP-0153), so the room sends that too.
+//! The XEP announces a change only with status 104 and in service discovery. Gajim and Dino instead wait for presence
+//! from the room's bare JID with the hash (XEP-0153), so the room sends that too.
 
 use vesta_engine::service::Outgoing;
 use vesta_xmpp::envelope::Name;

@@ -34,7 +34,8 @@ pub(crate) struct PresenceUpdate {
     pub(super) statuses: Vec<Status>,
     /// Status codes for the occupant's own sessions only.
     pub(super) self_presence_statuses: Vec<Status>,
-    /// The new version of the affiliation list, if any: one field for all recipients, one for the occupant's own sessions.
+    /// The new version of the affiliation list, if any: one field for all recipients, one for the occupant's own
+    /// sessions.
     pub(super) affiliation_versions: Option<AffiliationVersions>,
     pub(super) self_affiliation_versions: Option<AffiliationVersions>,
     /// The new nick, in a nick change.
@@ -47,8 +48,8 @@ pub(crate) struct PresenceUpdate {
     pub(super) destroy: Option<Destroy>,
 }
 
-/// The byte budget for unusually large presences in a joining user's occupant list, which must fit into that user's outbound queue. Beyond
-/// it, such presences are sent without their content.
+/// The byte budget for unusually large presences in a joining user's occupant list, which must fit into that user's
+/// outbound queue. Beyond it, such presences are sent without their content.
 const LARGE_PRESENCES_BYTES_MAX: usize = 512 << 10;
 const LARGE_PRESENCE_THRESHOLD_BYTES: usize = 1024;
 
@@ -65,8 +66,8 @@ impl PresenceUpdate {
 }
 
 impl Room {
-    /// Broadcasts a presence change. The occupant's own sessions come last, because self-presence marks the end of the presence list
-    /// (§7.1).
+    /// Broadcasts a presence change. The occupant's own sessions come last, because self-presence marks the end of the
+    /// presence list (§7.1).
     pub(super) fn broadcast_presence(&self, occupant: &Occupant, update: &PresenceUpdate, effects: &mut Effects) {
         if self.is_visible(occupant) {
             self.broadcast_to_others(occupant, update, effects);
@@ -88,8 +89,9 @@ impl Room {
         }
     }
 
-    /// Sends available or unavailable presence to the others when an occupant becomes visible or hidden without joining or leaving, so that
-    /// no ghost occupant remains. `was_visible` is the result of [`Room::is_visible`] before the change.
+    /// Sends available or unavailable presence to the others when an occupant becomes visible or hidden without joining
+    /// or leaving, so that no ghost occupant remains. `was_visible` is the result of [`Room::is_visible`] before the
+    /// change.
     pub(super) fn broadcast_visibility_change(&self, occupant: &Occupant, was_visible: bool, effects: &mut Effects) {
         match (was_visible, self.is_visible(occupant)) {
             (true, false) => self.broadcast_to_others(occupant, &PresenceUpdate::unavailable(&[]), effects),
@@ -129,7 +131,8 @@ impl Room {
         self.omitted_nicks.extend(omitted);
     }
 
-    /// Answers a presence probe for an occupant (RFC 6121 §4.3). Routers send probes for sessions that may have missed the presence.
+    /// Answers a presence probe for an occupant (RFC 6121 §4.3). Routers send probes for sessions that may have missed
+    /// the presence.
     ///
     /// # Errors
     /// `jid-malformed` for an invalid nick.

@@ -1,7 +1,7 @@
 //! A room's configuration and its data form (XEP-0045 §10.2, §16.5.3).
 //!
-//! [`FIELDS`] maps each form field to its setting. The configuration is stored as a submitted form, so a field that an older version did
-//! not know gets its default.
+//! [`FIELDS`] maps each form field to its setting. The configuration is stored as a submitted form, so a field that an
+//! older version did not know gets its default.
 
 use vesta_notice::Notice;
 use vesta_xmpp::ns;
@@ -46,13 +46,15 @@ pub(crate) struct RoomConfig {
     pub(crate) is_logged: bool,
     /// Whether messages are stored in the archive (XEP-0313).
     pub(crate) is_archived: bool,
-    /// Days after which messages are deleted, unless the domain's retention is shorter. With 0, only the domain's applies.
+    /// Days after which messages are deleted, unless the domain's retention is shorter. With 0, only the domain's
+    /// applies.
     pub(crate) retention_days: u32,
     /// The maximum number of history messages sent to a joining user.
     pub(crate) history_messages_max: u32,
     /// Whether participants may change the subject, and not only moderators.
     pub(crate) participants_may_change_subject: bool,
-    /// Whether members, and not only administrators, may invite to a members-only room. In an open room every occupant may invite.
+    /// Whether members, and not only administrators, may invite to a members-only room. In an open room every occupant
+    /// may invite.
     pub(crate) members_may_invite: bool,
     /// The lowest role that may send private messages.
     pub(crate) private_message_min_role: Role,
@@ -183,7 +185,8 @@ impl RoomConfig {
         form
     }
 
-    /// The configuration that results from submitting `form`. Omitted fields keep their values, and unknown fields are ignored.
+    /// The configuration that results from submitting `form`. Omitted fields keep their values, and unknown fields are
+    /// ignored.
     ///
     /// # Errors
     /// `not-acceptable` (§10.2) for an invalid value, or for a password-protected room with an empty password.
@@ -201,8 +204,8 @@ impl RoomConfig {
             }
         }
         let submitted_without = |present, absent| submitted.contains(&present) && !submitted.contains(&absent);
-        // If a client submits only the logging field, apply its value to archiving too, so that no messages are stored without the
-        // occupants' knowledge.
+        // If a client submits only the logging field, apply its value to archiving too, so that no messages are stored
+        // without the occupants' knowledge.
         if submitted_without(LOGGING_FIELD, ARCHIVING_FIELD) {
             config.is_archived = config.is_logged;
         }
@@ -217,7 +220,8 @@ impl RoomConfig {
         Ok(config)
     }
 
-    /// The first field of which [`Self::with_form`] would ignore a value: an empty one that cannot clear it, or a second one.
+    /// The first field of which [`Self::with_form`] would ignore a value: an empty one that cannot clear it, or a
+    /// second one.
     pub(crate) fn field_with_ignored_value(form: &Form) -> Option<&'static str> {
         FIELDS.iter().find_map(|(name, _, accessor)| {
             let mut values = form.field(name)?.values.iter().filter(|value| !value.is_empty());
@@ -323,8 +327,8 @@ impl FieldAccessor {
     }
 }
 
-/// The values of `allowpm`, each with the lowest role that may send private messages. No role is above moderator, so "none" needs a
-/// special value.
+/// The values of `allowpm`, each with the lowest role that may send private messages. No role is above moderator, so
+/// "none" needs a special value.
 const MINIMUM_ROLES: [(&str, Role); 4] = [
     ("anyone", Role::Visitor),
     ("participants", Role::Participant),

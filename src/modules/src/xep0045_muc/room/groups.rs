@@ -21,7 +21,8 @@ const GROUPS_PER_ROOM_MAX: usize = 1_000;
 /// The order in which several groups decide a user's affiliation. It is Openfire's.
 pub(crate) const PRECEDENCE: [Affiliation; 4] =
     [Affiliation::Owner, Affiliation::Admin, Affiliation::Outcast, Affiliation::Member];
-/// The most absent users whose new affiliation is announced for one change. Beyond that, occupants are told that the room has changed.
+/// The most absent users whose new affiliation is announced for one change. Beyond that, occupants are told that the
+/// room has changed.
 const ANNOUNCEMENTS_MAX: usize = 100;
 
 impl GroupAffiliation {
@@ -88,8 +89,8 @@ impl Room {
         }
     }
 
-    /// Whether a client grants what a group gives the user already. That is not stored, or it would outlast the user's membership: clients
-    /// cannot tell personal entries from those of groups.
+    /// Whether a client grants what a group gives the user already. That is not stored, or it would outlast the user's
+    /// membership: clients cannot tell personal entries from those of groups.
     pub(super) fn repeats_group_affiliation(&self, requester: &Jid, user: &Jid, granted: Affiliation) -> bool {
         requester.as_str() != self.jid.domain()
             && granted >= Affiliation::Member
@@ -152,7 +153,8 @@ impl Room {
         }
     }
 
-    /// Each occupant's record has the affiliation that the groups last gave it, so a new leader also finds the changes that it has missed.
+    /// Each occupant's record has the affiliation that the groups last gave it, so a new leader also finds the changes
+    /// that it has missed.
     fn update_occupants(&mut self, effects: &mut Effects) {
         let mut changed = Vec::new();
         for occupant in self.occupants.values_mut() {

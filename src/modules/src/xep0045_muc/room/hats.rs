@@ -1,5 +1,5 @@
-//! Hats (XEP-0317): labels that a room displays for its users, in addition to their affiliations. Owners create and assign them with
-//! ad-hoc commands (XEP-0050) that take one form each.
+//! Hats (XEP-0317): labels that a room displays for its users, in addition to their affiliations. Owners create and
+//! assign them with ad-hoc commands (XEP-0050) that take one form each.
 //!
 //! | command | input | effect |
 //! |---|---|---|
@@ -65,7 +65,8 @@ impl Room {
     /// Executes a command, or returns the form for its input.
     ///
     /// # Errors
-    /// `forbidden` if `requester` is not an owner, `item-not-found` for an unknown command or hat, `bad-request` for an incomplete form.
+    /// `forbidden` if `requester` is not an owner, `item-not-found` for an unknown command or hat, `bad-request` for an
+    /// incomplete form.
     pub(crate) fn execute_command(
         &mut self,
         requester: &Jid,

@@ -21,10 +21,11 @@ use crate::xep0045_muc::requests::HistoryItem;
 
 /// The maximum number of messages that a room keeps in memory (P7). Older messages are available from the archive.
 pub(crate) const HISTORY_MESSAGES_MAX: usize = 100;
-/// How long a message may be in flight to the occupants, in milliseconds. It is much longer than the sender waits for delivery.
+/// How long a message may be in flight to the occupants, in milliseconds. It is much longer than the sender waits for
+/// delivery.
 const IN_FLIGHT_WINDOW_MS: u64 = 30_000;
-/// A message's age is the sum of the time gaps between the messages since. This caps each gap, in milliseconds, so that a clock jump does
-/// not make recent messages look old.
+/// A message's age is the sum of the time gaps between the messages since. This caps each gap, in milliseconds, so that
+/// a clock jump does not make recent messages look old.
 const MESSAGE_GAP_CAP_MS: u64 = 5_000;
 /// The number of messages for a user who sends no history request.
 const DEFAULT_STANZA_COUNT: usize = 20;
@@ -203,8 +204,8 @@ fn has_room_delay(message: &Envelope, room: &BareJid) -> bool {
     message.flags.has(Flags::DELAY) && message.to_element().is_ok_and(has_stamp)
 }
 
-/// XEP-0045 §7.9: a message that an owner imports from a one-to-one chat keeps the time of its delay stamp. The stamp is rewritten to come
-/// from the room, because clients look for the room's stamp.
+/// XEP-0045 §7.9: a message that an owner imports from a one-to-one chat keeps the time of its delay stamp. The stamp
+/// is rewritten to come from the room, because clients look for the room's stamp.
 pub(super) fn with_imported_delay(message: Envelope, room: &BareJid) -> Envelope {
     let restamped = || {
         let delay = Delay::parse(message.to_element().ok()?.child(ns::DELAY, "delay")?).ok()?;

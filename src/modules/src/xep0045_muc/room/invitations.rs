@@ -20,8 +20,8 @@ impl Room {
     /// Handles a message to the room itself that is not of type `groupchat`.
     ///
     /// # Errors
-    /// Those of §7.8.2 and §7.13; `bad-request` for a message without a payload that a room understands; `policy-violation` if the sender
-    /// exceeds a limit.
+    /// Those of §7.8.2 and §7.13; `bad-request` for a message without a payload that a room understands;
+    /// `policy-violation` if the sender exceeds a limit.
     pub(crate) fn handle_message(&mut self, stanza: &Envelope, now: Timestamp) -> Result<Effects, StanzaError> {
         let from = stanza.from.as_ref().ok_or(Condition::BadRequest)?;
         self.rate_limiter.check_request(&from.to_bare(), now)?;
@@ -46,7 +46,8 @@ impl Room {
         }
     }
 
-    /// Sends mediated invitations (§7.8.2). In a members-only room the invitee becomes a member (§9.3) if the inviter may grant membership.
+    /// Sends mediated invitations (§7.8.2). In a members-only room the invitee becomes a member (§9.3) if the inviter
+    /// may grant membership.
     fn invite(&mut self, stanza: &Envelope, invitations: &[Invitation]) -> Result<Effects, StanzaError> {
         let inviter = self.sending_occupant(stanza)?;
         let affiliation = self.affiliation(&inviter.jid.clone().into());
@@ -80,7 +81,8 @@ impl Room {
         Ok(effects)
     }
 
-    /// Handles an administrator's request to invite users in the room's own name. Also returns the banned users, who get no invitation.
+    /// Handles an administrator's request to invite users in the room's own name. Also returns the banned users, who
+    /// get no invitation.
     pub(crate) fn invite_for_service(&self, Invite { users, reason, with_password }: Invite) -> (Effects, Banned) {
         let (banned, invited) = users.into_iter().partition(|user| self.affiliation(user) == Affiliation::Outcast);
         let invitation = Invitation { reason, ..Invitation::default() };
@@ -100,8 +102,8 @@ impl Room {
         }
     }
 
-    /// The message for the invitee. It also carries an equivalent direct invitation (XEP-0249), for clients that do not support mediated
-    /// invitations.
+    /// The message for the invitee. It also carries an equivalent direct invitation (XEP-0249), for clients that do not
+    /// support mediated invitations.
     fn invitation_message(&self, from: &Jid, original: &Invitation, password: Option<&str>) -> Envelope {
         let password = password.map(str::to_owned);
         let direct = Element::new(ns::DIRECT_INVITATION, "x")
@@ -118,8 +120,8 @@ impl Room {
         message
     }
 
-    /// XEP-0045 §7.8.2: forwards a decline to the inviter. An absent inviter causes no error, because that would reveal who is in the room
-    /// (T35).
+    /// XEP-0045 §7.8.2: forwards a decline to the inviter. An absent inviter causes no error, because that would reveal
+    /// who is in the room (T35).
     fn decline(&self, stanza: &Envelope, decline: &Invitation) -> Result<Effects, StanzaError> {
         let (Some(from), Some(to)) = (&stanza.from, &decline.to) else { return Err(Condition::BadRequest.into()) };
         let is_addressed = |it: &&Occupant| it.address.as_str() == to.as_str() || it.jid.as_str() == to.bare_str();

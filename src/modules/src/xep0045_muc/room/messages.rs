@@ -41,8 +41,8 @@ impl Room {
     /// Handles a groupchat message (§7.4).
     ///
     /// # Errors
-    /// `not-acceptable` for a non-occupant, `forbidden` if the sender has no voice or may not change the subject, `policy-violation` if a
-    /// rate limit is exceeded.
+    /// `not-acceptable` for a non-occupant, `forbidden` if the sender has no voice or may not change the subject,
+    /// `policy-violation` if a rate limit is exceeded.
     pub(crate) fn handle_groupchat(
         &mut self,
         stanza: &Envelope,
@@ -55,7 +55,8 @@ impl Room {
     /// Handles a groupchat message that the server sends in the name of a user, or of the room itself.
     ///
     /// # Errors
-    /// Those of [`Room::handle_groupchat`]; `forbidden` for a user who could not join, `conflict` if the user's nick is taken.
+    /// Those of [`Room::handle_groupchat`]; `forbidden` for a user who could not join, `conflict` if the user's nick is
+    /// taken.
     pub(crate) fn handle_post(
         &mut self,
         stanza: &Envelope,
@@ -138,8 +139,8 @@ impl Room {
         Ok((AcceptedMessage { message, archive_copy, author, recipients, is_stored }, effects))
     }
 
-    /// Whether a message is only a read marker from a subscriber without voice. The subscriber's account has a use for it, so it is dropped
-    /// without an error.
+    /// Whether a message is only a read marker from a subscriber without voice. The subscriber's account has a use for
+    /// it, so it is dropped without an error.
     pub(crate) fn is_silent_marker(&self, stanza: &Envelope) -> bool {
         let subscriber = || self.subscriber(stanza.from.as_ref()?);
         stanza.flags.has(Flags::MARKER)
@@ -165,7 +166,8 @@ impl Room {
         Ok(effects)
     }
 
-    /// XEP-0313 §6.1.2: the archived copy has the sender's real JID if the room was non-anonymous when the message was sent.
+    /// XEP-0313 §6.1.2: the archived copy has the sender's real JID if the room was non-anonymous when the message was
+    /// sent.
     fn with_sender_real_jid(&self, message: &Envelope, sender: &Occupant) -> Envelope {
         let mut archived = message.clone();
         if self.config.is_non_anonymous {
@@ -209,12 +211,13 @@ impl Room {
         Ok(())
     }
 
-    /// Handles a private message to one occupant (§7.5). `unique_id` returns an id that is the same if the stanza is processed again, and
-    /// different for any other stanza. `hides_author` says whether an account's server keeps the author's id from its clients.
+    /// Handles a private message to one occupant (§7.5). `unique_id` returns an id that is the same if the stanza is
+    /// processed again, and different for any other stanza. `hides_author` says whether an account's server keeps the
+    /// author's id from its clients.
     ///
     /// # Errors
-    /// `not-acceptable` for a non-occupant, `item-not-found` for an unknown nick, `forbidden` if the room does not allow the private
-    /// message, `bad-request` for type `groupchat`, `policy-violation` if a rate limit is exceeded.
+    /// `not-acceptable` for a non-occupant, `item-not-found` for an unknown nick, `forbidden` if the room does not
+    /// allow the private message, `bad-request` for type `groupchat`, `policy-violation` if a rate limit is exceeded.
     pub(crate) fn handle_private_message(
         &mut self,
         stanza: &Envelope,
@@ -257,8 +260,9 @@ impl Room {
         Ok(Effects { outgoing_stanzas: vec![outgoing], ..Effects::default() })
     }
 
-    /// Drops an account's messages from the history in memory, and the subject if the account has set it. An earlier release's rename has left the
-    /// subject with the old occupant id, so it is also compared with the account's last `archived_subject`.
+    /// Drops an account's messages from the history in memory, and the subject if the account has set it. An earlier
+    /// release's rename has left the subject with the old occupant id, so it is also compared with the account's last
+    /// `archived_subject`.
     pub(crate) fn erase_messages(&mut self, accounts: &[AccountId], archived_subject: Option<&Element>) -> Effects {
         let ids = Vec::from_iter(accounts.iter().map(|it| self.occupant_id(it)));
         let mut effects = Effects::default();
@@ -303,7 +307,8 @@ fn is_stored(message: &Envelope) -> bool {
         && !has(Flags::NO_PERMANENT_STORE)
 }
 
-/// A message as the room relays it: from the occupant JID, with the occupant id, and without the elements that only the room may add.
+/// A message as the room relays it: from the occupant JID, with the occupant id, and without the elements that only the
+/// room may add.
 fn relayed_message(sender: &Occupant, stanza: &Envelope) -> Result<Envelope, StanzaError> {
     let mut message = without_room_elements(stanza, sender.address.clone().into())?;
     message.append(&occupant_id(&sender.id));

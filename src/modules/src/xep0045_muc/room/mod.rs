@@ -94,8 +94,8 @@ pub(crate) struct Room {
     cluster_generation: u64,
     administrators: Arc<[BareJid]>,
     archive_ids: ArchiveIds,
-    /// The id of the newest archived message; never 0. Joining sessions are given this id, so that they know which message precedes the
-    /// next one that they receive.
+    /// The id of the newest archived message; never 0. Joining sessions are given this id, so that they know which
+    /// message precedes the next one that they receive.
     newest_archive_id: u64,
     affiliates: BTreeMap<BareJid, Affiliate>,
     pub(super) groups: groups::RoomGroups,
@@ -187,14 +187,15 @@ pub(crate) struct Effects {
     pub(super) ended_subscriptions: Vec<(BareJid, Period)>,
     /// Webhooks learn of these changes once they are written: the user, and the new affiliation or state.
     pub(super) membership_events: Vec<(MessageEventKind, BareJid, &'static str)>,
-    /// Second, the shard replicates these occupant records, so that no occupant is announced before its record is committed.
+    /// Second, the shard replicates these occupant records, so that no occupant is announced before its record is
+    /// committed.
     pub(super) records_to_put: Vec<RecordChange>,
     /// Third, these stanzas are sent.
     pub(super) outgoing_stanzas: Vec<Outgoing>,
     /// Fourth, these events are sent to subscribers.
     pub(super) notifications: Vec<Notification>,
-    /// Last, the shard replicates the removal of these occupant records. If the leader dies first, the request is retried at the next
-    /// leader, which sends the stanzas again.
+    /// Last, the shard replicates the removal of these occupant records. If the leader dies first, the request is
+    /// retried at the next leader, which sends the stanzas again.
     pub(super) records_to_remove: Vec<RecordChange>,
     /// Whether the room is deleted afterwards: it was destroyed, or it is temporary and its last occupant has left.
     pub(super) destroys_room: bool,
@@ -384,7 +385,8 @@ impl Room {
         self.history.push(message, at, author);
     }
 
-    /// Retransmits the newest messages after a leader change, for occupants that did not receive them from the old leader.
+    /// Retransmits the newest messages after a leader change, for occupants that did not receive them from the old
+    /// leader.
     pub(super) fn retransmit_in_flight(&self) -> Vec<Outgoing> {
         let all_sessions = self.all_sessions();
         let retransmit = |message: Envelope| Outgoing { stanza: message.into(), to: all_sessions.clone() };

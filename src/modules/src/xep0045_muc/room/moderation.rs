@@ -2,7 +2,8 @@
 //!
 //! The archive keeps a tombstone with the author, the time and the retracting user, but without the content.
 //!
-//! Clients speak either version 0.2 or 0.3 of XEP-0425. Both requests are served, and announcements and tombstones have both forms.
+//! Clients speak either version 0.2 or 0.3 of XEP-0425. Both requests are served, and announcements and tombstones have
+//! both forms.
 
 use std::sync::Arc;
 
@@ -108,10 +109,12 @@ impl Room {
         }
     }
 
-    /// Parses an accepted message as a retraction, if it is one (XEP-0424 §3). A message from the room itself may retract any author's.
+    /// Parses an accepted message as a retraction, if it is one (XEP-0424 §3). A message from the room itself may
+    /// retract any author's.
     pub(crate) fn parse_retraction(&self, stanza: &Envelope) -> Option<Retraction> {
         let (element, target) = stanza.flags.has(Flags::VISIBLE_CONTENT).then(|| retraction::parse(stanza))??;
-        // Up to version 0.3, XEP-0424 names the message by its origin id. That is also the only id that a back end gets on sending.
+        // Up to version 0.3, XEP-0424 names the message by its origin id. That is also the only id that a back end gets
+        // on sending.
         let is_target =
             |it: Element| author(&it) == author(&element) && sender_assigned_ids(&it).any(|id| id == target);
         let is_target = |it: &Envelope| it.to_element().is_ok_and(is_target);
@@ -121,7 +124,8 @@ impl Room {
         Some(Retraction { target, since: Timestamp(0), recent, id, author, moderated_element: None, reason: None })
     }
 
-    /// Removes a retracted message from the history and the subject. `tombstones` are its archive entry and those of its corrections.
+    /// Removes a retracted message from the history and the subject. `tombstones` are its archive entry and those of
+    /// its corrections.
     pub(crate) fn apply_retraction(&mut self, original: &Element, tombstones: &[StoredMessage]) -> Vec<Change> {
         for tombstone in tombstones {
             tombstone.read(&self.jid, self.archive_ids).into_iter().for_each(|it| self.history.replace(it));
@@ -160,7 +164,8 @@ impl Retraction {
             .then_some(original)
     }
 
-    /// The announcement for all occupants. It comes from the room's JID, the only sender allowed to announce it (XEP-0425 §6).
+    /// The announcement for all occupants. It comes from the room's JID, the only sender allowed to announce it
+    /// (XEP-0425 §6).
     pub(crate) fn announcement(&self, room: &Room) -> Envelope {
         let target = &self.target;
         let mut retract = Element::new(ns::RETRACTION, "retract").with("id", target);

@@ -23,7 +23,8 @@ use crate::xep0045_muc::subscription::Node;
 /// The configuration form's field that lists the owners.
 pub(crate) const OWNERS_FIELD: &str = "muc#roomconfig_roomowners";
 
-/// The form fields that list users, each with the affiliation that it grants. Owners come last, so a user in both lists becomes an owner.
+/// The form fields that list users, each with the affiliation that it grants. Owners come last, so a user in both lists
+/// becomes an owner.
 const AFFILIATION_FIELDS: [(&str, &str, Affiliation); 2] =
     [("muc#roomconfig_roomadmins", "Administrators", Affiliation::Admin), (OWNERS_FIELD, "Owners", Affiliation::Owner)];
 
@@ -53,11 +54,12 @@ impl Room {
         form
     }
 
-    /// Applies an owner's configuration form, which is empty for an instant room (§10.1.2), filled in (§10.1.3, §10.2), or cancelled.
-    /// Cancelling destroys a room that was never configured.
+    /// Applies an owner's configuration form, which is empty for an instant room (§10.1.2), filled in (§10.1.3, §10.2),
+    /// or cancelled. Cancelling destroys a room that was never configured.
     ///
     /// # Errors
-    /// Those of [`RoomConfig::with_form`] and [`Room::apply_changes`]; `bad-request` for a form that is neither submitted nor cancelled.
+    /// Those of [`RoomConfig::with_form`] and [`Room::apply_changes`]; `bad-request` for a form that is neither
+    /// submitted nor cancelled.
     pub(crate) fn configure(&mut self, requester: &Jid, form: &Form) -> Result<Effects, Refusal> {
         match form.kind {
             FormKind::Cancel if self.is_locked => return Ok(self.destroy(&Destroy::default())),

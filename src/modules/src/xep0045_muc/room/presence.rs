@@ -41,7 +41,8 @@ pub(crate) struct JoinRequest<'a> {
     pub(crate) now: Timestamp,
 }
 
-/// Serializes the children of a presence that are broadcast to the other occupants. Each child declares its own namespaces.
+/// Serializes the children of a presence that are broadcast to the other occupants. Each child declares its own
+/// namespaces.
 ///
 /// # Errors
 /// `policy-violation` if the serialized children are too large.
@@ -79,7 +80,8 @@ pub(super) fn unavailable_presence(address: Jid, item: Item, statuses: Vec<Statu
 }
 
 impl Room {
-    /// Handles a join. A session that is already in the room is resynchronizing, and receives the full join sequence again.
+    /// Handles a join. A session that is already in the room is resynchronizing, and receives the full join sequence
+    /// again.
     ///
     /// # Errors
     /// Those of §7.2.5 to §7.2.10, in the order of [`Room::check_join`].
@@ -158,15 +160,23 @@ impl Room {
         let limit = Some(self.config.occupants_max as usize).filter(|limit| *limit > 0).unwrap_or(OCCUPANTS_MAX);
         #[rustfmt::skip]
         let refusals = [
-            (affiliation == Affiliation::Outcast,                                   Condition::Forbidden),            // §7.2.7
-            (self.is_locked && affiliation < Affiliation::Owner,                    Condition::ItemNotFound),         // §10.1.3
-            (self.config.is_members_only && affiliation < Affiliation::Member,      Condition::RegistrationRequired), // §7.2.6
-            (!is_occupant && is_wrong_password,                                         Condition::NotAuthorized),        // §7.2.5
-            (holder.is_some_and(|it| it.jid.as_str() != account),                   Condition::Conflict),             // §7.2.8
-            (self.is_reserved_by_other(request.nick, account),                         Condition::Conflict),             // §7.2.8
-            (holder.is_some_and(|it| it.sessions.len() >= SESSIONS_PER_NICK_MAX) && !is_occupant, Condition::Conflict),            // §7.2.8
+            // §7.2.7
+            (affiliation == Affiliation::Outcast,                                   Condition::Forbidden),
+            // §10.1.3
+            (self.is_locked && affiliation < Affiliation::Owner,                    Condition::ItemNotFound),
+            // §7.2.6
+            (self.config.is_members_only && affiliation < Affiliation::Member,      Condition::RegistrationRequired),
+            // §7.2.5
+            (!is_occupant && is_wrong_password,                                         Condition::NotAuthorized),
+            // §7.2.8
+            (holder.is_some_and(|it| it.jid.as_str() != account),                   Condition::Conflict),
+            // §7.2.8
+            (self.is_reserved_by_other(request.nick, account),                         Condition::Conflict),
+            // §7.2.8
+            (holder.is_some_and(|it| it.sessions.len() >= SESSIONS_PER_NICK_MAX) && !is_occupant, Condition::Conflict),
             (holder.is_none() && self.occupants.len() >= limit && affiliation < Affiliation::Admin,
-                                                                                    Condition::ServiceUnavailable),   // §7.2.9
+                                                                                    // §7.2.9
+                                                                                    Condition::ServiceUnavailable),
         ];
         match refusals.into_iter().find(|(applies, _)| *applies) {
             // The error is temporary, because an occupant may leave.
@@ -208,8 +218,8 @@ impl Room {
         holders().next().is_some() && holders().all(|(owner, _)| owner.as_str() != account)
     }
 
-    /// Changes an occupant's nick (§7.6), for all sessions that share it. If the account already has the new nick, the two occupants are
-    /// merged.
+    /// Changes an occupant's nick (§7.6), for all sessions that share it. If the account already has the new nick, the
+    /// two occupants are merged.
     fn change_nick(&mut self, session: &Jid, nick: &str, presence: &Bytes) -> Result<Effects, StanzaError> {
         if !self.config.allows_nick_change {
             return Err(
@@ -243,7 +253,8 @@ impl Room {
         Ok(effects)
     }
 
-    /// Handles an occupant's presence update (§7.7). A client that is not an occupant is told that it is not in the room (§7.2.18).
+    /// Handles an occupant's presence update (§7.7). A client that is not an occupant is told that it is not in the
+    /// room (§7.2.18).
     ///
     /// # Errors
     /// Those of a nick change (§7.6); `policy-violation` if a rate limit is exceeded.
@@ -313,8 +324,8 @@ impl Room {
         effects
     }
 
-    /// Handles a retransmitted request to leave, from a session that is no longer in the room. An earlier leader may have removed the
-    /// occupant and then failed before its unavailable presence reached everyone.
+    /// Handles a retransmitted request to leave, from a session that is no longer in the room. An earlier leader may
+    /// have removed the occupant and then failed before its unavailable presence reached everyone.
     ///
     /// # Errors
     /// `jid-malformed` for an invalid nick.

@@ -1,6 +1,7 @@
 //! The privilege tables of XEP-0045 §5, each row with its section.
 //!
-//! A *role* holds an occupant's privileges for one visit. An *affiliation* is a user's persistent standing with the room.
+//! A *role* holds an occupant's privileges for one visit. An *affiliation* is a user's persistent standing with the
+//! room.
 
 use vesta_xmpp::StanzaError;
 use vesta_xmpp::payload::muc::{Affiliation, Role};
@@ -10,8 +11,8 @@ use super::config::RoomConfig;
 use Affiliation::{Admin, Member, Owner};
 use Role::{Moderator, Participant, Visitor};
 
-/// A privilege that depends on the role (§5.1.1, table 3). [`RoomConfig`] documents the settings that widen or narrow these
-/// privileges.
+/// A privilege that depends on the role (§5.1.1, table 3). [`RoomConfig`] documents the settings that widen or narrow
+/// these privileges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Privilege {
     /// Send a groupchat message.
@@ -65,21 +66,22 @@ impl RoleChange {
     /// Checks that the change is allowed (§5.1.2, §8.2 to §8.4, §9.6, §9.7).
     ///
     /// # Errors
-    /// `forbidden` if the requester may not make this kind of role change, `not-allowed` if the requester's rank is too low for this
-    /// target.
+    /// `forbidden` if the requester may not make this kind of role change, `not-allowed` if the requester's rank is too
+    /// low for this target.
     pub(crate) fn authorize(self) -> Result<(), StanzaError> {
         let (requester, role) = self.requester;
         let (target, current_role) = self.target;
         if !has_privilege(role, Privilege::Moderate) {
             return Err(Condition::Forbidden.into());
         }
-        // §8.2, §8.4, §9.7: a user with a lower affiliation cannot demote the target. Administrators and owners can be kicked, but are
-        // demoted only through their affiliation.
+        // §8.2, §8.4, §9.7: a user with a lower affiliation cannot demote the target. Administrators and owners can be
+        // kicked, but are demoted only through their affiliation.
         let is_demotion = self.new_role < current_role;
         if is_demotion && (target > requester || (target >= Admin && self.new_role != Role::None)) {
             return Err(Condition::NotAllowed.into());
         }
-        // §5.1.3, §9.6, §9.7: only administrators and owners may grant or revoke the moderator role, or kick a moderator.
+        // §5.1.3, §9.6, §9.7: only administrators and owners may grant or revoke the moderator role, or kick a
+        // moderator.
         if (self.new_role == Moderator || current_role == Moderator) && requester < Admin {
             return Err(if self.new_role == Role::None { Condition::NotAllowed } else { Condition::Forbidden }.into());
         }
@@ -102,8 +104,8 @@ impl AffiliationChange {
     /// Checks that the change is allowed (§5.2.2, §9, §10).
     ///
     /// # Errors
-    /// `forbidden` if the requester may not grant this affiliation, `not-allowed` if the requester's affiliation is too low for this
-    /// target.
+    /// `forbidden` if the requester may not grant this affiliation, `not-allowed` if the requester's affiliation is too
+    /// low for this target.
     pub(crate) fn authorize(self) -> Result<(), StanzaError> {
         // §10.3 to §10.8: only owners may grant or revoke the owner and admin affiliations.
         let required = if self.new_affiliation >= Admin { Owner } else { Admin };

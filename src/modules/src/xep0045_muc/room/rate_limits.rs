@@ -1,7 +1,7 @@
 //! A room's per-minute rate limits (T38), and slow mode (XEP-0500).
 //!
-//! Each limit is a leaky bucket with a burst of one minute's quota. A stanza that would overflow a bucket is refused and uses up nobody
-//! else's quota. A new leader starts with empty buckets.
+//! Each limit is a leaky bucket with a burst of one minute's quota. A stanza that would overflow a bucket is refused
+//! and uses up nobody else's quota. A new leader starts with empty buckets.
 
 use vesta_engine::Timestamp;
 use vesta_engine::host::is_within;
@@ -14,8 +14,8 @@ use crate::xep0045_muc::settings::Limits;
 /// The maximum number of accounts whose rates a room tracks (P7). Beyond it, the buckets of all accounts are reset.
 const TRACKED_SENDERS_MAX: usize = 32 * 1024;
 const MICROS_PER_MINUTE: u64 = 60_000_000;
-/// The burst allowance for all occupants' large messages together, as the time it takes to drain at 256 KiB per second. That is 3 MiB,
-/// which fits into a session's outbox.
+/// The burst allowance for all occupants' large messages together, as the time it takes to drain at 256 KiB per second.
+/// That is 3 MiB, which fits into a session's outbox.
 const LARGE_MESSAGES_BURST_MICROS: u64 = 12_000_000;
 const COST_MICROS_PER_4_KIB: u64 = 1_000_000 / 64;
 
@@ -29,8 +29,8 @@ pub(super) struct RateLimiter {
     buckets_by_account: HashMap<BareJid, SenderBuckets>,
     large_messages: LeakyBucket,
     room: BareJid,
-    /// The buckets of domains other than the room's host. A remote domain can invent any number of accounts, so it is limited to half of
-    /// the room's rates.
+    /// The buckets of domains other than the room's host. A remote domain can invent any number of accounts, so it is
+    /// limited to half of the room's rates.
     buckets_by_domain: HashMap<String, SenderBuckets>,
 }
 
@@ -44,7 +44,8 @@ struct SenderBuckets {
     last_message_at: Option<Timestamp>,
 }
 
-/// Derives monotonic time from the wall clock. Otherwise, setting the clock back by an hour would silence the room for an hour.
+/// Derives monotonic time from the wall clock. Otherwise, setting the clock back by an hour would silence the room for
+/// an hour.
 #[derive(Debug, Default)]
 struct MonotonicClock {
     last_reading: Timestamp,
@@ -78,8 +79,8 @@ impl LeakyBucket {
         }
     }
 
-    /// Adds a load that takes `cost_us` to drain. Returns `false` and adds nothing if the bucket would then take more than `burst_us` to
-    /// drain.
+    /// Adds a load that takes `cost_us` to drain. Returns `false` and adds nothing if the bucket would then take more
+    /// than `burst_us` to drain.
     fn try_add(&mut self, cost_us: u64, burst_us: u64, now: Timestamp) -> bool {
         let now_us = now.0.saturating_mul(1_000);
         let empty_at = self.0.max(now_us) + cost_us;
@@ -172,8 +173,8 @@ impl RateLimiter {
         self.messages.take(per_minute, now)
     }
 
-    /// Charges one extra message against the sender's rate limit for each 4 KiB of size, so that one account cannot fill the other
-    /// occupants' outboxes.
+    /// Charges one extra message against the sender's rate limit for each 4 KiB of size, so that one account cannot
+    /// fill the other occupants' outboxes.
     ///
     /// # Errors
     /// `wait / policy-violation` if the limit is exceeded.

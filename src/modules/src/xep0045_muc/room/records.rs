@@ -1,11 +1,11 @@
-//! Storage of a room's state: persistent data is in the store under the room's JID, and the room's shard replicates one record per occupant
-//! through Raft.
+//! Storage of a room's state: persistent data is in the store under the room's JID, and the room's shard replicates one
+//! record per occupant through Raft.
 //!
 //! | where | name | value |
 //! |---|---|---|
 //! | store | `room` | the configuration as a submitted form, and the room's other metadata |
 //! | store | `subject` | the message that set the subject |
-//! | store | `subject-by:{hash}`, `moderated-by:{hash}` | the occupant id of an account that has set a subject or moderated a message |
+//! | store | `subject-by:{hash}`, `moderated-by:{hash}` | the occupant id of a subject's author, or of a moderator |
 //! | store | [`VCARD_KEY`] | the room's vCard |
 //! | store | `person:{bare JID}` | an affiliation, a reserved nick |
 //! | store | `subscriber:{bare JID}` | a subscription |
@@ -291,7 +291,8 @@ impl Occupant {
         let head = head.with_optional("unheard", (!self.is_presence_broadcast).then_some("true"));
         let by_group = (self.group_affiliation != Affiliation::None).then(|| self.group_affiliation.name());
         let head = head.with_optional("by-group", by_group);
-        // The presence is copied as raw bytes, because parsing it would cost more than building the rest of the occupant's record.
+        // The presence is copied as raw bytes, because parsing it would cost more than building the rest of the
+        // occupant's record.
         let head = head.to_bytes("");
         value.extend_from_slice(head.strip_suffix(b"/>").unwrap_or(&head));
         value.push(b'>');

@@ -5,8 +5,8 @@
 //! | open and unmoderated | immediately |
 //! | members-only, password-protected or moderated | when an administrator approves |
 //!
-//! Administrators get the request whether or not they are in the room. The room keeps no list of pending requests: the form sent to the
-//! administrators has all the data, and they may grant membership anyway.
+//! Administrators get the request whether or not they are in the room. The room keeps no list of pending requests: the
+//! form sent to the administrators has all the data, and they may grant membership anyway.
 
 use vesta_engine::Timestamp;
 use vesta_engine::service::Outgoing;
@@ -102,8 +102,8 @@ impl Room {
     /// §9.9: handles an administrator's answer to a registration request.
     ///
     /// # Errors
-    /// `forbidden` for a non-administrator, `bad-request` for a form that names no user, `conflict` if the nick has been taken in the
-    /// meantime.
+    /// `forbidden` for a non-administrator, `bad-request` for a form that names no user, `conflict` if the nick has
+    /// been taken in the meantime.
     pub(super) fn handle_registration_approval(
         &mut self,
         stanza: &Envelope,

@@ -36,7 +36,8 @@ pub(crate) fn config_of(room: &[u8]) -> Option<RoomConfig> {
     RoomConfig::default().with_form(&Form::parse(Element::parse(room).ok()?.child(ns::DATA_FORMS, "x")?).ok()?).ok()
 }
 
-/// Whether a room's message is from the occupant with this id (XEP-0421), or records a moderation by that occupant (XEP-0425).
+/// Whether a room's message is from the occupant with this id (XEP-0421), or records a moderation by that occupant
+/// (XEP-0425).
 pub(crate) fn is_from_occupant(message: &Element, id: &str) -> bool {
     let retractions = message.children().filter(|child| child.namespace() == ns::RETRACTION);
     let moderations = retractions.filter_map(|retraction| retraction.child(ns::MODERATION, "moderated"));
@@ -99,7 +100,8 @@ impl StoredRoom {
         std::iter::once(room).chain(listed).chain(retention_record(&self.config))
     }
 
-    /// Converts a message to the form in which the room archives it. `from` is the occupant JID, and `sender` the real JID and its id.
+    /// Converts a message to the form in which the room archives it. `from` is the occupant JID, and `sender` the real
+    /// JID and its id.
     pub fn to_archived_message(
         &self,
         mut message: Envelope,
@@ -121,7 +123,8 @@ impl StoredRoom {
         Some(message)
     }
 
-    /// Returns the store changes that make `message`, a result of [`StoredRoom::to_archived_message`], the room's subject.
+    /// Returns the store changes that make `message`, a result of [`StoredRoom::to_archived_message`], the room's
+    /// subject.
     pub fn subject_changes(&self, message: Envelope, at: Timestamp) -> Option<Vec<Change>> {
         let author = audit::author(&message.to_element().ok()?);
         let mark = author.map(|it| Mark::Subject.put(&it, &occupant_id_of(&self.occupant_id_secret, &it)));

@@ -27,7 +27,8 @@ pub(crate) enum Audience {
 /// The recipients by node and audience.
 type RecipientLists = [[OnceLock<feed::Subscribers>; 3]; Node::ALL.len()];
 
-/// A room's subscriptions. While the module is disabled they are kept and can end, but give no rights and get no events.
+/// A room's subscriptions. While the module is disabled they are kept and can end, but give no rights and get no
+/// events.
 #[derive(Debug, Default)]
 pub(crate) struct Subscribers {
     pub(crate) settings: Config,

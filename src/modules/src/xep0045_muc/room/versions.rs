@@ -1,8 +1,8 @@
 //! Versioning of the affiliation list (XEP-0463): a joining user who knows an older version receives only the changes.
 //!
-//! A version is the sum of the hashes of all affiliations. The same list therefore has the same version wherever and whenever it is
-//! loaded, and the version need not be stored. Changes are recorded only since the room was loaded. A client with an older version gets
-//! the whole list.
+//! A version is the sum of the hashes of all affiliations. The same list therefore has the same version wherever and
+//! whenever it is loaded, and the version need not be stored. Changes are recorded only since the room was loaded. A
+//! client with an older version gets the whole list.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -44,7 +44,8 @@ impl AffiliationsVersion {
         AffiliationVersions { since: Some(format_version(before)), until: Some(format_version(self.current)) }
     }
 
-    /// Each user whose affiliation has changed since `version`, with the affiliation then and now. `None` if the version is unknown.
+    /// Each user whose affiliation has changed since `version`, with the affiliation then and now. `None` if the
+    /// version is unknown.
     fn changes_since(&self, version: &str) -> Option<BTreeMap<BareJid, [Affiliation; 2]>> {
         let first = self.changes.iter().rposition(|(before, ..)| format_version(*before) == version)?;
         let mut changed = BTreeMap::new();
@@ -55,7 +56,8 @@ impl AffiliationsVersion {
     }
 }
 
-/// An affiliation's contribution to the list's version, which is the sum of these hashes. Users without an affiliation are not in the list.
+/// An affiliation's contribution to the list's version, which is the sum of these hashes. Users without an affiliation
+/// are not in the list.
 fn affiliation_hash(person: &BareJid, affiliation: Affiliation) -> u128 {
     match affiliation {
         Affiliation::None => 0,
@@ -107,8 +109,8 @@ impl Room {
             jid: Some(person.into()),
             ..Item::default()
         };
-        // XEP-0463 §5.2: a user who moved from a list that the reader may read to one that it may not is reported as `none`. Users who
-        // were in no readable list are omitted (T35).
+        // XEP-0463 §5.2: a user who moved from a list that the reader may read to one that it may not is reported as
+        // `none`. Users who were in no readable list are omitted (T35).
         let may_read =
             |affiliation| affiliation != Affiliation::None && self.check_list_access(session, affiliation).is_ok();
         let visible_change = |(person, [old, new]): (BareJid, [Affiliation; 2])| {

@@ -1,5 +1,6 @@
-//! Ad-hoc commands (XEP-0050) with which administrators manage the MUC service from any client. For a command that concerns a room, the
-//! service sends the room a request from the service's own address, and completes the command when the room responds.
+//! Ad-hoc commands (XEP-0050) with which administrators manage the MUC service from any client. For a command that
+//! concerns a room, the service sends the room a request from the service's own address, and completes the command when
+//! the room responds.
 //!
 //! | command | input | effect |
 //! |---|---|---|
@@ -46,8 +47,8 @@ pub(super) fn command_items(service: &BareJid) -> Vec<Item> {
 /// Executes a command, or returns the form for its input. `None` means that the response waits for a room to answer.
 ///
 /// # Errors
-/// `item-not-found` for an unknown command, `bad-request` for an incomplete form, `jid-malformed`, or `conflict` if the room already
-/// exists.
+/// `item-not-found` for an unknown command, `bad-request` for an incomplete form, `jid-malformed`, or `conflict` if the
+/// room already exists.
 pub(super) async fn execute(
     context: &mut Context<'_>,
     stanza: &Arc<Envelope>,
@@ -104,7 +105,8 @@ pub(super) fn on_room_response(context: &mut Context<'_>, stanza: &Arc<Envelope>
     send_answer(context, stanza, Some(reply));
 }
 
-/// The requester that awaits a command's response. It is encoded in the id of the request to the room, so the service keeps no state.
+/// The requester that awaits a command's response. It is encoded in the id of the request to the room, so the service
+/// keeps no state.
 #[derive(Debug, PartialEq, Eq)]
 struct Requester {
     node: String,

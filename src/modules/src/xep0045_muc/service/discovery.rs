@@ -298,8 +298,8 @@ pub(super) fn room_disco_info(
     Ok(Info { node: None, identities: vec![identity], features, forms: vec![form] }.to_element())
 }
 
-/// Answers disco#items for a room (§6.5). Only occupants and members get the occupant list (threat T35), limited to the occupants that they
-/// would see in the room.
+/// Answers disco#items for a room (§6.5). Only occupants and members get the occupant list (threat T35), limited to the
+/// occupants that they would see in the room.
 pub(super) fn room_disco_items(room: &Room, requester: &Jid, payload: &Element) -> Result<Element, StanzaError> {
     if payload.attribute("node") == Some(ns::COMMANDS) {
         return Ok(Items { node: Some(ns::COMMANDS.into()), items: room.hat_command_items(requester) }.to_element());
@@ -320,7 +320,8 @@ fn node_of(payload: &Element) -> Option<&str> {
     payload.attribute("node").filter(|node| !node.is_empty())
 }
 
-/// Answers disco#info for the list of commands, or for one of the `commands` that the requester may run (XEP-0050 §2.3).
+/// Answers disco#info for the list of commands, or for one of the `commands` that the requester may run
+/// (XEP-0050 §2.3).
 fn command_node_info(node: &str, commands: Vec<Item>) -> Result<Element, StanzaError> {
     let (identity, features) = if node == ns::COMMANDS {
         (Identity::new("automation", "command-list"), vec![ns::DISCO_ITEMS.into()])

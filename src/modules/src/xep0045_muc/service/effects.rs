@@ -1,10 +1,12 @@
 //! Applies a room's effects: stores and replicates its changes, and sends its stanzas.
 //!
-//! Durable data is written first. Then new occupants are committed through Raft, the occupants are notified, and departures are committed.
-//! So nobody hears of an occupant that the shard has not committed. If a leader dies between two steps, the next leader repeats them.
+//! Durable data is written first. Then new occupants are committed through Raft, the occupants are notified, and
+//! departures are committed. So nobody hears of an occupant that the shard has not committed. If a leader dies between
+//! two steps, the next leader repeats them.
 //!
-//! Clients wait for the whole response to a join: the occupants, their own presence, the history and the subject. So it is never skipped as
-//! a duplicate. During a leader change it may arrive twice, and messages sent at that moment may be only in the archive.
+//! Clients wait for the whole response to a join: the occupants, their own presence, the history and the subject. So it
+//! is never skipped as a duplicate. During a leader change it may arrive twice, and messages sent at that moment may be
+//! only in the archive.
 
 use std::sync::Arc;
 
@@ -27,8 +29,8 @@ use crate::xep0313_archive::TemporaryRooms;
 /// The result of handling a stanza. An error is returned to the sender.
 pub(super) type Outcome = Result<(), StanzaError>;
 
-/// Sends a message to the occupants and subscribers, and caches the room. An archived message is stored first. Returns the message as sent,
-/// or `None` if `stanza` is a duplicate or the shard has a new leader.
+/// Sends a message to the occupants and subscribers, and caches the room. An archived message is stored first. Returns
+/// the message as sent, or `None` if `stanza` is a duplicate or the shard has a new leader.
 pub(super) async fn broadcast_message(
     service: &MucService,
     context: &mut Context<'_>,
@@ -88,7 +90,8 @@ pub(super) async fn broadcast_message(
     Ok(message)
 }
 
-/// Removes a message from the archive, the history and the subject. Returns `false` if there is none that this retraction may retract.
+/// Removes a message from the archive, the history and the subject. Returns `false` if there is none that this
+/// retraction may retract.
 pub(super) async fn retract(
     context: &Context<'_>,
     room: &mut Room,
@@ -115,8 +118,8 @@ pub(super) async fn retract(
     Ok(true)
 }
 
-/// Writes the store changes in `effects`, replicates its new occupant records and sends its stanzas. Returns `false` if the shard has a new
-/// leader, which takes over the rest.
+/// Writes the store changes in `effects`, replicates its new occupant records and sends its stanzas. Returns `false` if
+/// the shard has a new leader, which takes over the rest.
 async fn commit_and_send(
     service: &MucService,
     context: &mut Context<'_>,
@@ -184,7 +187,8 @@ pub(super) async fn apply_effects(
     Ok(())
 }
 
-/// Caches the room. A room with subscribers is active without occupants, so it states its size, and stays within `storage.cache_size`.
+/// Caches the room. A room with subscribers is active without occupants, so it states its size, and stays within
+/// `storage.cache_size`.
 pub(super) fn cache_room(context: &mut Context<'_>, room: Room) {
     if room.subscribers.is_empty() {
         return context.account.cache(room);

@@ -1,4 +1,5 @@
-//! Keeps guests from reaching other servers through a room, which sends stanzas to anyone who is invited or given an affiliation.
+//! Keeps guests from reaching other servers through a room, which sends stanzas to anyone who is invited or given an
+//! affiliation.
 
 use vesta_engine::hooks::Context;
 use vesta_xmpp::payload::data_form::Form;
@@ -6,7 +7,8 @@ use vesta_xmpp::{Element, Envelope, Jid, StanzaError, ns};
 
 use crate::xep0175_anonymous::check_guest_may_send_to;
 
-/// Refuses a guest's stanza that invites a remote user or grants one an affiliation. Banning or removing a remote user is allowed.
+/// Refuses a guest's stanza that invites a remote user or grants one an affiliation. Banning or removing a remote user
+/// is allowed.
 pub(super) fn check_recipients(context: &Context<'_>, from: &Jid, stanza: &Envelope) -> Result<(), StanzaError> {
     let Some(stanza) = context.is_guest(from).then(|| stanza.to_element().ok()).flatten() else { return Ok(()) };
     let named = stanza.children().flat_map(Element::children).flat_map(invited_or_affiliated_addresses);

@@ -21,7 +21,8 @@ pub(crate) fn reader_key(account: &str) -> String {
 pub(crate) trait ReadPositions: Sync {
     /// The change after which only the room's later messages are unread for an account.
     async fn start_reading(&self, context: &mut Context<'_>, account: &str) -> Result<Change, StoreError>;
-    /// The changes that delete the oldest positions of past visitors beyond the limit. Call it at each user's first join.
+    /// The changes that delete the oldest positions of past visitors beyond the limit. Call it at each user's first
+    /// join.
     async fn evict_visitors(
         &self,
         context: &mut Context<'_>,
@@ -65,7 +66,8 @@ pub(super) async fn follow_subscriptions(
     Ok(())
 }
 
-/// Stores a position at a user's first join. The join succeeds even if that fails, because it otherwise needs no database.
+/// Stores a position at a user's first join. The join succeeds even if that fails, because it otherwise needs no
+/// database.
 pub(super) async fn record_join(
     positions: &dyn ReadPositions,
     context: &mut Context<'_>,

@@ -29,8 +29,8 @@ impl MucService {
         owns_every_room(jid, &self.administrators, context.account.jid.domain())
     }
 
-    /// Loads or creates the context's room, and returns whether it was created. A join or a subscription creates a room, and so does an administrator's
-    /// configuration with a list of owners.
+    /// Loads or creates the context's room, and returns whether it was created. A join or a subscription creates a
+    /// room, and so does an administrator's configuration with a list of owners.
     pub(super) async fn load_or_create(
         &self,
         context: &mut Context<'_>,
@@ -66,7 +66,8 @@ impl MucService {
         self.create_for(context, from).await
     }
 
-    /// Creates a room for a user who subscribes to one that does not exist. As in ejabberd, the room needs no configuration.
+    /// Creates a room for a user who subscribes to one that does not exist. As in ejabberd, the room needs no
+    /// configuration.
     async fn create_for_subscriber(
         &self,
         context: &mut Context<'_>,
@@ -212,7 +213,8 @@ impl MucService {
         if !context.account_exists().await? {
             return Ok(None);
         }
-        // Load the message store's state first, so that the reads below see every message that an earlier leader has stored.
+        // Load the message store's state first, so that the reads below see every message that an earlier leader has
+        // stored.
         context.load_message_store().await?;
         context.delete_bounced_messages().await?;
         let store = context.store();
@@ -229,7 +231,8 @@ impl MucService {
         let environment = self.environment(context).await?;
         let room = Room::load(jid, &data, &context.records(), &newest, environment);
         if room.as_ref().is_none_or(Room::is_empty_and_temporary) {
-            // The room's last occupants were lost with the previous cluster generation, or its creation was never completed.
+            // The room's last occupants were lost with the previous cluster generation, or its creation was never
+            // completed.
             Box::pin(ended::remove_room(context, self.subscriptions.offline_messages_max, self.temporary_rooms))
                 .await?;
             return Ok(None);

@@ -1,4 +1,5 @@
-//! Connects rooms to the engine: `loading` loads or creates a room, `stanzas` passes a stanza to it, and `effects` applies the result.
+//! Connects rooms to the engine: `loading` loads or creates a room, `stanzas` passes a stanza to it, and `effects`
+//! applies the result.
 //!
 //! | file | subject |
 //! |---|---|
@@ -66,8 +67,8 @@ impl Service for MucService {
         }
     }
 
-    /// Handles a request from the service itself, which has all privileges in all rooms. Configuring a room that does not exist creates
-    /// it, if the form has a list of owners.
+    /// Handles a request from the service itself, which has all privileges in all rooms. Configuring a room that does
+    /// not exist creates it, if the form has a list of owners.
     async fn administer(&self, context: &mut Context<'_>, stanza: &Arc<Envelope>) -> IqAnswer {
         let payload = stanza.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
         let is_set = stanza.kind == StanzaType::Iq(IqType::Set);

@@ -1,4 +1,5 @@
-//! Tells a command where an account's sessions have sent directed presence, which includes the rooms that they have joined.
+//! Tells a command where an account's sessions have sent directed presence, which includes the rooms that they have
+//! joined.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

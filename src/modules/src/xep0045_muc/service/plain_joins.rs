@@ -1,8 +1,8 @@
 //! Lets a notifier such as `sendxmpp --chatroom` join with plain presence, as the protocol before XEP-0045 did.
 //!
-//! A room answers such presence with "you are not in the room" (§7.2.18), because it usually comes from a client that has missed its own
-//! removal. That cannot be so for a session that has sent presence neither to its contacts nor to the room. Only the session's own shard
-//! knows this, so the presence becomes a join there.
+//! A room answers such presence with "you are not in the room" (§7.2.18), because it usually comes from a client that
+//! has missed its own removal. That cannot be so for a session that has sent presence neither to its contacts nor to
+//! the room. Only the session's own shard knows this, so the presence becomes a join there.
 
 use std::sync::Arc;
 

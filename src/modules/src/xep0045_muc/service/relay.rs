@@ -1,7 +1,7 @@
 //! Relays IQs between occupants (XEP-0045 §17.4), who know only each other's occupant JIDs.
 //!
-//! The room forwards a request from the requester's occupant JID, with an id that encodes which of the requester's sessions gets the
-//! response. The room itself answers a ping to the sender's own occupant JID (XEP-0410).
+//! The room forwards a request from the requester's occupant JID, with an id that encodes which of the requester's
+//! sessions gets the response. The room itself answers a ping to the sender's own occupant JID (XEP-0410).
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Moves a renamed account's affiliation in a room. The engine would move the stored value, but the occupants must hear of it.
+//! Moves a renamed account's affiliation in a room. The engine would move the stored value, but the occupants must hear
+//! of it.
 
 use std::sync::Arc;
 

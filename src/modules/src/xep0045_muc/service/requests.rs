@@ -196,7 +196,8 @@ fn set_vcard(room: &mut Room, from: &Jid, card: &Element) -> Result<Effects, Sta
     Ok(effects)
 }
 
-/// XEP-0425: a moderator retracts a message. The message is removed from the archive before the retraction is announced.
+/// XEP-0425: a moderator retracts a message. The message is removed from the archive before the retraction is
+/// announced.
 async fn moderate(
     context: &mut Context<'_>,
     room: &mut Room,

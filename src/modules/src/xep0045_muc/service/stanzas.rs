@@ -19,8 +19,8 @@ use crate::xep0045_muc::room::{
     Effects, JoinRequest, Room, broadcast_payload, leave_confirmation, not_in_room_presence,
 };
 
-/// The maximum size of an IQ result in bytes (P7). A room's lists may have 50,000 entries, which is more than a session or a link between
-/// routers accepts.
+/// The maximum size of an IQ result in bytes (P7). A room's lists may have 50,000 entries, which is more than a session
+/// or a link between routers accepts.
 const IQ_RESULT_BYTES_MAX: usize = 3 * 1024 * 1024;
 
 impl MucService {
@@ -47,8 +47,8 @@ impl MucService {
             Err(error) if error.condition == Condition::ItemNotFound => return Err(missing_room_error(stanza)),
             loaded => loaded?,
         };
-        // §10.1.3, §17.2: a locked room appears not to exist, except to its owner. Presence is let through, because the room itself refuses
-        // a join.
+        // §10.1.3, §17.2: a locked room appears not to exist, except to its owner. Presence is let through, because the
+        // room itself refuses a join.
         let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
         if room.is_locked && !is_presence && room.affiliation(from) < Affiliation::Owner {
             cache_room(context, room);
@@ -79,8 +79,8 @@ impl MucService {
             (StanzaType::Iq(IqType::Get | IqType::Set), None) => {
                 self.handle_iq(context, &mut room, from, stanza).await.and_then(|(mut effects, result)| {
                     let answer = Envelope { to: None, ..stanza.result(result.as_ref()) };
-                    // Only a list, such as the member list, can exceed the size limit. Reading a list changes no state, so it is safe to
-                    // fail here.
+                    // Only a list, such as the member list, can exceed the size limit. Reading a list changes no state,
+                    // so it is safe to fail here.
                     if answer.estimated_size() > IQ_RESULT_BYTES_MAX {
                         return Err(StanzaError::new(Condition::PolicyViolation)
                             .with_text("The requested list exceeds the response size limit."));
@@ -121,7 +121,8 @@ impl MucService {
     }
 }
 
-/// The error for a room that does not exist. To a self-ping, `item-not-found` would mean "still joined" (XEP-0410 §3.2).
+/// The error for a room that does not exist. To a self-ping, `item-not-found` would mean "still joined"
+/// (XEP-0410 §3.2).
 fn missing_room_error(stanza: &Envelope) -> StanzaError {
     let is_ping = stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::PING, "ping"));
     if is_ping && stanza.to.as_ref().is_some_and(Jid::is_full) {
@@ -133,7 +134,8 @@ fn missing_room_error(stanza: &Envelope) -> StanzaError {
 
 /// The answer to an exit or a presence probe that is addressed to a room that does not exist.
 fn missing_room_presence(kind: PresenceType, stanza: &Envelope) -> Option<Envelope> {
-    // A stanza without a nick is a router's check whether a temporary room is empty (`REMOVE_WHEN_EMPTY_KEY`), and needs no answer.
+    // A stanza without a nick is a router's check whether a temporary room is empty (`REMOVE_WHEN_EMPTY_KEY`), and
+    // needs no answer.
     let occupant = stanza.to.clone().filter(|to| to.resource().is_some())?;
     match kind {
         PresenceType::Probe => Some(not_in_room_presence(occupant, Affiliation::None)),

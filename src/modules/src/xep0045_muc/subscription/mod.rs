@@ -1,4 +1,5 @@
-//! The values that rooms and [`mucsub`](super::mucsub) share: settings, protocol, and the stored forms of current and ended subscriptions.
+//! The values that rooms and [`mucsub`](super::mucsub) share: settings, protocol, and the stored forms of current and
+//! ended subscriptions.
 
 pub(crate) mod period;
 pub(crate) mod protocol;

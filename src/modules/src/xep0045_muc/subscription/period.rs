@@ -1,4 +1,5 @@
-//! The stored form of an account's ended subscriptions to one room. The key ends in the account's JID, so the value is a grant.
+//! The stored form of an account's ended subscriptions to one room. The key ends in the account's JID, so the value is
+//! a grant.
 
 use std::sync::Arc;
 

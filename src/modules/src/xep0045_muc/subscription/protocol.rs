@@ -134,7 +134,8 @@ pub(crate) struct Request<'a> {
 }
 
 impl<'a> Request<'a> {
-    /// Like ejabberd, this skips unknown nodes. A request that has only unknown ones is refused, because it would deliver nothing.
+    /// Like ejabberd, this skips unknown nodes. A request that has only unknown ones is refused, because it would
+    /// deliver nothing.
     pub(crate) fn parse(requester: &'a Jid, payload: &'a Element) -> Result<Self, StanzaError> {
         let account = payload.attribute("jid").map_or_else(|| Some(requester.clone()), |jid| Jid::parse(jid).ok());
         let account = account.filter(|jid| jid.local().is_some()).ok_or_else(|| {
@@ -170,7 +171,8 @@ pub struct Notification {
     pub except: Vec<Jid>,
 }
 
-/// Wraps a room's stanza in a pubsub event from the room, without `to` and without a stored id. `id` is the stanza's archive id, if any.
+/// Wraps a room's stanza in a pubsub event from the room, without `to` and without a stored id. `id` is the stanza's
+/// archive id, if any.
 pub fn wrap(room: &BareJid, node: Node, id: &str, stanza: &Envelope) -> Envelope {
     let item = Element::new(EVENT_NAMESPACE, "item").with("id", id).to_bytes(EVENT_NAMESPACE);
     // The stanza is copied as bytes, so that it need not be parsed.
@@ -192,8 +194,8 @@ pub fn wrap(room: &BareJid, node: Node, id: &str, stanza: &Envelope) -> Envelope
     }
 }
 
-/// The node and the stanza of a wrapped event. The event must come from a bare JID, and the stanza from that JID or one of its resources.
-/// Whether that JID is a room is for the caller to check.
+/// The node and the stanza of a wrapped event. The event must come from a bare JID, and the stanza from that JID or one
+/// of its resources. Whether that JID is a room is for the caller to check.
 pub fn unwrap(message: &Envelope) -> Option<(Node, Element)> {
     message.payload.as_ref().filter(|payload| payload.is(EVENT_NAMESPACE, "event"))?;
     unwrap_element(&message.to_element().ok()?).map(|(node, stanza)| (node, stanza.clone()))

@@ -11,11 +11,11 @@ pub struct Config {
     pub enabled: bool,
     /// Most subscribers of one room. One remote domain may have half of them. 0 disables the limit.
     pub subscribers_per_room: u32,
-    /// Most rooms of one room service that an account subscribes to. Moderators can subscribe it only up to half of that. 0 disables the
-    /// limit.
+    /// Most rooms of one room service that an account subscribes to. Moderators can subscribe it only up to half of
+    /// that. 0 disables the limit.
     pub subscriptions_per_account: u32,
-    /// Whom a room's moderator may subscribe: `local` (contacts, and all users of the room's host if the moderator is one), `contacts` (users who
-    /// have the moderator as a contact) or `nobody`.
+    /// Whom a room's moderator may subscribe: `local` (contacts, and all users of the room's host if the moderator is
+    /// one), `contacts` (users who have the moderator as a contact) or `nobody`.
     pub subscribe_others: SubscribeOthers,
     /// Most missed messages per room that a subscriber gets at login. 0 sends none.
     pub offline_messages_max: u32,

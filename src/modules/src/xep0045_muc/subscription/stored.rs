@@ -1,5 +1,5 @@
-//! A subscription is one value in the room's data. Its key ends in the subscriber's JID, which makes it a [grant](vesta_engine::grants):
-//! the store finds it by account, and it follows the account's removal and rename.
+//! A subscription is one value in the room's data. Its key ends in the subscriber's JID, which makes it a
+//! [grant](vesta_engine::grants): the store finds it by account, and it follows the account's removal and rename.
 
 use bytes::Bytes;
 use vesta_engine::account_id::AccountId;
@@ -89,8 +89,8 @@ impl Subscription {
     }
 }
 
-/// Whether a room's subscriptions give any rights. Whoever reads a room's store for a subscriber must ask, because the subscriber's host may
-/// have other modules than the room's.
+/// Whether a room's subscriptions give any rights. Whoever reads a room's store for a subscriber must ask, because the
+/// subscriber's host may have other modules than the room's.
 pub(crate) fn is_in_force(context: &Context<'_>, room: &BareJid) -> bool {
     context.has_module_at(room.domain(), super::MODULE_NAME)
 }

@@ -28,7 +28,8 @@ fn mediated_invitation_is_delivered_and_declined() {
     world.nobody_receives_anything();
 }
 
-/// §7.8.2, §7.9, §9.3, XEP-0249: the invitee receives everything needed to join, and becomes a member of a members-only room.
+/// §7.8.2, §7.9, §9.3, XEP-0249: the invitee receives everything needed to join, and becomes a member of a members-only
+/// room.
 #[test]
 fn invitee_gets_room_password_and_membership() {
     let world = world();

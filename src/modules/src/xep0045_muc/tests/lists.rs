@@ -1,4 +1,5 @@
-//! Tests of who may read each affiliation list (XEP-0045 §9.2, §9.5, §10.5, §10.8), and whose presence is sent in large rooms (T35).
+//! Tests of who may read each affiliation list (XEP-0045 §9.2, §9.5, §10.5, §10.8), and whose presence is sent in large
+//! rooms (T35).
 
 use std::sync::Arc;
 
@@ -53,7 +54,8 @@ fn reading_affiliation_lists_requires_privileges() {
     }
 }
 
-/// §16.5.3: an occupant whose presence is no longer broadcast appears to leave, and reappears when it is broadcast again.
+/// §16.5.3: an occupant whose presence is no longer broadcast appears to leave, and reappears when it is broadcast
+/// again.
 #[test]
 fn occupant_appears_to_leave_when_its_presence_is_no_longer_broadcast() {
     let world = world();
@@ -98,7 +100,8 @@ fn truncated_room_list_is_marked_as_partial() {
     assert!(listed.matches("<item ").count() == 200 && listed.contains("</last>"), "{listed}");
 }
 
-/// XEP-0045, "Information Leaks": outsiders who may not read a hidden room see neither its subject nor its occupant count.
+/// XEP-0045, "Information Leaks": outsiders who may not read a hidden room see neither its subject nor its occupant
+/// count.
 #[test]
 fn hidden_room_does_not_reveal_subject_to_outsiders() {
     let world = world();

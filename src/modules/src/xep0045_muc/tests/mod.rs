@@ -141,7 +141,8 @@ fn joining_a_nonexistent_room_creates_an_instant_room() {
     world.nobody_receives_anything();
 }
 
-/// §7.4: a groupchat message reaches all occupants, including its sender, in one order, and is stored for later joiners.
+/// §7.4: a groupchat message reaches all occupants, including its sender, in one order, and is stored for later
+/// joiners.
 #[test]
 fn groupchat_message_reaches_all_occupants_and_later_joiners() {
     let world = world();
@@ -438,8 +439,8 @@ fn iqs_are_relayed_between_occupants() {
     world.nobody_receives_anything();
 }
 
-/// If the store fails to write a message, the sender gets an error, no occupant receives it, and the room keeps working. A retry is
-/// delivered.
+/// If the store fails to write a message, the sender gets an error, no occupant receives it, and the room keeps
+/// working. A retry is delivered.
 #[test]
 fn message_that_cannot_be_stored_is_bounced_and_not_broadcast() {
     let world = world();

@@ -71,7 +71,8 @@ impl PrivacyRules {
         let list = scope.and_then(|it| self.by_resource.get(it.resource?)).unwrap_or(&self.default);
         let contact = LazyCell::new(|| scope.map_or_else(|| Item::new(peer.clone()), |it| it.contact(peer)));
         let traffic = traffic_of(direction, stanza);
-        // Unless a rule names them, rooms exchange presence, and the server's services answer requests and send signals.
+        // Unless a rule names them, rooms exchange presence, and the server's services answer requests and send
+        // signals.
         let is_exempt = || match (self.routes.kind(peer.domain()), traffic) {
             (Some(DomainKind::Service), Traffic::PresenceIn | Traffic::PresenceOut) => true,
             (Some(DomainKind::Service), _) => matches!(stanza.kind, StanzaType::Iq(IqType::Result | IqType::Error)),

@@ -1,7 +1,7 @@
 //! An account's privacy lists and their stored form.
 //!
-//! Each stored value is a `<query/>` with a part of the rules. Those about one account have a key that ends in its address, so the engine
-//! moves them in a rename, and deletes the allowing ones with that account.
+//! Each stored value is a `<query/>` with a part of the rules. Those about one account have a key that ends in its
+//! address, so the engine moves them in a rename, and deletes the allowing ones with that account.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,6 +1,7 @@
 //! XEP-0016: Privacy Lists (version 1.7), which share their data with the block list (XEP-0191 §5).
 //!
-//! The block list is the blocked addresses of the default list. An account that has only a block list stores nothing here.
+//! The block list is the blocked addresses of the default list. An account that has only a block list stores nothing
+//! here.
 //!
 //! | file | subject |
 //! |---|---|

@@ -196,7 +196,8 @@ impl Hook<SessionEnded> for Requests {
     }
 }
 
-/// Repeats each rule for a shared group with the group's new name. The old rule stays, because the user may have a group of that name too.
+/// Repeats each rule for a shared group with the group's new name. The old rule stays, because the user may have a
+/// group of that name too.
 struct RenamedGroups;
 
 #[async_trait]

@@ -1,6 +1,7 @@
 //! Tells a subscriber at login that a room's configuration has changed, such as its title.
 //!
-//! The configuration is state, so one status 104 stands for all missed changes. A subscriber who was online may get it a second time.
+//! The configuration is state, so one status 104 stands for all missed changes. A subscriber who was online may get it
+//! a second time.
 
 use futures_util::future::try_join_all;
 use vesta_engine::Session;

@@ -105,7 +105,8 @@ impl Cursor {
         Ok(true)
     }
 
-    /// Skips the messages that precede the subscription, have expired, or exceed the limit. The next page has `count` messages.
+    /// Skips the messages that precede the subscription, have expired, or exceed the limit. The next page has `count`
+    /// messages.
     async fn bound_backlog(
         &mut self,
         context: &Context<'_>,

@@ -1,7 +1,9 @@
-//! Delivers the messages that a subscriber has missed, from the rooms' stores: at initial presence, and whenever a session's feed has a gap.
+//! Delivers the messages that a subscriber has missed, from the rooms' stores: at initial presence, and whenever a
+//! session's feed has a gap.
 //!
-//! This one mechanism covers logins, dead leaders and full queues, so a room's new leader announces only its newest id. The high-water
-//! marks that a client has confirmed become the account's stored positions, so offline delivery needs no write per message.
+//! This one mechanism covers logins, dead leaders and full queues, so a room's new leader announces only its newest id.
+//! The high-water marks that a client has confirmed become the account's stored positions, so offline delivery needs no
+//! write per message.
 //!
 //! | file | subject |
 //! |---|---|
@@ -54,7 +56,8 @@ struct CatchUp {
     offline_messages_max: u32,
 }
 
-/// The catch-up of an account's sessions. A handler takes it out of the account's cache, and [`CatchUp::finish`] puts it back.
+/// The catch-up of an account's sessions. A handler takes it out of the account's cache, and [`CatchUp::finish`] puts
+/// it back.
 #[derive(Default)]
 struct State {
     by_session_number: BTreeMap<u64, Progress>,
@@ -110,7 +113,8 @@ impl CatchUp {
         progress.step(context, session).await
     }
 
-    /// Has all rooms checked for a session that this leader has inherited, because its queued messages may have been lost.
+    /// Has all rooms checked for a session that this leader has inherited, because its queued messages may have been
+    /// lost.
     fn check_inherited(self, state: &mut State, session: &Session) {
         let progress = self.progress(state, session);
         if progress.scan == Scan::NotStarted {
@@ -130,7 +134,8 @@ impl CatchUp {
     }
 }
 
-/// Advances the stored positions to the messages that these sessions' clients have, and releases the ended subscriptions that they complete.
+/// Advances the stored positions to the messages that these sessions' clients have, and releases the ended
+/// subscriptions that they complete.
 async fn update_positions(
     context: &mut Context<'_>,
     state: &State,

@@ -31,7 +31,8 @@ pub(super) struct Progress {
     pub(super) scan: Scan,
     offline_messages_max: u32,
     cursors: BTreeMap<BareJid, Cursor>,
-    /// The rooms whose stores may have messages after the cursor. Their live messages are left to the catch-up, which keeps the order.
+    /// The rooms whose stores may have messages after the cursor. Their live messages are left to the catch-up, which
+    /// keeps the order.
     pending_rooms: BTreeSet<BareJid>,
 }
 
@@ -157,8 +158,8 @@ impl Progress {
         marks.newest_queued(room).max(self.cursors.get(room).map(|it| it.id))
     }
 
-    /// Where a session starts in a room from which it has no message. Another device may have advanced the account's position since the
-    /// session was bound.
+    /// Where a session starts in a room from which it has no message. Another device may have advanced the account's
+    /// position since the session was bound.
     fn first_id(&self, session: &Session, room: &SubscribedRoom, positions: &Positions) -> StoredId {
         let bound = StoredId(StoredId::first_at_or_after(session.bound_at).0.saturating_sub(1));
         let position =

@@ -1,9 +1,10 @@
 //! Ended subscriptions, whose accounts still get the messages up to the end, and the reason for it.
 //!
-//! The write that ends a subscription adds a [`Period`] to a grant in the room. It stays until the account reports that a client has it
-//! all, or until it expires.
+//! The write that ends a subscription adds a [`Period`] to a grant in the room. It stays until the account reports that
+//! a client has it all, or until it expires.
 //!
-//! Copying the messages to offline storage instead would cost a write per subscriber and message, and could not be atomic with the end.
+//! Copying the messages to offline storage instead would cost a write per subscriber and message, and could not be
+//! atomic with the end.
 //!
 //! | file | subject |
 //! |---|---|
@@ -63,7 +64,8 @@ pub(crate) fn register(hooks: &mut Hooks) {
     hooks.signal(RECEIVED_SIGNAL, Arc::new(Release));
 }
 
-/// Adds the ended subscriptions of local accounts to the store changes, and gives their notices an id behind the room's messages.
+/// Adds the ended subscriptions of local accounts to the store changes, and gives their notices an id behind the room's
+/// messages.
 pub(crate) async fn record(context: &Context<'_>, effects: &mut Effects) -> Result<(), StoreError> {
     let room = &context.account.jid;
     let stored = Summary::load(context).await?;
@@ -181,7 +183,8 @@ fn describe(stored: &StaleValue) -> CatalogEntry {
     CatalogEntry { name: stored.owner.to_string(), sort_keys: vec![Some(number_key(expiry))], ..Default::default() }
 }
 
-/// Prunes the rooms with a period that has expired before the current hour, so that each room reads its data at most once an hour.
+/// Prunes the rooms with a period that has expired before the current hour, so that each room reads its data at most
+/// once an hour.
 pub(crate) async fn prune_expired(call: &CommandContext, services: &[BareJid]) -> vesta_management::coded::Result<()> {
     const HOUR_MS: u64 = 3_600_000;
     let bound = Some(number_key(call.now().0 / HOUR_MS * HOUR_MS));

@@ -1,7 +1,7 @@
 //! The messages that a destroyed room keeps for its former subscribers.
 //!
-//! They are items of a collection, so that no archive query, search or later room of the same name sees them. The secret of the room's
-//! occupant ids stays with them, so that an erasure finds an author's messages.
+//! They are items of a collection, so that no archive query, search or later room of the same name sees them. The
+//! secret of the room's occupant ids stays with them, so that an erasure finds an author's messages.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -26,7 +26,8 @@ const SECRETS_KEY: &str = "undelivered-secrets";
 const BYTES_MAX: usize = 8 << 20;
 const PAGE_MESSAGES: u32 = 64;
 
-/// The ids that a period may read. The first subscriber of an empty room has a `since` below the messages of an earlier room.
+/// The ids that a period may read. The first subscriber of an empty room has a `since` below the messages of an earlier
+/// room.
 fn readable_ids(period: &Period) -> RangeInclusive<u64> {
     let first =
         if period.since.0 > 1 { period.since.0 + 1 } else { StoredId::first_at_or_after(period.subscribed_at).0 };
@@ -56,7 +57,8 @@ pub(crate) async fn read(
     if ids.is_empty() { Ok(Vec::new()) } else { read_range(context, room, ids, limit).await }
 }
 
-/// The changes that keep the newest `count` messages of these periods, from the room's archive and from earlier rooms of its name.
+/// The changes that keep the newest `count` messages of these periods, from the room's archive and from earlier rooms
+/// of its name.
 pub(super) async fn copy(context: &Context<'_>, periods: &[Period], count: u32) -> Result<Vec<Change>, StoreError> {
     let store = context.store();
     let room = &context.account.jid;
@@ -87,7 +89,8 @@ pub(super) async fn copy(context: &Context<'_>, periods: &[Period], count: u32) 
     Ok(messages.into_iter().map(put).chain([secrets]).chain(marks).collect())
 }
 
-/// Stands for the authors and moderators of whom only the occupant id is known. Every erasure asks the rooms that have its mark.
+/// Stands for the authors and moderators of whom only the occupant id is known. Every erasure asks the rooms that have
+/// its mark.
 pub(crate) fn unknown_author() -> AccountId {
     AccountId::new("")
 }

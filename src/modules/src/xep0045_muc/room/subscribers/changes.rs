@@ -15,7 +15,8 @@ use super::super::{Effects, Room, RoomConfig};
 use crate::xep0045_muc::subscription::period::Period;
 use crate::xep0045_muc::subscription::{Node, Subscription, subscription_key};
 
-/// The most ended subscriptions that one operation announces. The cost of announcing grows with the square of their number.
+/// The most ended subscriptions that one operation announces. The cost of announcing grows with the square of their
+/// number.
 const ANNOUNCEMENTS_MAX: usize = 100;
 
 impl Room {
@@ -168,7 +169,8 @@ impl Room {
         outdated.map(|(account, _)| account.clone()).collect()
     }
 
-    /// Updates or ends these accounts' subscriptions. Those of accounts that are being renamed from an address in `renamed` wait.
+    /// Updates or ends these accounts' subscriptions. Those of accounts that are being renamed from an address in
+    /// `renamed` wait.
     pub(crate) fn review_subscribers_except(
         &mut self,
         accounts: Vec<BareJid>,

@@ -88,8 +88,8 @@ impl Room {
         self.notify_by_audience(Node::Subscribers, stanza, effects);
     }
 
-    /// Tells a subscriber why the subscription ends: on `node` if the subscriber has it, or else on the system node. Every
-    /// subscriber learns that the room is destroyed. Returns the event.
+    /// Tells a subscriber why the subscription ends: on `node` if the subscriber has it, or else on the system node.
+    /// Every subscriber learns that the room is destroyed. Returns the event.
     pub(super) fn notify_of_removal(
         &self,
         account: &BareJid,

@@ -97,7 +97,8 @@ impl Room {
         Ok(nick.to_owned())
     }
 
-    /// Checks that the room has space for a new subscriber. A remote server can invent accounts, so its domain gets half of the space.
+    /// Checks that the room has space for a new subscriber. A remote server can invent accounts, so its domain gets
+    /// half of the space.
     pub(crate) fn check_subscriber_limit(&self, account: &BareJid, is_remote: bool) -> Result<(), StanzaError> {
         let limit = self.subscribers.settings.subscribers_per_room as usize;
         let accounts = self.subscribers.by_account.keys();
