@@ -1,8 +1,8 @@
 //! Errors and confirmations as values: a stable code, arguments, and the input field that they are about.
 //!
-//! [`notice!`] writes the English rendering that logs, `vesta ctl` and REST show. Web pages render the Fluent message whose id is the code,
-//! from `src/admin/web/locales/*/notices`. There, the argument `count` is a number, and `rest` is a nested notice. Programs branch on the
-//! code, so a released code keeps its meaning.
+//! [`notice!`] writes the English rendering that logs, `vesta ctl` and REST show. Web pages render the Fluent message
+//! whose id is the code, from `src/admin/web/locales/*/notices`. There, the argument `count` is a number, and `rest` is
+//! a nested notice. Programs branch on the code, so a released code keeps its meaning.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -22,8 +22,8 @@ macro_rules! notice {
     }};
 }
 
-/// A text for an administrator or a user. One that is converted from a string has no code: it comes from another system, an extension or
-/// an earlier release, and is shown as it is.
+/// A text for an administrator or a user. One that is converted from a string has no code: it comes from another
+/// system, an extension or an earlier release, and is shown as it is.
 ///
 /// In JSON, a notice with a code is an object until [`render_all`] replaces it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
