@@ -114,8 +114,9 @@ pub struct Webhook {
     pub secret: Option<Hidden>,
     /// File that contains the key, instead of `secret`.
     pub secret_file: Option<PathBuf>,
-    /// By default `account.created`, `login`, `message.offline`, `room.created` and `report`. Further ones are `message.direct`,
-    /// `message.room`, `message.read`, `room.affiliation`, `room.subscription`, `user.offline` and `user.resumed`.
+    /// By default `account.created`, `login`, `message.offline`, `room.created` and `report`. Further ones are
+    /// `message.direct`, `message.room`, `message.read`, `room.affiliation`, `room.subscription`, `user.offline` and
+    /// `user.resumed`.
     pub events: Vec<String>,
     /// Whether events include the text of messages and reports.
     pub include_body: bool,
@@ -176,7 +177,8 @@ pub struct Rule {
     pub enabled: bool,
     /// `reject` (default), `drop`, `mask`, `report`, `auto-accept` or `allow`.
     pub action: Action,
-    /// `message`, `chat`, `groupchat`, `presence`, `subscribe` or `iq`. Default: `message`, or `subscribe` for `auto-accept`.
+    /// `message`, `chat`, `groupchat`, `presence`, `subscribe` or `iq`. Default: `message`, or `subscribe` for
+    /// `auto-accept`.
     pub kinds: Vec<String>,
     /// Bare JIDs, domains, `*.example.com`, or `group:NAME@DOMAIN`. Default: everyone.
     pub senders: Vec<String>,

@@ -41,7 +41,8 @@ impl EditedText {
         (edited.text.len() <= bytes_max).then_some(edited)
     }
 
-    /// Infers the changes by comparing the old and new text. It compares line by line, because quotations end at a line break.
+    /// Infers the changes by comparing the old and new text. It compares line by line, because quotations end at a line
+    /// break.
     pub(crate) fn from_diff(original: &str, text: String) -> Self {
         let lines =
             |text: &str| text.split_inclusive('\n').map(|line| line.chars().collect()).collect::<Vec<Vec<char>>>();
@@ -70,7 +71,8 @@ impl EditedText {
         Self { text, changes }
     }
 
-    /// Maps a position in the original to the new text. A position inside a change maps to the change's start, or to its end if `is_end`.
+    /// Maps a position in the original to the new text. A position inside a change maps to the change's start, or to
+    /// its end if `is_end`.
     pub(crate) fn map_position(&self, position: usize, is_end: bool) -> usize {
         let changes_before = self.changes.partition_point(|[before, _]| before.start < position);
         match self.changes[..changes_before].last() {

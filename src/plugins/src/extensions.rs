@@ -33,8 +33,8 @@ pub struct Extensions {
 }
 
 impl Extensions {
-    /// Builds the extensions of a configuration. `hosts` are the virtual hosts. No rule or plug-in may grow a stanza past
-    /// `stanza_bytes_max`.
+    /// Builds the extensions of a configuration. `hosts` are the virtual hosts. No rule or plug-in may grow a stanza
+    /// past `stanza_bytes_max`.
     ///
     /// # Errors
     /// An entry, or a file that it names, is unusable.
@@ -91,16 +91,17 @@ impl Extensions {
         self.hosts.iter().any(|host| host == domain)
     }
 
-    /// The key whose quota a stanza's plug-in calls count against: the sender's local account, or its whole remote domain.
+    /// The key whose quota a stanza's plug-in calls count against: the sender's local account, or its whole remote
+    /// domain.
     fn quota_key(&self, stanza: &Envelope) -> String {
         let key_of =
             |from: &Jid| if self.is_local_host(from.domain()) { from.bare_str() } else { from.domain() }.to_owned();
         stanza.from.as_ref().map(key_of).unwrap_or_default()
     }
 
-    /// Applies the rules in order. `relayed_to` is the account to which a service, such as a room, is now relaying the stanza; rules that
-    /// already selected the stanza then do not apply again. `real_recipients` are the accounts that a service will relay it to later, which
-    /// an `allow` rule may exempt.
+    /// Applies the rules in order. `relayed_to` is the account to which a service, such as a room, is now relaying the
+    /// stanza; rules that already selected the stanza then do not apply again. `real_recipients` are the accounts that
+    /// a service will relay it to later, which an `allow` rule may exempt.
     fn apply_rules(
         &self,
         mut stanza: Arc<Envelope>,

@@ -211,8 +211,8 @@ impl Client {
         outcome.ok()
     }
 
-    /// Asks the plug-in to filter a stanza. A sender over its quota is rejected regardless of `on_failure`, or a flood would bypass the
-    /// filter.
+    /// Asks the plug-in to filter a stanza. A sender over its quota is rejected regardless of `on_failure`, or a flood
+    /// would bypass the filter.
     pub(crate) async fn filter_stanza(
         &self,
         stanza: Arc<Envelope>,
@@ -265,8 +265,8 @@ impl Client {
         }
     }
 
-    /// Keeps the plug-in's gRPC stream of events and stanzas open, and reconnects it. Gives up if the plug-in neither implements the stream
-    /// nor subscribes to events.
+    /// Keeps the plug-in's gRPC stream of events and stanzas open, and reconnects it. Gives up if the plug-in neither
+    /// implements the stream nor subscribes to events.
     pub async fn maintain_stream(self) {
         loop {
             match self.run_stream().await {
@@ -283,7 +283,8 @@ impl Client {
         }
     }
 
-    /// Runs the stream until it ends. Events are dequeued only when the connection accepts them, so none are lost while disconnected.
+    /// Runs the stream until it ends. Events are dequeued only when the connection accepts them, so none are lost while
+    /// disconnected.
     async fn run_stream(&self) -> Result<(), Status> {
         let channel = self.endpoint.connect().await.map_err(|error| Status::from_error(error.into()))?;
         // Some servers send their response headers only with the first message.

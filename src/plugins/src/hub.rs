@@ -63,8 +63,8 @@ impl PerAccountEventLimit {
 /// Resolves room occupants to their real JIDs, by asking the room.
 #[async_trait::async_trait]
 pub trait OccupantResolver: std::fmt::Debug + Send + Sync {
-    /// The real addresses of a stanza's [targets](vesta_engine::extension::relay_targets). There are none unless `room` is a room of
-    /// this server.
+    /// The real addresses of a stanza's [targets](vesta_engine::extension::relay_targets). There are none unless `room`
+    /// is a room of this server.
     ///
     /// # Errors
     /// The room cannot be reached.

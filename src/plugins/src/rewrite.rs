@@ -11,7 +11,8 @@ use crate::edits::EditedText;
 use crate::visible::{all_text, is_text_element, is_xhtml, text_attribute, xhtml_texts};
 
 const FALLBACK_NAMESPACE: &str = "urn:xmpp:fallback:0";
-/// Namespaces whose elements refer to positions in the body: references (XEP-0372), markup (XEP-0394) and fallbacks (XEP-0428).
+/// Namespaces whose elements refer to positions in the body: references (XEP-0372), markup (XEP-0394) and fallbacks
+/// (XEP-0428).
 const POSITIONAL_NAMESPACES: [&str; 3] = ["urn:xmpp:reference:0", "urn:xmpp:markup:0", FALLBACK_NAMESPACE];
 
 pub(crate) fn reject(stanza: &Envelope, error: &StanzaError) -> Decision {
@@ -46,7 +47,8 @@ pub(crate) enum TextChange {
     Remove,
 }
 
-/// Applies `change` to each visible text and its element, in document order. XHTML is removed, because it would repeat the old text.
+/// Applies `change` to each visible text and its element, in document order. XHTML is removed, because it would repeat
+/// the old text.
 pub(crate) fn rewrite_texts(
     stanza: &Envelope,
     mut change: impl FnMut(&Element, &str) -> TextChange,

@@ -75,7 +75,8 @@ impl CompiledRule {
         Ok(Self { rule: rule.clone(), selector, pattern, notify_jids })
     }
 
-    /// The first text that the pattern matches, or `None` if it matches none. A rule without a pattern returns the first body.
+    /// The first text that the pattern matches, or `None` if it matches none. A rule without a pattern returns the
+    /// first body.
     pub(crate) fn matched_text(&self, stanza: &Envelope) -> Option<String> {
         let Some(pattern) = &self.pattern else { return Some(body_of(stanza).unwrap_or_default()) };
         match stanza.to_element() {
@@ -104,7 +105,8 @@ impl CompiledRule {
         }
     }
 
-    /// Rejects, drops or masks a stanza that matches. Other actions leave it as it is. `limit` is the largest size of the result.
+    /// Rejects, drops or masks a stanza that matches. Other actions leave it as it is. `limit` is the largest size of
+    /// the result.
     pub(crate) fn apply(&self, stanza: Arc<Envelope>, limit: usize) -> Decision {
         let text = self.rule.text.as_deref();
         let refusal = StanzaError::new(Condition::PolicyViolation);

@@ -90,7 +90,8 @@ impl Selector {
             .filter_map(|it| if let AddressPattern::Group(name) = it { Some(name.as_str()) } else { None })
     }
 
-    /// Whether the stanza's kind, sender and recipient match. A stanza without `to` matches only if there are no recipient patterns.
+    /// Whether the stanza's kind, sender and recipient match. A stanza without `to` matches only if there are no
+    /// recipient patterns.
     pub(crate) fn matches(&self, stanza: &Envelope, hub: &PluginHub) -> bool {
         self.matches_with_recipient(stanza, stanza.to.as_ref(), hub)
     }

@@ -8,7 +8,8 @@ use vesta_xmpp::element::Node;
 use vesta_xmpp::{Element, ns};
 
 const XHTML_NAMESPACE: &str = "http://jabber.org/protocol/xhtml-im";
-/// Elements whose content is visible text. They match at any depth, so also in forwarded messages. Every `<reason/>` counts too.
+/// Elements whose content is visible text. They match at any depth, so also in forwarded messages. Every `<reason/>`
+/// counts too.
 const TEXT_ELEMENTS: [(&str, &[&str]); 11] = [
     (ns::CLIENT, &["body", "subject", "status"]),
     (ns::DATA_FORMS, &["title", "instructions", "desc"]),
@@ -63,8 +64,8 @@ pub(crate) fn all_text(element: &Element) -> String {
     element.nodes().iter().map(text).collect()
 }
 
-/// Renders XHTML as plain text, with `separator` for line breaks and between blocks. Link targets and descriptions go to `attribute_text`,
-/// so that they do not interrupt the running text.
+/// Renders XHTML as plain text, with `separator` for line breaks and between blocks. Link targets and descriptions go
+/// to `attribute_text`, so that they do not interrupt the running text.
 fn render_xhtml(element: &Element, separator: &str, out: &mut String, attribute_text: &mut String) {
     let boundary = if INLINE_ELEMENTS.contains(&element.name()) { "" } else { separator };
     out.push_str(boundary);
@@ -80,8 +81,8 @@ fn render_xhtml(element: &Element, separator: &str, out: &mut String, attribute_
     out.push_str(boundary);
 }
 
-/// Returns an XHTML body as plain text twice, with line breaks as spaces and without them, because a break can separate two words or split
-/// one.
+/// Returns an XHTML body as plain text twice, with line breaks as spaces and without them, because a break can separate
+/// two words or split one.
 pub(crate) fn xhtml_texts(html: &Element) -> [String; 2] {
     [" ", ""].map(|separator| {
         let mut text = String::new();
@@ -131,7 +132,8 @@ fn normalize_char(character: char) -> Option<char> {
     }
 }
 
-/// Returns the text with look-alike spaces, hyphens, letters and digits replaced by ASCII, and invisible characters removed.
+/// Returns the text with look-alike spaces, hyphens, letters and digits replaced by ASCII, and invisible characters
+/// removed.
 pub(crate) fn normalized(text: &str) -> Cow<'_, str> {
     if text.chars().all(|character| normalize_char(character) == Some(character)) {
         text.into()

@@ -40,7 +40,8 @@ pub fn message_request_body(webhook: &Webhook, event: &MessageEvent) -> String {
     format_body(webhook, event.kind.name(), event.time.0, &event.data)
 }
 
-/// Cuts the fields to the length that a request carries, which bounds the memory of a queued event. The field `truncated` names them.
+/// Cuts the fields to the length that a request carries, which bounds the memory of a queued event. The field
+/// `truncated` names them.
 pub(crate) fn truncate_fields(data: &mut EventData) {
     let mut names = Vec::new();
     for (name, value) in data.iter_mut().filter(|(_, value)| value.len() > FIELD_BYTES_MAX) {
