@@ -18,7 +18,8 @@ const TTL_MAX: Duration = Duration::from_secs(28 * 24 * 3600);
 #[serde(default, deny_unknown_fields)]
 #[schemars(rename = "NativePush")]
 pub struct Config {
-    /// Private address ranges that users' Web Push endpoints may have, such as `["10.0.8.7"]` for a push service of your own.
+    /// Private address ranges that users' Web Push endpoints may have, such as `["10.0.8.7"]` for a push service of
+    /// your own.
     pub(crate) allow_private: Vec<IpRange>,
     /// Most notifications that wait at one router, per app and provider. Beyond that, the oldest is dropped.
     pub(crate) queue_notifications: usize,
@@ -49,7 +50,8 @@ pub(crate) struct AppConfig {
     pub ttl: Period,
     /// The same for a call. Default: 30 seconds.
     pub call_ttl: Period,
-    /// A table for Apple devices: `team_id`, `key_id`, `topic`, `private_key_file`, and optionally `sandbox` and `templates`.
+    /// A table for Apple devices: `team_id`, `key_id`, `topic`, `private_key_file`, and optionally `sandbox` and
+    /// `templates`.
     pub apns: Option<ApnsConfig>,
     /// A table for Firebase Cloud Messaging: `service_account_file`, and optionally `templates`.
     pub fcm: Option<FcmConfig>,

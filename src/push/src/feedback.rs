@@ -1,4 +1,5 @@
-//! Reports dead tokens to their accounts. A lost report does no harm, because the next notification for the token causes another.
+//! Reports dead tokens to their accounts. A lost report does no harm, because the next notification for the token
+//! causes another.
 
 use std::time::Duration;
 

@@ -81,7 +81,8 @@ impl HostGateway {
         channel.ok_or_else(|| format!("The app {app} is not configured for {}.", platform.name()))
     }
 
-    /// iOS ends an app that reports no call after a VoIP push, and browsers end a subscription whose pushes show nothing.
+    /// iOS ends an app that reports no call after a VoIP push, and browsers end a subscription whose pushes show
+    /// nothing.
     fn route(&self, Notification { device, content, .. }: &Notification) -> Result<&Arc<Channel>, String> {
         match device.platform {
             _ if content.kind == Kind::Call => self.channel(&device.app, device.platform),

@@ -1,4 +1,5 @@
-//! Payload templates. A template is parsed as JSON before any value is inserted, so users' text cannot leave its string.
+//! Payload templates. A template is parsed as JSON before any value is inserted, so users' text cannot leave its
+//! string.
 //!
 //! With a text engine, escaping would depend on the template's author, and a payload could not be checked at start-up.
 

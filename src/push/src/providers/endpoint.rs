@@ -34,8 +34,8 @@ pub(super) fn is_browser_service(url: &Url) -> bool {
     url.port().is_none() && url.domain().is_some_and(|host| BROWSER_SERVICES.iter().any(|it| is_within(host, it)))
 }
 
-/// Refuses a private address at registration, without revealing it. A name that does not resolve now passes, because the HTTP client
-/// checks the addresses of every connection.
+/// Refuses a private address at registration, without revealing it. A name that does not resolve now passes, because
+/// the HTTP client checks the addresses of every connection.
 pub(super) async fn check_address(url: &Url, allowed: &AllowList) -> Result<(), String> {
     let outcome = match url.domain() {
         Some(_) if is_browser_service(url) => Ok(()),

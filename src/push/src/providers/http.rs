@@ -13,8 +13,8 @@ use crate::push::{Action, Failure, Retry, RetryCause};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// A connection with an open request is pinged after this much silence, and closed after as much again. Without that, retries would
-/// reuse a connection that a firewall has dropped.
+/// A connection with an open request is pinged after this much silence, and closed after as much again. Without that,
+/// retries would reuse a connection that a firewall has dropped.
 const PING_TIMEOUT: Duration = Duration::from_secs(4);
 /// Apple asks senders to keep their connections open.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3600);

@@ -1,8 +1,8 @@
 //! The notifications of one app that wait for one provider.
 //!
-//! Each device has one request in flight at most, so its notifications and badge counts arrive in order. Devices take turns within their
-//! origin (the server that they are reached through), and origins take turns too. A full queue drops its oldest notification, so the
-//! backlog of a failing origin never keeps out the notifications for a working one.
+//! Each device has one request in flight at most, so its notifications and badge counts arrive in order. Devices take
+//! turns within their origin (the server that they are reached through), and origins take turns too. A full queue drops
+//! its oldest notification, so the backlog of a failing origin never keeps out the notifications for a working one.
 //!
 //! The queue is in memory: a notification only announces a stored message, so it is not worth a database write.
 
@@ -227,8 +227,8 @@ impl Queue {
         }
     }
 
-    /// Drops the account's obsolete notifications. One that is in flight is not retried. One that may stand for earlier messages too is
-    /// kept without its text, unless it is obsolete even then.
+    /// Drops the account's obsolete notifications. One that is in flight is not retried. One that may stand for earlier
+    /// messages too is kept without its text, unless it is obsolete even then.
     pub fn cancel(&mut self, account: &BareJid, is_obsolete: &dyn Fn(&Notification) -> bool, now: Instant) {
         let Some(Account { devices, waiting, .. }) = self.accounts.get(account) else { return };
         let obsolete = waiting.iter().copied().filter(|id| is_obsolete(&self.waiting[id].push.notification));
@@ -351,7 +351,8 @@ impl Queue {
         }
     }
 
-    /// The account's oldest notification if the account exceeds its share, or the oldest of all if the queue is too large.
+    /// The account's oldest notification if the account exceeds its share, or the oldest of all if the queue is too
+    /// large.
     fn oldest_over_limit(&self, account: &BareJid) -> Option<EntryId> {
         let share = ACCOUNT_NOTIFICATIONS_MAX.min(self.count_max.div_ceil(2));
         match self.accounts.get(account) {
@@ -427,8 +428,8 @@ impl Queue {
     }
 }
 
-/// Doubles from 1 s, and stays at 8 s for about three minutes, so that a short outage ends promptly. Jitter adds up to a quarter.
-/// A provider's `minimum` doubles twice.
+/// Doubles from 1 s, and stays at 8 s for about three minutes, so that a short outage ends promptly. Jitter adds up to
+/// a quarter. A provider's `minimum` doubles twice.
 fn backoff(failures: u32, minimum: Duration) -> Duration {
     let seconds = match failures {
         ..=3 => 1 << failures.saturating_sub(1),
