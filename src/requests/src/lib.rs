@@ -1,4 +1,5 @@
-//! Typed requests to the shard of an account, a host or a service entity, in the XML that routers of earlier releases also speak.
+//! Typed requests to the shard of an account, a host or a service entity, in the XML that routers of earlier releases
+//! also speak.
 //!
 //! A module declares its requests once, with [`shard_requests!`], and their responses with
 //! [`encoded!`]. Each field names its [`Place`] in the XML. The requests of connection managers are declared here,
@@ -193,8 +194,8 @@ macro_rules! encoded {
     )*};
 }
 
-/// Declares a struct for each [`ShardRequest`], as `set Name = "element" { field: Type = place } -> Response;`, and an enum of them all for
-/// the handler.
+/// Declares a struct for each [`ShardRequest`], as `set Name = "element" { field: Type = place } -> Response;`, and an
+/// enum of them all for the handler.
 #[macro_export]
 macro_rules! shard_requests {
     ($visibility:vis enum $all:ident in $namespace:expr; $(

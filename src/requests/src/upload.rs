@@ -11,8 +11,8 @@ crate::shard_requests! {
     pub enum Request in NAMESPACE;
     /// Asks the service whether a URL is authentic. Only uploads have a signature.
     set Resolve = "resolve" { token: String = "token", signature: Option<String> = "signature" } -> Resolved;
-    /// Asks the service for a page of the owners whose folders may have objects to delete. Routers before protocol version 10 refuse this
-    /// request and [`Swept`] with `bad-request`.
+    /// Asks the service for a page of the owners whose folders may have objects to delete. Routers before protocol
+    /// version 10 refuse this request and [`Swept`] with `bad-request`.
     set Due = "due" { after: Option<String> = "after" } -> DueOwners;
     /// Tells an owner that its folder has no objects but those of a [`FileList`] with `kept` ids.
     set Swept = "swept" { kept: u64 = "kept" } -> ();
