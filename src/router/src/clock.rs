@@ -1,10 +1,12 @@
-//! This crate's only source of time and randomness. The crate's own tests get both from sources that a simulation can reproduce.
+//! This crate's only source of time and randomness. The crate's own tests get both from sources that a simulation can
+//! reproduce.
 
 use std::time::{Duration, Instant};
 
 use vesta_engine::Timestamp;
 
-/// The wall clock. It provides timestamps, aligns Raft's ticks and ends hibernation. Leases and ordering never depend on it.
+/// The wall clock. It provides timestamps, aligns Raft's ticks and ends hibernation. Leases and ordering never depend
+/// on it.
 pub fn now() -> Timestamp {
     Timestamp(source::since_unix_epoch().as_millis() as u64)
 }
@@ -51,8 +53,8 @@ mod source {
         SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
     }
 
-    /// How many random bytes are fetched at once. A call to the generator has the overhead of generating several hundred bytes, and a
-    /// phone's login needs 150 ids.
+    /// How many random bytes are fetched at once. A call to the generator has the overhead of generating several
+    /// hundred bytes, and a phone's login needs 150 ids.
     const RANDOM_BLOCK_BYTES: usize = 512;
 
     thread_local! {

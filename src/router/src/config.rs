@@ -10,8 +10,8 @@ pub struct RouterConfig {
     pub name: String,
     /// The `host:port` at which other nodes reach this router. Empty in a cluster of one process.
     pub address: String,
-    /// Addresses of the other routers: the `host:port` of any of them, or a name that resolves to all. If empty, this process is the whole
-    /// cluster.
+    /// Addresses of the other routers: the `host:port` of any of them, or a name that resolves to all. If empty, this
+    /// process is the whole cluster.
     pub join_addresses: Vec<String>,
     /// The router's zone, or empty for none. A shard's voters are distributed across zones.
     pub zone: String,
@@ -40,9 +40,11 @@ pub struct RouterConfig {
 pub struct QueueLimits {
     /// The number of stanzas in all lanes from which a lane that has more than its share refuses new work.
     pub pending_stanzas: usize,
-    /// The accepted stanzas that a lane keeps for an unreachable shard. They arrive in one burst, which must fit an outbox.
+    /// The accepted stanzas that a lane keeps for an unreachable shard. They arrive in one burst, which must fit an
+    /// outbox.
     pub stalled_backlog: usize,
-    /// The stanzas that a service entity may have in progress. It is below the 100 messages that a room's new leader repeats.
+    /// The stanzas that a service entity may have in progress. It is below the 100 messages that a room's new leader
+    /// repeats.
     pub entity_credits: usize,
     /// The number of unconfirmed stanzas from which a session or a peer is behind.
     pub send_window: usize,

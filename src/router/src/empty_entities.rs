@@ -1,8 +1,8 @@
-//! Removes temporary service entities ([`REMOVE_WHEN_EMPTY_KEY`]), such as rooms, that were left behind empty: their shard has lost its
-//! replicated records, such as occupants, or its leader has died before it could remove them.
+//! Removes temporary service entities ([`REMOVE_WHEN_EMPTY_KEY`]), such as rooms, that were left behind empty: their
+//! shard has lost its replicated records, such as occupants, or its leader has died before it could remove them.
 //!
-//! The database cannot tell which are empty. So a sweep rotates through them at one page per service and run, and goes faster only while it
-//! removes some. It rests once each of this router's leaderships has seen a whole rotation.
+//! The database cannot tell which are empty. So a sweep rotates through them at one page per service and run, and goes
+//! faster only while it removes some. It rests once each of this router's leaderships has seen a whole rotation.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,8 @@ use crate::router::Router;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 /// Each removal costs several database queries.
 const PAGE_SIZE: u32 = 100;
-/// How long a page's entities get to remove themselves. If the database is too busy for that, the next page waits for the next run.
+/// How long a page's entities get to remove themselves. If the database is too busy for that, the next page waits for
+/// the next run.
 const REMOVAL_PAUSE: Duration = Duration::from_millis(200);
 
 #[derive(Default)]
@@ -67,8 +68,8 @@ impl Sweep {
         Ok(())
     }
 
-    /// Probes entities so that the empty ones remove themselves, up to a page on which none does. Returns that page's last entity, or `None`
-    /// at the service's end.
+    /// Probes entities so that the empty ones remove themselves, up to a page on which none does. Returns that page's
+    /// last entity, or `None` at the service's end.
     async fn probe_pages(
         &self,
         router: &Arc<Router>,

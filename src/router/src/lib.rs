@@ -1,20 +1,19 @@
 //! The session-routing tier. It tracks sessions and their presence, and routes each stanza to its recipient.
 //!
-//! The modules in each row use only those in the rows below, and a test checks that no import cycle crosses a folder.
+//! The modules of each layer use only those listed below them, and a test checks that no import cycle crosses a folder.
 //!
-//! | module | subject |
-//! |---|---|
-//! | `start`, [`administration`], [`views`], [`sampler`] | the router's tasks; requests of operators and other routers; gauges |
-//! | [`cluster`] | joining the cluster, placing shards, leaderships |
-//! | `links`, `login` | the links to connection managers and other routers; SASL |
-//! | `sweep`, `retention`, `empty_entities`, `removals`, `stored_queues` | periodic work |
-//! | [`router`] | the node, with its replicas and leaderships |
-//! | `shard` | a shard's sessions and entities, and the work of its leader |
-//! | `federation` | the queues for other servers and components |
-//! | `routing` | routing of stanzas between shards, and the state that all of the above share |
-//! | [`meta`], [`inspection`] | the state of group 0; usage counts and traced stanzas |
-//! | [`raft`] | many Raft groups on one node, on openraft |
-//! | [`metrics`], [`config`], `clock` | metrics, configuration and time |
+//! - `start`, [`administration`], [`views`], [`sampler`]: the router's tasks; requests of operators and other routers;
+//!   gauges
+//! - [`cluster`]: joining the cluster, placing shards, leaderships
+//! - `links`, `login`: the links to connection managers and other routers; SASL
+//! - `sweep`, `retention`, `empty_entities`, `removals`, `stored_queues`: periodic work
+//! - [`router`]: the node, with its replicas and leaderships
+//! - `shard`: a shard's sessions and entities, and the work of its leader
+//! - `federation`: the queues for other servers and components
+//! - `routing`: routing of stanzas between shards, and the state that all of the above share
+//! - [`meta`], [`inspection`]: the state of group 0; usage counts and traced stanzas
+//! - [`raft`]: many Raft groups on one node, on openraft
+//! - [`metrics`], [`config`], `clock`: metrics, configuration and time
 
 pub mod administration;
 mod clock;

@@ -15,8 +15,8 @@ use crate::routing::managers::ManagerHandle;
 use crate::shard::leader::{AccountEvent, ShardLeader, ShardPorts, catch_panic, run_inline};
 
 impl Router {
-    /// Answers a SASL step. Runs concurrently with the account's other work, such as its stanzas, because key derivation takes
-    /// milliseconds.
+    /// Answers a SASL step. Runs concurrently with the account's other work, such as its stanzas, because key
+    /// derivation takes milliseconds.
     pub fn authenticate(
         self: &Arc<Self>,
         leader: Arc<ShardLeader>,
@@ -61,7 +61,8 @@ impl Router {
         QueueLevel::new(SASL_PENDING_MAX - self.sasl_pending_permits.available_permits(), SASL_PENDING_MAX)
     }
 
-    /// Verifies a login attempt, then queues the admission step on the account's queue. Identity providers limit their own concurrency.
+    /// Verifies a login attempt, then queues the admission step on the account's queue. Identity providers limit their
+    /// own concurrency.
     pub(crate) fn log_in(
         self: &Arc<Self>,
         leader: Arc<ShardLeader>,

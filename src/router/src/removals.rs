@@ -1,8 +1,8 @@
-//! Completes pending account removals ([`vesta_engine::Store::begin_removal`]). Each router handles the accounts of the shards that it
-//! leads, so a removal survives the death of the router that began it.
+//! Completes pending account removals ([`vesta_engine::Store::begin_removal`]). Each router handles the accounts of the
+//! shards that it leads, so a removal survives the death of the router that began it.
 //!
-//! Only a room's leader may write its affiliations, so no single transaction can revoke them. The recorded removal blocks the
-//! account's name until every room has done so.
+//! Only a room's leader may write its affiliations, so no single transaction can revoke them. The recorded removal
+//! blocks the account's name until every room has done so.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,7 +50,8 @@ async fn finish_pending_removals(router: &Arc<Router>) -> Result<(), StoreError>
     }
 }
 
-/// Completes one account's removal. If that fails, the removal stays pending for the next round, here or on the shard's next leader.
+/// Completes one account's removal. If that fails, the removal stays pending for the next round, here or on the shard's
+/// next leader.
 async fn finish_removal(router: &Arc<Router>, account: &BareJid) {
     let Some(leader) = router.active_shard_leader(shard_of(account.as_str(), router.shard_count())) else { return };
     let (reply, outcome) = oneshot::channel();

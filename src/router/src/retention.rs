@@ -42,8 +42,9 @@ pub async fn run(router: Arc<Router>) {
     }
 }
 
-/// Prunes one batch of each domain, and further ones until the next pass is due. A batch also tells the store the domain's cutoff, by
-/// which it hides expired messages and drops partitions, so one domain's backlog must not delay the others.
+/// Prunes one batch of each domain, and further ones until the next pass is due. A batch also tells the store the
+/// domain's cutoff, by which it hides expired messages and drops partitions, so one domain's backlog must not delay the
+/// others.
 async fn prune_round_robin<D: Copy, F: Future<Output = bool>>(
     mut domains: VecDeque<D>,
     mut prune_batch: impl FnMut(D) -> F,

@@ -83,7 +83,8 @@ struct MembershipState {
 #[derive(Default)]
 pub struct Readiness {
     last_probed_at: Mutex<Option<Instant>>,
-    /// Whether the replicas have caught up once. It is never cleared, because a replica added later does not vote until it has caught up.
+    /// Whether the replicas have caught up once. It is never cleared, because a replica added later does not vote until
+    /// it has caught up.
     pub(crate) has_caught_up: AtomicBool,
 }
 
@@ -138,7 +139,8 @@ impl Router {
         self.replicas.write().insert(shard.0, group);
     }
 
-    /// Unregisters this node's replica of a shard. The node then learns the shard's leader from the leader's announcements.
+    /// Unregisters this node's replica of a shard. The node then learns the shard's leader from the leader's
+    /// announcements.
     pub fn unregister_replica(&self, shard: ShardId) {
         self.replicas.write().remove(&shard.0);
     }
@@ -173,8 +175,8 @@ impl Router {
         self.local_leaders(false).into_iter().filter_map(downcast_to_shard_leader).collect()
     }
 
-    /// Drops the caches of offline accounts now, and those of other accounts when they go offline. Call this after accounts' stored data
-    /// has changed without their shard leaders' knowledge.
+    /// Drops the caches of offline accounts now, and those of other accounts when they go offline. Call this after
+    /// accounts' stored data has changed without their shard leaders' knowledge.
     pub fn clear_caches(&self) {
         self.engine().invalidate_groups();
         self.all_shard_leaders().iter().for_each(|leader| leader.clear_cache());
@@ -201,8 +203,8 @@ impl Router {
         self.forget_leaderships_of(node, |shard| !replicated.contains(&shard.0));
     }
 
-    /// This router's identity. Waits until the disk has been read. Otherwise a starting router would look like a new one, and a
-    /// bootstrapping router that has lost its own disk would bootstrap a second cluster.
+    /// This router's identity. Waits until the disk has been read. Otherwise a starting router would look like a new
+    /// one, and a bootstrapping router that has lost its own disk would bootstrap a second cluster.
     pub async fn identity(&self) -> RouterIdentity {
         let membership = self.wait_for_stored_membership().await;
         RouterIdentity {
@@ -264,8 +266,8 @@ impl Router {
         let _ = self.membership_state.bootstrapped.subscribe().wait_for(|is_bootstrapped| *is_bootstrapped).await;
     }
 
-    /// In a single-process cluster, whose sessions end with the process, stores the messages queued for detached sessions as offline
-    /// messages.
+    /// In a single-process cluster, whose sessions end with the process, stores the messages queued for detached
+    /// sessions as offline messages.
     pub async fn store_queued_messages(&self) {
         if self.config.is_single_node() {
             const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -281,8 +283,8 @@ impl Router {
 
     /// Stops the router: flushes forwarded stanzas, ends leaderships, closes links and waits for all tasks.
     pub async fn stop(&self) {
-        // Nothing important is lost at the timeout: a remaining stanza is either presence, or comes from a client, whose connection manager
-        // retransmits it.
+        // Nothing important is lost at the timeout: a remaining stanza is either presence, or comes from a client,
+        // whose connection manager retransmits it.
         let _ = tokio::time::timeout(STOP_TIMEOUT, self.lanes.wait_until_drained()).await;
         self.cancel.cancel();
         for leader in self.all_shard_leaders() {

@@ -14,7 +14,8 @@ use crate::raft::{Group, Machine};
 use crate::router::Router;
 
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
-/// A replica that has had no contact with a leader for this long counts its shard as leaderless. An election takes less time.
+/// A replica that has had no contact with a leader for this long counts its shard as leaderless. An election takes less
+/// time.
 const LEADERLESS_AFTER: Duration = Duration::from_secs(3);
 
 /// Runs until the router stops. Probing other routers may take long, and does not delay the local samples.

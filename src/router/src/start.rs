@@ -9,7 +9,8 @@ use crate::router::Router;
 use crate::routing::RouterParts;
 
 impl Router {
-    /// Creates a router and starts its background tasks. It is in no cluster until [`crate::cluster::join`] adds it to one.
+    /// Creates a router and starts its background tasks. It is in no cluster until [`crate::cluster::join`] adds it to
+    /// one.
     pub fn new(parts: RouterParts) -> Arc<Self> {
         let router = Arc::new(Self::without_tasks(parts));
         router

@@ -1,5 +1,5 @@
-//! Starts the queues for other servers and components that earlier leaders have left in the database. The leaderships that begin together
-//! share one read, because it returns every queue in a single process and after resharding.
+//! Starts the queues for other servers and components that earlier leaders have left in the database. The leaderships
+//! that begin together share one read, because it returns every queue in a single process and after resharding.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,8 @@
 //! Limits how long a loop over events keeps its thread.
 //!
-//! Most events complete without waiting, and Tokio's budget does not count them. A long backlog would delay Raft's heartbeats until the
-//! router loses its leaderships, and the next leader would get the same backlog as retransmissions.
+//! Most events complete without waiting, and Tokio's budget does not count them. A long backlog would delay Raft's
+//! heartbeats until the router loses its leaderships, and the next leader would get the same backlog as
+//! retransmissions.
 
 use std::future::poll_fn;
 use std::pin::Pin;

@@ -40,7 +40,8 @@ impl<'a> SessionView<'a> {
 }
 
 impl Router {
-    /// Visits the sessions of the shards that this router leads, or those of one account. Each shard is locked while it is visited.
+    /// Visits the sessions of the shards that this router leads, or those of one account. Each shard is locked while it
+    /// is visited.
     pub fn visit_sessions(&self, account: Option<&BareJid>, mut visit: impl FnMut(SessionView<'_>)) {
         let leaders = match account {
             Some(account) => {
@@ -57,8 +58,8 @@ impl Router {
         }
     }
 
-    /// Like [`Self::visit_sessions`], but in runs that are sorted by JID: one for each shard and domain. A run begins at `start`
-    /// inclusive, and ends when `visit` returns `false`.
+    /// Like [`Self::visit_sessions`], but in runs that are sorted by JID: one for each shard and domain. A run begins
+    /// at `start` inclusive, and ends when `visit` returns `false`.
     pub fn visit_sessions_from(
         &self,
         domain: Option<&str>,
@@ -97,7 +98,8 @@ impl Router {
         self.shard_count() > 0 && self.active_shard_leader(shard_of(address.as_str(), self.shard_count())).is_some()
     }
 
-    /// For each shard that this router leads, by number: the entities of these services that have records, with how many.
+    /// For each shard that this router leads, by number: the entities of these services that have records, with how
+    /// many.
     pub fn record_counts(&self, services: &[String]) -> Vec<(u32, Vec<(String, u64)>)> {
         let mut shards = Vec::new();
         for leader in self.active_shard_leaders() {
@@ -116,15 +118,16 @@ impl Router {
         self.active_shard_leaders().iter().flat_map(|leader| leader.peers.statuses()).collect()
     }
 
-    /// Connects at once to the server or component of an outbound queue, if this router leads the queue's shard and the queue has no
-    /// stream.
+    /// Connects at once to the server or component of an outbound queue, if this router leads the queue's shard and the
+    /// queue has no stream.
     pub fn dial_peer(&self, queue: &BareJid) {
         if let Some(leader) = self.active_shard_leader(shard_of(queue.as_str(), self.shard_count())) {
             leader.as_federation_leadership().dial(queue);
         }
     }
 
-    /// Sends a request to the [`InspectionHandler`](crate::inspection::InspectionHandler) of every other router, and returns the responses of those that answer.
+    /// Sends a request to the [`InspectionHandler`](crate::inspection::InspectionHandler) of every other router, and
+    /// returns the responses of those that answer.
     pub async fn call_other_routers(&self, request: Bytes) -> Vec<Bytes> {
         let others = self.other_routers();
         let calls = others.iter().map(|other| self.dialers.cluster.call_peer(&other.address, request.clone()));

@@ -1,5 +1,5 @@
-//! Dials the members of a Raft group at their current addresses. A group stores the address that a router had when it joined the group,
-//! while `meta` stores the address from the router's latest start.
+//! Dials the members of a Raft group at their current addresses. A group stores the address that a router had when it
+//! joined the group, while `meta` stores the address from the router's latest start.
 
 use std::sync::{Arc, Weak};
 

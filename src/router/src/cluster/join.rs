@@ -1,11 +1,12 @@
 //! Joins a router with an empty disk to a cluster, and rejoins a router that has Raft data.
 //!
-//! Routers find each other through the configured DNS names: the name of any router, or one name that resolves to all of them. When several
-//! start together, their shared database decides which one bootstraps the cluster: the first to write its bootstrap marker there. A cluster
-//! is therefore bootstrapped only once, regardless of start order and lost disks. Only a router that the names resolve to may bootstrap,
-//! because the others must be able to find it. The other routers request admission. They present the token from the bootstrap marker, which
-//! proves that they use the same database, and receive a Raft id that has never been used. The id is stored with the Raft log, so a router
-//! that loses its disk also loses its id.
+//! Routers find each other through the configured DNS names: the name of any router, or one name that resolves to all
+//! of them. When several start together, their shared database decides which one bootstraps the cluster: the first to
+//! write its bootstrap marker there. A cluster is therefore bootstrapped only once, regardless of start order and lost
+//! disks. Only a router that the names resolve to may bootstrap, because the others must be able to find it. The other
+//! routers request admission. They present the token from the bootstrap marker, which proves that they use the same
+//! database, and receive a Raft id that has never been used. The id is stored with the Raft log, so a router that loses
+//! its disk also loses its id.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -76,7 +77,8 @@ pub enum JoinError {
 /// The key under which a router records that its Raft data was rolled back.
 const ROLLED_BACK_KEY: &str = "rolled-back";
 
-/// Returns once the Raft data has turned out to be rolled back. The next [`join`] then fails with [`JoinError::RolledBack`].
+/// Returns once the Raft data has turned out to be rolled back. The next [`join`] then fails with
+/// [`JoinError::RolledBack`].
 pub async fn record_rollback(host: &RaftHost) {
     host.wait_for_rollback().await;
     if let Err(error) = host.write_identity(ROLLED_BACK_KEY, Bytes::from_static(&[1])).await {
@@ -171,7 +173,8 @@ async fn save_node_identity(router: &Router, host: &RaftHost, (cluster, node): N
     Ok(host.write_identity("member", bytes.into()).await?)
 }
 
-/// Returns this disk's id, chosen at random when the disk is empty. The id makes a repeated admission request idempotent.
+/// Returns this disk's id, chosen at random when the disk is empty. The id makes a repeated admission request
+/// idempotent.
 async fn load_or_create_disk_id(host: &RaftHost) -> Result<u64, JoinError> {
     if let Some(bytes) = host.read_identity("disk")?
         && let Ok(bytes) = bytes[..].try_into()
@@ -183,7 +186,8 @@ async fn load_or_create_disk_id(host: &RaftHost) -> Result<u64, JoinError> {
     Ok(u64::from_be_bytes(number))
 }
 
-/// Name of the bootstrap marker among the deployment's secrets. Without the marker, the next router that finds no cluster bootstraps one.
+/// Name of the bootstrap marker among the deployment's secrets. Without the marker, the next router that finds no
+/// cluster bootstraps one.
 pub const BOOTSTRAP_MARKER_KEY: &str = "cluster";
 
 /// The bootstrap marker, which the router that bootstrapped the cluster wrote to the database.
@@ -197,7 +201,8 @@ pub(crate) struct BootstrapMarker {
 }
 
 impl BootstrapMarker {
-    /// Reads the bootstrap marker. If there is none, writes this router's, which makes this router bootstrap the cluster.
+    /// Reads the bootstrap marker. If there is none, writes this router's, which makes this router bootstrap the
+    /// cluster.
     pub(crate) async fn read_or_create(store: &dyn Store, disk_id: u64) -> Result<Self, StoreError> {
         let mut own: [u8; 32] = clock::random_bytes();
         own[8..16].copy_from_slice(&disk_id.to_be_bytes());
@@ -280,8 +285,9 @@ async fn resolve_routers(router: &Router) -> Vec<String> {
     addresses
 }
 
-/// Announces the current address of a router that has Raft data, and learns whether it was removed in the meantime. Returns whether the
-/// cluster recorded the announcement. If no router answers, start-up continues, because all routers may be starting at the same time.
+/// Announces the current address of a router that has Raft data, and learns whether it was removed in the meantime.
+/// Returns whether the cluster recorded the announcement. If no router answers, start-up continues, because all routers
+/// may be starting at the same time.
 async fn rejoin(router: &Arc<Router>, disk: u64, member: NodeIdentity) -> Result<bool, JoinError> {
     if router.config.is_single_node() {
         return Ok(true);
@@ -290,8 +296,8 @@ async fn rejoin(router: &Arc<Router>, disk: u64, member: NodeIdentity) -> Result
     {
         Ok(AdmissionOutcome::Admitted(_)) => Ok(true),
         Ok(AdmissionOutcome::RetryLater(_)) => Ok(false),
-        // A peer belongs to another cluster. If that cluster uses this router's database, it has replaced the cluster recorded on this
-        // disk.
+        // A peer belongs to another cluster. If that cluster uses this router's database, it has replaced the cluster
+        // recorded on this disk.
         Err(JoinError::Refused(reason)) => match BootstrapMarker::read_or_create(&*router.store, disk).await {
             Ok(marker) if marker.cluster != member.0 => Err(JoinError::Removed(member.1)),
             _ => Err(JoinError::Refused(reason)),
@@ -300,8 +306,8 @@ async fn rejoin(router: &Arc<Router>, disk: u64, member: NodeIdentity) -> Result
     }
 }
 
-/// Announces this router's address until the cluster has recorded it, and again whenever `meta` has been silent for a while. Otherwise a
-/// router that was removed while unreachable would never learn of its removal.
+/// Announces this router's address until the cluster has recorded it, and again whenever `meta` has been silent for a
+/// while. Otherwise a router that was removed while unreachable would never learn of its removal.
 async fn maintain_membership(router: Arc<Router>, host: RaftHost, disk: u64, mut is_recorded: bool) {
     loop {
         tokio::time::sleep(if is_recorded { MEMBERSHIP_CHECK_INTERVAL } else { ANNOUNCE_INTERVAL }).await;
@@ -395,7 +401,8 @@ async fn request_admission(
 }
 
 impl Router {
-    /// Admits a router to the cluster if this node leads `meta`. Records the current address of a router that is already a member.
+    /// Admits a router to the cluster if this node leads `meta`. Records the current address of a router that is
+    /// already a member.
     pub(crate) async fn admit(&self, request: AdmitRequest) -> Admission {
         let Some((cluster, _)) = self.cluster_and_node_id() else { return Admission::Redirect(None) };
         if let Some((_, node)) = request.membership.filter(|(their_cluster, _)| *their_cluster == cluster)

@@ -20,7 +20,8 @@ use crate::shard::state::{Command, ShardState, term_in_generation};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Makes the router route by the layout in `state`, unless it does already. The replicas of other layouts must be closed.
+/// Makes the router route by the layout in `state`, unless it does already. The replicas of other layouts must be
+/// closed.
 pub(super) async fn adopt(router: &Router, host: &RaftHost, state: &MetaState) {
     let generation = state.layout().generation;
     if generation == router.layout_generation() && state.shard_count() == router.shard_count() {

@@ -1,5 +1,6 @@
-//! Exchanges shard leaders between routers. A router that holds a replica of a shard learns the leader from Raft. The new leader notifies
-//! the other routers, so that stanzas reach it and the planner knows how leaderships are distributed.
+//! Exchanges shard leaders between routers. A router that holds a replica of a shard learns the leader from Raft. The
+//! new leader notifies the other routers, so that stanzas reach it and the planner knows how leaderships are
+//! distributed.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -38,8 +39,8 @@ pub async fn run(router: Arc<Router>) {
     }
 }
 
-/// Whether the leader of a shard without a local replica is unknown. This router must then ask, because a leader that was only unreachable
-/// does not announce itself again.
+/// Whether the leader of a shard without a local replica is unknown. This router must then ask, because a leader that
+/// was only unreachable does not announce itself again.
 fn has_unknown_leader(router: &Router) -> bool {
     router.leaders().iter().any(|leader| leader.node.is_none() && router.shard_group(leader.shard).is_none())
 }

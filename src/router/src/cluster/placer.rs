@@ -1,7 +1,8 @@
-//! The work of the leader of `meta`. It bootstraps the state, assigns the voters of `meta`, executes the plan, starts quorum recovery for
-//! leaderless shards, and removes routers that no longer hold replicas.
+//! The work of the leader of `meta`. It bootstraps the state, assigns the voters of `meta`, executes the plan, starts
+//! quorum recovery for leaderless shards, and removes routers that no longer hold replicas.
 //!
-//! Each placement step is recorded in the replicated state before it starts and is idempotent, so the next leader of `meta` can resume it.
+//! Each placement step is recorded in the replicated state before it starts and is idempotent, so the next leader of
+//! `meta` can resume it.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -23,9 +24,11 @@ use crate::router::Router;
 use crate::shard::state::term_in_generation;
 use vesta_wire::administration::AdministrationError;
 
-/// A router that has not answered for this long gets no new shards, and another router with the same name may replace it.
+/// A router that has not answered for this long gets no new shards, and another router with the same name may replace
+/// it.
 const ROUTER_LOST_AFTER: Duration = Duration::from_secs(10);
-/// How long a shard is left unchanged after a leader change, while connection managers announce its sessions to the new leader.
+/// How long a shard is left unchanged after a leader change, while connection managers announce its sessions to the new
+/// leader.
 const LEADER_CHANGE_COOLDOWN: Duration = Duration::from_secs(2);
 /// How long a removed router still receives replication, so that it learns of its removal.
 const REMOVAL_GRACE: Duration = Duration::from_secs(5);
@@ -82,7 +85,8 @@ async fn bootstrap(router: &Router, meta: &Group<MetaMachine>, cluster: ClusterI
     propose(meta, &command).await.map(drop).map_err(|error| error.to_string())
 }
 
-/// Records this release's version in a cluster of one process. In larger clusters, routers report their version when they rejoin.
+/// Records this release's version in a cluster of one process. In larger clusters, routers report their version when
+/// they rejoin.
 async fn record_version(router: &Router, meta: &Group<MetaMachine>) -> Result<(), String> {
     let Some(entry) = meta.read(|machine| machine.0.router_entries().next().cloned()) else { return Ok(()) };
     if entry.protocol_version == PROTOCOL_VERSION {
@@ -118,7 +122,8 @@ struct Placer {
     lost_since: BTreeMap<NodeId, Instant>,
 }
 
-/// Identifies what a task changes: the members of `meta`, the number of shards, or one shard. At most one task runs per key.
+/// Identifies what a task changes: the members of `meta`, the number of shards, or one shard. At most one task runs per
+/// key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum TaskKey {
     Members,
@@ -181,7 +186,8 @@ impl Placer {
             || self.meta_group.time_since_reply(node).is_some_and(|silence| silence <= ROUTER_LOST_AFTER)
     }
 
-    /// Records the routers that have not answered for `ROUTER_LOST_AFTER`, so that replacements with the same name can be admitted.
+    /// Records the routers that have not answered for `ROUTER_LOST_AFTER`, so that replacements with the same name can
+    /// be admitted.
     fn record_lost_routers(&mut self, state: &MetaState) {
         let is_lost =
             |node: &NodeId| !self.is_responsive(*node) && self.has_elapsed(self.started_at, ROUTER_LOST_AFTER);
@@ -191,7 +197,8 @@ impl Placer {
         self.router.set_lost_routers(lost);
     }
 
-    /// The planner's input. A router that has long been silent counts as leaving if enough others remain, but is not removed.
+    /// The planner's input. A router that has long been silent counts as leaving if enough others remain, but is not
+    /// removed.
     fn view(&self, state: &MetaState) -> ClusterView {
         let mut view = planner_input(&self.router, state, |node| !self.is_responsive(node));
         let timeout = self.router.config.replica_replacement_after;
@@ -356,8 +363,8 @@ impl Placer {
         });
     }
 
-    /// Starts quorum recovery, on a reachable router, for shards that have been leaderless for too long. The plan then adds the other
-    /// replicas.
+    /// Starts quorum recovery, on a reachable router, for shards that have been leaderless for too long. The plan then
+    /// adds the other replicas.
     async fn recover_leaderless_shards(&mut self, state: &MetaState, view: &ClusterView) -> Result<(), String> {
         let now = clock::monotonic_now();
         let mut overdue = Vec::new();
@@ -379,7 +386,8 @@ impl Placer {
         for _ in &overdue {
             generations.push(self.router.take_generation_after(0).await.map_err(|error| error.to_string())?);
         }
-        // A shard may have a leader whose announcement was lost. This check comes last, because a quorum may have returned in the meantime.
+        // A shard may have a leader whose announcement was lost. This check comes last, because a quorum may have
+        // returned in the meantime.
         let led_shards = leaders::shards_with_leader(
             &self.router,
             &router_infos(state, &view.members.iter().map(|it| it.node).collect::<Vec<_>>()),
@@ -432,7 +440,8 @@ pub fn planner_input(router: &Router, state: &MetaState, is_lost: impl Fn(NodeId
     }
 }
 
-/// Asks a shard's leader to apply `change`. Tries the presumed leader first, then the other routers that hold a replica.
+/// Asks a shard's leader to apply `change`. Tries the presumed leader first, then the other routers that hold a
+/// replica.
 async fn request_shard_change(router: &Arc<Router>, holders: &[RouterInfo], change: ShardChange) -> Result<(), String> {
     let known = router.leader(change.shard).node;
     let mut holders: Vec<_> = holders.iter().collect();

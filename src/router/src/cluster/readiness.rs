@@ -1,7 +1,7 @@
 //! Whether a router is ready: its peers can reach it, and its replicas have caught up.
 //!
-//! A rolling restart waits for readiness before it stops the next router. A router that reported ready too early would leave its
-//! shards without a quorum.
+//! A rolling restart waits for readiness before it stops the next router. A router that reported ready too early would
+//! leave its shards without a quorum.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -14,7 +14,8 @@ use crate::router::{Router, UNREACHABLE_AFTER};
 /// How often a follower of `meta` calls its leader.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Calls the leader of `meta` regularly, so that the leader knows that it is reachable. A follower learns the same from heartbeats.
+/// Calls the leader of `meta` regularly, so that the leader knows that it is reachable. A follower learns the same from
+/// heartbeats.
 pub async fn probe_leader(router: Arc<Router>) {
     loop {
         if let Some(leader) = router.meta_leader_address() {

@@ -1,17 +1,18 @@
-//! Changes the number of shards, as the leader of `meta`. Each [`Phase`] is committed before its work starts, and that work is
-//! idempotent, so the next leader of `meta` continues it.
+//! Changes the number of shards, as the leader of `meta`. Each [`Phase`] is committed before its work starts, and that
+//! work is idempotent, so the next leader of `meta` continues it.
 //!
-//! Besides its counters, a shard holds two things that the database lacks: sessions with their unacked messages, and entities'
-//! records. No SQL row but the fence depends on the shard count. So resharding replaces all shards:
+//! Besides its counters, a shard holds two things that the database lacks: sessions with their unacked messages, and
+//! entities' records. No SQL row but the fence depends on the shard count. So resharding replaces all shards:
 //!
-//! 1. **Drain.** Each shard commits that it binds no more sessions, stores their unacked messages, and only then ends them. The
-//!    remaining records, such as room occupants from other servers, are copied to `meta`.
-//! 2. **Fence.** Every old shard's fence is raised to a new generation, because a new shard's accounts come from all old ones.
-//! 3. **Start.** New groups begin in that generation, with all their voters and their share of the records. Terms and session
-//!    numbers contain the generation, so none repeats.
+//! 1. **Drain.** Each shard commits that it binds no more sessions, stores their unacked messages, and only then ends
+//!    them. The remaining records, such as room occupants from other servers, are copied to `meta`.
+//! 2. **Fence.** Every old shard's fence is raised to a new generation, because a new shard's accounts come from all
+//!    old ones.
+//! 3. **Start.** New groups begin in that generation, with all their voters and their share of the records. Terms and
+//!    session numbers contain the generation, so none repeats.
 //!
-//! The reset after a database rollback would not do: it passes sessions to a successor shard and drops the records. Moving live
-//! sessions would change their ids, which are in every frame and deduplication key.
+//! The reset after a database rollback would not do: it passes sessions to a successor shard and drops the records.
+//! Moving live sessions would change their ids, which are in every frame and deduplication key.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -172,14 +173,15 @@ pub(crate) fn drain_local_shard(router: &Router, request: DrainRequest) -> Drain
     leader.map(|leader| leader.drain(request.offset as usize)).unwrap_or_default()
 }
 
-/// Makes the database reject the writes of every old leader (P6). A new leader's own fence would stop only the old shard of the same
-/// number, while its accounts come from all of them.
+/// Makes the database reject the writes of every old leader (P6). A new leader's own fence would stop only the old
+/// shard of the same number, while its accounts come from all of them.
 async fn fence(router: &Router, state: &MetaState, generation: u64) -> Result<()> {
     let raise = |ShardId(shard)| router.store.advance_fence(Fence { shard, generation, term: 0 });
     try_join_all((0..state.shard_count()).map(ShardId).map(raise)).await.map(drop).map_err(database_error)
 }
 
-/// Reshards when the routers' configured number of shards changes, whenever this router leads `meta`. Runs until shutdown.
+/// Reshards when the routers' configured number of shards changes, whenever this router leads `meta`. Runs until
+/// shutdown.
 pub(super) async fn follow_configuration(router: Arc<Router>) {
     let Some(meta) = router.meta_group() else { return };
     let shards = router.config.shard_count;
@@ -199,7 +201,8 @@ pub(super) async fn follow_configuration(router: Arc<Router>) {
     }
 }
 
-/// Records the configured number of shards once every router has it, so that a rolling restart ends before the change begins.
+/// Records the configured number of shards once every router has it, so that a rolling restart ends before the change
+/// begins.
 async fn apply_configuration(router: &Arc<Router>, meta: &Group<MetaMachine>) -> Result<()> {
     let state = meta.read(|machine| machine.0.clone());
     let configured = router.config.shard_count;

@@ -1,10 +1,12 @@
-//! Suspends and resets the shards after the database has lost committed writes. The server detects that, and sets the [`DatabaseState`].
+//! Suspends and resets the shards after the database has lost committed writes. The server detects that, and sets the
+//! [`DatabaseState`].
 //!
-//! Each shard gets a new Raft group in a new generation, which fences its earlier leaders. The group starts without room occupants. It
-//! inherits the sessions only to end them, so that their queued messages become offline messages. `meta` keeps the cluster's members.
+//! Each shard gets a new Raft group in a new generation, which fences its earlier leaders. The group starts without
+//! room occupants. It inherits the sessions only to end them, so that their queued messages become offline messages.
+//! `meta` keeps the cluster's members.
 //!
-//! Every session ends, because every client may hold data that is gone. A new bootstrap would reuse node and group ids, under which a
-//! paused router could still send Raft messages.
+//! Every session ends, because every client may hold data that is gone. A new bootstrap would reuse node and group ids,
+//! under which a paused router could still send Raft messages.
 
 use std::time::Duration;
 
@@ -73,7 +75,8 @@ impl Router {
         }
     }
 
-    /// Lets a single process store its detached sessions' messages in the restored database. No session can send meanwhile.
+    /// Lets a single process store its detached sessions' messages in the restored database. No session can send
+    /// meanwhile.
     pub async fn store_queued_messages_after_rollback(&self) {
         if self.config.is_single_node() {
             let leaders = self.all_shard_leaders();
@@ -95,8 +98,8 @@ impl Router {
     }
 }
 
-/// Resets the shards if they are older than the database's last rollback. No placement step may run meanwhile, because it would record
-/// an old group's voters for the new one.
+/// Resets the shards if they are older than the database's last rollback. No placement step may run meanwhile, because
+/// it would record an old group's voters for the new one.
 pub(super) async fn reset_outdated_shards(router: &Router, meta: &Group<MetaMachine>) -> Result<(), String> {
     let oldest_valid = match router.database_state() {
         DatabaseState::ValidFrom(generation) => generation,
@@ -112,8 +115,8 @@ pub(super) async fn reset_outdated_shards(router: &Router, meta: &Group<MetaMach
     propose(meta, &reset).await.map(drop).map_err(|error| error.to_string())
 }
 
-/// Waits until each shard has a reachable voter, and returns the reachable routers. This one comes first, because the others may still
-/// have to restart.
+/// Waits until each shard has a reachable voter, and returns the reachable routers. This one comes first, because the
+/// others may still have to restart.
 async fn wait_for_voters(meta: &Group<MetaMachine>) -> Vec<NodeId> {
     let deadline = clock::monotonic_now() + VOTER_TIMEOUT;
     let is_reachable = |node: &NodeId| meta.time_since_reply(*node).is_some_and(|silence| silence < UNREACHABLE_AFTER);

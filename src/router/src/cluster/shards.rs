@@ -1,8 +1,9 @@
-//! Applies the placement on this router: opens the replicas assigned to it, closes those no longer assigned, tracks their leaders, and
-//! changes the voters of the shards that it leads.
+//! Applies the placement on this router: opens the replicas assigned to it, closes those no longer assigned, tracks
+//! their leaders, and changes the voters of the shards that it leads.
 //!
-//! A leader transfers its shard only after the connection managers have its last frames. A manager rejects the old leader as soon as it
-//! hears of the new one. That news could overtake the last frames, which would lose unstored messages.
+//! A leader transfers its shard only after the connection managers have its last frames. A manager rejects the old
+//! leader as soon as it hears of the new one. That news could overtake the last frames, which would lose unstored
+//! messages.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -41,13 +42,16 @@ const DELIVERY_ACK_TIMEOUT: Duration = Duration::from_millis(250);
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// How many replicas are opened together, so that new groups share their fsyncs.
 const REPLICAS_PER_BATCH: usize = 32;
-/// How many leaderships a stopping router transfers at a time. A shard serves nobody during its transfer, whose steps have short timeouts.
+/// How many leaderships a stopping router transfers at a time. A shard serves nobody during its transfer, whose steps
+/// have short timeouts.
 const CONCURRENT_TRANSFERS_MAX: usize = 64;
-/// After this time the remaining transfers all start, so that unresponsive successors do not delay the stop for minutes.
+/// After this time the remaining transfers all start, so that unresponsive successors do not delay the stop for
+/// minutes.
 const TRANSFER_QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Pauses a loop that reads the whole placement after each change of `meta`. The number of concurrent moves grows with the number of
-/// shards, so the pause does too, and each pass serves a batch of changes. A cluster with the default number of shards needs no pause.
+/// Pauses a loop that reads the whole placement after each change of `meta`. The number of concurrent moves grows with
+/// the number of shards, so the pause does too, and each pass serves a batch of changes. A cluster with the default
+/// number of shards needs no pause.
 pub(super) async fn collect_placement_changes(shard_count: u32) {
     const PAUSE_PER_100_SHARDS: Duration = Duration::from_millis(5);
     if shard_count >= 100 {
@@ -132,8 +136,8 @@ fn placements_on(state: &MetaState, node: NodeId) -> BTreeMap<ShardId, &Placemen
     state.placements().filter(|(_, placement)| placement.replica_nodes().any(|holder| holder == node)).collect()
 }
 
-/// Reads from disk the state that this router still has of a shard that it must recover. This is needed if an earlier process exited during
-/// quorum recovery, or if recovery was started again.
+/// Reads from disk the state that this router still has of a shard that it must recover. This is needed if an earlier
+/// process exited during quorum recovery, or if recovery was started again.
 fn load_surviving_state(host: &RaftHost, own_node: NodeId, placement: &Placement) -> Option<ShardState> {
     let is_sole_voter = placement.voters == [own_node];
     let earlier_groups = if is_sole_voter { &placement.earlier_groups[..] } else { &[] };
@@ -141,8 +145,9 @@ fn load_surviving_state(host: &RaftHost, own_node: NodeId, placement: &Placement
     newest_first.find_map(|earlier_group| quorum_recovery::state_from_disk(host, *earlier_group))
 }
 
-/// Opens one replica. Returns `false` if that fails, in which case the router exits. `surviving` is this node's state from the shard's
-/// previous Raft group, if the node is to start a new group in a quorum recovery, or the records that a resharding passes on.
+/// Opens one replica. Returns `false` if that fails, in which case the router exits. `surviving` is this node's state
+/// from the shard's previous Raft group, if the node is to start a new group in a quorum recovery, or the records that
+/// a resharding passes on.
 async fn open_shard(
     router: &Arc<Router>,
     host: &RaftHost,
@@ -257,8 +262,8 @@ async fn end_leadership(router: &Router, leader: &Arc<ShardLeader>) {
     router.set_shard_leader(leader.shard, None);
 }
 
-/// Suspends or resumes a leader. A leader is suspended when it has had no quorum for a while. No other node leads in its term, so it
-/// resumes with its state intact as soon as a quorum answers.
+/// Suspends or resumes a leader. A leader is suspended when it has had no quorum for a while. No other node leads in
+/// its term, so it resumes with its state intact as soon as a quorum answers.
 pub(crate) fn set_leader_active(router: &RouterCore, leader: &Arc<ShardLeader>, is_active: bool) {
     if !router.set_leader_active(leader.shard, is_active) {
         return;
@@ -280,8 +285,9 @@ pub(crate) fn set_leader_active(router: &RouterCore, leader: &Arc<ShardLeader>, 
     }
 }
 
-/// Changes a shard's voters or leader, if this node leads it. Callers retry until it succeeds. A change runs to completion even if the
-/// caller is gone, because a leader that has stopped accepting commands leaves the shard unserved until another one takes over.
+/// Changes a shard's voters or leader, if this node leads it. Callers retry until it succeeds. A change runs to
+/// completion even if the caller is gone, because a leader that has stopped accepting commands leaves the shard
+/// unserved until another one takes over.
 ///
 /// # Errors
 /// [`AdministrationError::NoLeader`]: this node does not lead the shard.
@@ -321,14 +327,15 @@ async fn try_change_shard(router: &Router, change: ShardChange) -> Result<Comman
     Ok(CommandOutcome::Done)
 }
 
-/// Whether a router can take over leadership. An unreachable one would force an election, and a stopping one would transfer it again.
+/// Whether a router can take over leadership. An unreachable one would force an election, and a stopping one would
+/// transfer it again.
 async fn can_take_over(router: &Router, successor: &RouterInfo) -> bool {
     let identity = router.dialers.cluster.identify(&successor.address).await;
     identity.is_ok_and(|it| !it.is_stopping && it.membership.is_some_and(|(_, node)| node == successor.node))
 }
 
-/// Transfers the leadership of `meta` and of every shard that this node leads to other voters, so that stopping it causes no wait for an
-/// election. Groups that are not transferred in time elect a new leader.
+/// Transfers the leadership of `meta` and of every shard that this node leads to other voters, so that stopping it
+/// causes no wait for an election. Groups that are not transferred in time elect a new leader.
 #[tracing::instrument(name = "hand over the shards", skip_all, fields(vesta.shards = router.active_shard_leaders().len()))]
 pub async fn transfer_all_leaderships(router: &Router) {
     router.set_stopping();
@@ -365,7 +372,8 @@ pub(crate) async fn transfer_shard_leadership(own_node: NodeId, shard_leader: &A
         shard_leader.state.group.status().voters.into_iter().filter(|voter| *voter != own_node).collect();
     successors.sort_by_key(|successor| shard_leader.state.group.time_since_reply(*successor).unwrap_or(Duration::MAX));
     for successor in successors {
-        // After a failed transfer, this router may have been elected again. Only the new term's leader can suspend its deliveries.
+        // After a failed transfer, this router may have been elected again. Only the new term's leader can suspend its
+        // deliveries.
         if shard_leader.state.group.status().term.0 != shard_leader.state.fence.term {
             return shard_leader.wait_until_forwarded().await;
         }
@@ -385,8 +393,8 @@ pub(crate) async fn transfer_shard_leadership(own_node: NodeId, shard_leader: &A
     }
 }
 
-/// Suspends the leader, and waits until connection managers have acked all of its deliveries. Managers refuse these deliveries once they
-/// know the next leader, and a refused delivery is lost if no sender is waiting to retransmit it.
+/// Suspends the leader, and waits until connection managers have acked all of its deliveries. Managers refuse these
+/// deliveries once they know the next leader, and a refused delivery is lost if no sender is waiting to retransmit it.
 async fn suspend_and_await_acks(shard_leader: &Arc<ShardLeader>) {
     shard_leader.set_transferring();
     set_leader_active(&shard_leader.router, shard_leader, false);

@@ -1,7 +1,7 @@
 //! A peer's [backlogs](crate::routing::backlog), and its users' positions in the rooms of this server.
 //!
-//! A room's position has one entry for each of the peer's occupants, because they join at different times. It is still stored as one value,
-//! and one read of the room's store serves all of them.
+//! A room's position has one entry for each of the peer's occupants, because they join at different times. It is still
+//! stored as one value, and one read of the room's store serves all of them.
 
 #[cfg(test)]
 mod tests;
@@ -181,7 +181,8 @@ impl PeerBacklogs {
         Some((source.clone(), range))
     }
 
-    /// Takes a source's stanzas that are held or in `page`, one for each recipient in turn, until they have about `limit` (count, bytes).
+    /// Takes a source's stanzas that are held or in `page`, one for each recipient in turn, until they have about
+    /// `limit` (count, bytes).
     pub(super) fn take(&mut self, source: &BareJid, page: Option<&Page>, limit: (usize, usize)) -> Vec<Arc<Envelope>> {
         let recipients = self.backlogs.get(source).into_iter().flat_map(BTreeMap::keys);
         let mut routes: Vec<Route> = recipients.map(|to| (source.clone(), to.clone())).collect();
@@ -230,7 +231,8 @@ impl PeerBacklogs {
         self.changed_rooms.extend(rooms);
     }
 
-    /// The changed rooms with their stored values: one line of id and JID for each occupant. `None` if there is no occupant.
+    /// The changed rooms with their stored values: one line of id and JID for each occupant. `None` if there is no
+    /// occupant.
     pub(super) fn take_changed_positions(&mut self) -> Vec<(BareJid, Option<Bytes>)> {
         let encode = |position: &RoomPosition| {
             let lines = position.by_occupant.iter().map(|(occupant, it)| format!("{} {occupant}\n", it.confirmed.0));

@@ -23,7 +23,8 @@ use crate::clock;
 use crate::routing::RoutedStanza;
 use crate::routing::backlog::{is_removal_from_room, is_room_traffic, is_stored_room_message};
 
-/// How long a sender waits until a manager has its unstored stanza. Until then, it would retransmit the stanza to a new leader.
+/// How long a sender waits until a manager has its unstored stanza. Until then, it would retransmit the stanza to a new
+/// leader.
 const HAND_OFF_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How long a client's ack waits for a peer that is behind, which slows that client.
 const ACK_DELAY_MAX: Duration = Duration::from_secs(5);
@@ -59,7 +60,8 @@ impl QueueTask {
         match stanza.kind {
             // A room has its own store, or is meant to store nothing.
             StanzaType::Message(MessageType::Groupchat) if self.is_from_service(stanza) => false,
-            // The error may report that the database is down. A component must get it before the answers to its later requests.
+            // The error may report that the database is down. A component must get it before the answers to its later
+            // requests.
             StanzaType::Message(MessageType::Error) if self.is_component() => false,
             // A node has no use for a bounce, and its subscriber would not learn of the gap.
             StanzaType::Message(MessageType::Headline) => {
@@ -135,7 +137,8 @@ impl QueueTask {
         }
         if !self.backlogs.has_position(route) {
             let id = StoredId(routed.stanza.stored_id());
-            // A room repeats its newest messages whenever it is loaded. One that the peer lacks would be recent, or have a position.
+            // A room repeats its newest messages whenever it is loaded. One that the peer lacks would be recent, or
+            // have a position.
             let is_old = id.arrival_time().0 + (POSITION_LIFETIME.as_millis() as u64) < clock::now().0;
             if is_old && routed.stanza.flags.has(Flags::MAYBE_DELIVERED) {
                 return routed.guard.mark_done();
@@ -240,8 +243,8 @@ impl QueueTask {
     }
 
     fn handle_store_error(&mut self, routed: RoutedStanza, error: StoreError) {
-        // An error cannot be bounced, and without it the remote sender would take its message for delivered (P1). The bounce of a
-        // notification or a removal would reach nobody.
+        // An error cannot be bounced, and without it the remote sender would take its message for delivered (P1). The
+        // bounce of a notification or a removal would reach nobody.
         let must_not_bounce = match routed.stanza.kind {
             StanzaType::Message(kind) => matches!(kind, MessageType::Error | MessageType::Headline),
             kind => kind == StanzaType::Presence(PresenceType::Unavailable),

@@ -1,5 +1,6 @@
-//! Finds a shard's stored queues. Each placeholder account stores its queue's address under a key that names the shard and the number of
-//! shards. Every new leader also reads the queues under outdated keys, and moves its own to the current key.
+//! Finds a shard's stored queues. Each placeholder account stores its queue's address under a key that names the shard
+//! and the number of shards. Every new leader also reads the queues under outdated keys, and moves its own to the
+//! current key.
 
 use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
@@ -18,7 +19,8 @@ fn shard_key(shard: ShardId, shard_count: u32) -> String {
     format!("{KEY_PREFIX}:{shard_count}:{}", shard.0)
 }
 
-/// The changes that leave a placeholder account with only the current key. Without `shard_count`, that is the unsharded key.
+/// The changes that leave a placeholder account with only the current key. Without `shard_count`, that is the unsharded
+/// key.
 pub(super) fn key_changes(queue_jid: &BareJid, shard_count: Option<u32>, stored_keys: Vec<String>) -> Vec<Change> {
     let key = shard_count.map_or(UNSHARDED_KEY.into(), |count| shard_key(shard_of(queue_jid.as_str(), count), count));
     let is_missing = !stored_keys.contains(&key);

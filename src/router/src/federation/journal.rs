@@ -1,5 +1,6 @@
-//! Stores the messages of a peer's outbound queue in the database. They are offline messages of a placeholder account, so they share the
-//! message store's batching and fencing. An entry's content is the message's id as 32 hexadecimal digits, and then the stanza.
+//! Stores the messages of a peer's outbound queue in the database. They are offline messages of a placeholder account,
+//! so they share the message store's batching and fencing. An entry's content is the message's id as 32 hexadecimal
+//! digits, and then the stanza.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +26,8 @@ use crate::routing::RoutedStanza;
 const RECENT_IDS_TO_LOAD: u32 = 8_192;
 const PAGE_SIZE: u32 = 256;
 
-/// A completed write. `position` is `None` for a duplicate, which stored nothing and only waited for the write of its first copy.
+/// A completed write. `position` is `None` for a duplicate, which stored nothing and only waited for the write of its
+/// first copy.
 pub(super) struct CompletedWrite {
     pub(super) routed_stanza: RoutedStanza,
     pub(super) id: u128,
@@ -42,7 +44,8 @@ pub(super) struct Journal {
     last_id: StoredId,
     /// The entries after this id have not been read into the in-memory window. `None` if all entries have been read.
     unread_after: Option<StoredId>,
-    /// Receives completed writes. The channel is unbounded, because the store's own queue limits the number of writes in flight.
+    /// Receives completed writes. The channel is unbounded, because the store's own queue limits the number of writes
+    /// in flight.
     completions: mpsc::UnboundedSender<Box<CompletedWrite>>,
     pub(super) pending_writes: usize,
     pub(super) message_count: u64,
@@ -130,7 +133,8 @@ impl Journal {
         Ok(())
     }
 
-    /// Computes how much of the queue is taken by the messages that an earlier leader stored. Stops reading at the queue's byte limit.
+    /// Computes how much of the queue is taken by the messages that an earlier leader stored. Stops reading at the
+    /// queue's byte limit.
     async fn read_usage(&self) -> Result<QueueUsage, StoreError> {
         let limit = self.leader.peer_queues().router.engine().limits().peer_queue_bytes_max;
         let mut usage = QueueUsage::default();
@@ -152,8 +156,8 @@ impl Journal {
         self.leader.peer_queues().router.store.log_page(&self.placeholder_account, &query).await
     }
 
-    /// Loads the queue's state, and creates the placeholder account under which its messages are stored. Must succeed before
-    /// [`Journal::append`] is called.
+    /// Loads the queue's state, and creates the placeholder account under which its messages are stored. Must succeed
+    /// before [`Journal::append`] is called.
     pub(super) async fn load_and_create_account(&mut self) -> Result<(), StoreError> {
         self.load().await?;
         if !self.is_account_created {
@@ -234,7 +238,8 @@ impl Journal {
         );
     }
 
-    /// Reads the next stored messages into the in-memory send window, as far as they fit. Returns whether there were any.
+    /// Reads the next stored messages into the in-memory send window, as far as they fit. Returns whether there were
+    /// any.
     pub(super) async fn fill_window(&mut self, window: &mut SendWindow) -> Result<bool, StoreError> {
         self.load().await?;
         if !window.has_capacity() {

@@ -1,4 +1,5 @@
-//! Computes dialback keys (XEP-0185) and component handshakes (XEP-0114), which prove knowledge of a secret on a peer's stream.
+//! Computes dialback keys (XEP-0185) and component handshakes (XEP-0114), which prove knowledge of a secret on a peer's
+//! stream.
 //!
 //! Routers compute both, so that connection managers need neither secret.
 
@@ -9,7 +10,8 @@ use vesta_xmpp::sasl::Hash;
 
 use crate::routing::RouterCore;
 
-/// Returns the handshake (XEP-0114) for a component's queue, or the dialback key for a server's queue. Empty for an unknown component.
+/// Returns the handshake (XEP-0114) for a component's queue, or the dialback key for a server's queue. Empty for an
+/// unknown component.
 pub(super) async fn stream_authentication_key(
     router: &RouterCore,
     queue_jid: &BareJid,

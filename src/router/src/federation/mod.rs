@@ -1,5 +1,5 @@
-//! A shard leader's outbound queues to other servers and components. Each [queue](vesta_wire::peers) has its own task, so that no peer
-//! delays another.
+//! A shard leader's outbound queues to other servers and components. Each [queue](vesta_wire::peers) has its own task,
+//! so that no peer delays another.
 //!
 //! | file | subject |
 //! |---|---|
@@ -50,11 +50,12 @@ use self::task::Event;
 use crate::routing::managers::ManagerHandle;
 use crate::routing::{RoutedStanza, RouterCore, account_overloaded_error};
 
-/// A batch of stanzas received from another server or a component, each with the ingress id that identifies its retransmissions.
+/// A batch of stanzas received from another server or a component, each with the ingress id that identifies its
+/// retransmissions.
 pub type Batch = Vec<(IngressId, Arc<Envelope>)>;
 
-/// The limit on outbound peer queues per shard (P7). `per_party_max` is the limit for one sender, and for all subdomains of one domain
-/// together.
+/// The limit on outbound peer queues per shard (P7). `per_party_max` is the limit for one sender, and for all
+/// subdomains of one domain together.
 const QUEUE_BUDGET: Budget = Budget { capacity: 4_096, per_party_max: 512 };
 /// Capacity of the event channel of one queue's task.
 const PENDING_EVENTS_MAX: usize = 16_384;
@@ -114,7 +115,8 @@ pub trait PeerQueueLeader: Send + Sync {
     fn await_earlier_writes(&self) -> BoxFuture<'_, Result<(), StoreError>>;
     /// Reads a room's stored messages.
     fn read_page(self: Arc<Self>, room: &BareJid, range: IdRange) -> BoxFuture<'_, Result<Page, StoreError>>;
-    /// Submits a stanza to its queue again after a delay, or forwards it to the next leader if this leadership ends first.
+    /// Submits a stanza to its queue again after a delay, or forwards it to the next leader if this leadership ends
+    /// first.
     fn retry_later(self: Arc<Self>, queue_jid: &BareJid, routed: RoutedStanza);
     /// Forwards a stanza to the next leader, because this leadership has ended.
     fn forward_to_next_leader(&self, routed: RoutedStanza);
@@ -164,8 +166,8 @@ impl PeerQueues {
         statuses.into_iter().filter(|(_, status)| !status.state.is_empty()).collect()
     }
 
-    /// Takes the per-sender and per-domain permits for a new queue. Queues that belong to components, that an administrator opens, or that
-    /// are recovered from an earlier leader count against no sender or domain.
+    /// Takes the per-sender and per-domain permits for a new queue. Queues that belong to components, that an
+    /// administrator opens, or that are recovered from an earlier leader count against no sender or domain.
     fn try_take_permits(&self, queue_jid: &BareJid, event: &Event) -> Option<[Permit<String>; 2]> {
         let counts_against_quota = queue_jid.local().is_some() && !matches!(event, Event::Dial | Event::Wake);
         let sender = if let Event::Stanza(routed) = event { routed.stanza.from.as_ref() } else { None };
@@ -200,7 +202,8 @@ impl dyn PeerQueueLeader {
         }
     }
 
-    /// Handles an event that no task accepted: forwards or bounces a stanza, redirects a poll, and drops any other event.
+    /// Handles an event that no task accepted: forwards or bounces a stanza, redirects a poll, and drops any other
+    /// event.
     fn reject_event(&self, event: Event) {
         match event {
             Event::Stanza(routed) if self.peer_queues().leadership_ended.is_cancelled() => {
@@ -222,8 +225,8 @@ impl dyn PeerQueueLeader {
     }
 
     pub fn send(self: &Arc<Self>, queue_jid: &BareJid, routed: RoutedStanza) {
-        // Refuse the stanza while any router runs a release without peer queues: that router would discard the queue if it became the
-        // leader.
+        // Refuse the stanza while any router runs a release without peer queues: that router would discard the queue if
+        // it became the leader.
         if self.peer_queues().router.feature_level() < levels::PEER_CALLS {
             return self.peer_queues().router.fail_stanza(routed, &Condition::RemoteServerNotFound.into());
         }

@@ -1,7 +1,8 @@
 //! Stores a peer's positions in this server's rooms, and delivers its backlogs.
 //!
-//! A position is saved at most once a second. The next leader continues from there, and the stream's manager skips the messages that it has
-//! written since. A position that is not used for some minutes is deleted, so that those of vanished occupants do not pile up.
+//! A position is saved at most once a second. The next leader continues from there, and the stream's manager skips the
+//! messages that it has written since. A position that is not used for some minutes is deleted, so that those of
+//! vanished occupants do not pile up.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -64,7 +65,8 @@ impl StoredPositions {
         self.new_rooms.insert(room.clone());
     }
 
-    /// Makes a stanza's sender wait until the room's new positions are saved, so that it would retransmit the stanza to the next leader.
+    /// Makes a stanza's sender wait until the room's new positions are saved, so that it would retransmit the stanza to
+    /// the next leader.
     pub(super) fn hold_while_new(&mut self, (room, _): &Route, guard: &AckGuard) {
         if guard.is_awaited() && self.new_rooms.contains(room) {
             self.waiting.push(guard.clone());
@@ -100,7 +102,8 @@ impl QueueTask {
         Ok(())
     }
 
-    /// Probes the rooms for the occupants that lack stored messages. A room answers with its newest one, if they are still its occupants.
+    /// Probes the rooms for the occupants that lack stored messages. A room answers with its newest one, if they are
+    /// still its occupants.
     async fn check_restored_rooms(&mut self) -> Result<(), StoreError> {
         let query = StoredQuery {
             view: View::Archived,

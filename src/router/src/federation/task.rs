@@ -1,5 +1,5 @@
-//! The task of one peer's outbound queue. It sends batches to polling streams, asks a connection manager to connect when there is no
-//! stream, and bounces undeliverable stanzas.
+//! The task of one peer's outbound queue. It sends batches to polling streams, asks a connection manager to connect
+//! when there is no stream, and bounces undeliverable stanzas.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -27,7 +27,8 @@ use crate::routing::backlog::is_removal_from_room;
 use crate::routing::managers::ManagerHandle;
 use crate::routing::{RoutedStanza, RouterCore};
 
-/// How long a manager's poll waits for stanzas. The wait is shorter while acks are outstanding, because the next poll carries them.
+/// How long a manager's poll waits for stanzas. The wait is shorter while acks are outstanding, because the next poll
+/// carries them.
 const POLL_TIMEOUT: Duration = Duration::from_secs(20);
 const TICK_INTERVAL: Duration = Duration::from_millis(250);
 /// A stream that has not polled for this long, or an attempt to connect that takes this long, is abandoned.
@@ -35,13 +36,15 @@ const STREAM_TIMEOUT: Duration = Duration::from_secs(100);
 /// The longest delay between attempts to connect. New traffic shortens the delay to `RETRY_DELAY_MAX_WITH_TRAFFIC`.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(120);
 const RETRY_DELAY_MAX_WITH_TRAFFIC: Duration = Duration::from_secs(2);
-/// How long a new leader waits for the poll of an existing stream. Only that stream's manager knows which stanzas it has written.
+/// How long a new leader waits for the poll of an existing stream. Only that stream's manager knows which stanzas it
+/// has written.
 const INHERITED_STREAM_GRACE: Duration = Duration::from_secs(1);
 /// The same if the database shows that the queue was in use.
 const INHERITED_QUEUE_GRACE: Duration = Duration::from_secs(5);
 /// How long a component's instances have to reconnect, after the last one was lost or the leader has changed.
 const COMPONENT_GRACE: Duration = Duration::from_secs(5);
-/// How long attempts to connect must have failed before the stanzas that are not stored bounce. It covers a restart of the peer.
+/// How long attempts to connect must have failed before the stanzas that are not stored bounce. It covers a restart of
+/// the peer.
 const OUTAGE_GRACE: Duration = Duration::from_secs(10);
 const COMPONENT_INSTANCES_MAX: usize = 256;
 /// How long a stanza that is queued only in memory may wait for a stream before it is bounced.
@@ -277,11 +280,11 @@ impl QueueTask {
                 stream.pending_poll = Some(caller);
                 return;
             }
-            // The stream has ended, or a reply to one of its polls was lost. In the second case the stream gets a new lease on the queue,
-            // and its unacknowledged stanzas are sent again.
+            // The stream has ended, or a reply to one of its polls was lost. In the second case the stream gets a new
+            // lease on the queue, and its unacknowledged stanzas are sent again.
             let largest = self.drop_stream(at);
-            // RFC 6120 §13.12: every server accepts stanzas of 10,000 bytes. If the peer has ended the stream over a larger stanza, sending
-            // that stanza again would end each new stream too.
+            // RFC 6120 §13.12: every server accepts stanzas of 10,000 bytes. If the peer has ended the stream over a
+            // larger stanza, sending that stanza again would end each new stream too.
             if let Some(oversized) = largest.filter(|it| poll.is_rejected && it.stanza.estimated_size() > 10_000) {
                 self.remove_matching(|item| Arc::ptr_eq(&item.queued_stanza.stanza, &oversized.stanza));
                 self.router().metrics.peers.count_stanzas("bounced", 1);
@@ -386,7 +389,8 @@ impl QueueTask {
         }
     }
 
-    /// Bounces a stanza that was only in memory. An occupant's removal is kept instead, because the room has forgotten that occupant.
+    /// Bounces a stanza that was only in memory. An occupant's removal is kept instead, because the room has forgotten
+    /// that occupant.
     pub(super) fn bounce_stanza(&mut self, stanza: &Arc<Envelope>, error: &StanzaError) {
         if self.should_store(stanza) && is_removal_from_room(stanza) {
             self.to_store.push(stanza.clone());
@@ -420,8 +424,8 @@ impl QueueTask {
             tracing::debug!(queue = %self.queue_jid, %error, "cannot read a peer's backlog; retrying");
         }
         self.save_positions(now).await;
-        // Rendezvous hashing keeps a sender's stanzas going to the same instance of a component while other instances connect and
-        // disconnect.
+        // Rendezvous hashing keeps a sender's stanzas going to the same instance of a component while other instances
+        // connect and disconnect.
         let ids: Vec<_> = self.streams.iter().map(|stream| stream.id).collect();
         let chosen = |queued: &QueuedStanza| {
             let sender = queued.stanza.from.as_ref().map_or("", |from| from.bare_str());
@@ -490,8 +494,8 @@ impl QueueTask {
         }
         let mut managers = self.router().managers.links();
         managers.retain(|manager| manager.protocol_version >= levels::PEER_CALLS && !manager.is_closed());
-        // Count the connection attempt against the quota of any one sender with queued stanzas. If none has quota left, the next tick
-        // retries.
+        // Count the connection attempt against the quota of any one sender with queued stanzas. If none has quota left,
+        // the next tick retries.
         let senders = self.journal.usage.senders().chain(self.window.unstored_usage.senders()).cloned().map(Some);
         let mut quota_keys = self.wants_dial.then_some(None).into_iter().chain(senders).peekable();
         let permit = match quota_keys.peek() {

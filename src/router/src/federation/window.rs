@@ -18,7 +18,8 @@ const STORED_STANZAS_AND_BYTES_MAX: (usize, usize) = (4_096, 2 << 20);
 const UNSTORED_SIZE_MAX: QueueSize = QueueSize { stanza_count: 32_768, bytes: 16 << 20 };
 /// The bytes of unstored stanzas from which the peer is behind.
 const WINDOW_BYTES: usize = 2 << 20;
-/// The size at which a batch ends. A peer acknowledges whole batches, so a slow one needs small ones to show its progress.
+/// The size at which a batch ends. A peer acknowledges whole batches, so a slow one needs small ones to show its
+/// progress.
 const BATCH_BYTES: usize = 48 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -24,7 +24,8 @@ pub trait InspectionHandler: Send + Sync {
     /// Answers a connection manager's periodic report. It runs on the link's task, so it must be fast.
     fn handle_manager_report(&self, manager: &str, report: &[u8]) -> Bytes;
 
-    /// Answers a request for the [account pages](vesta_wire::pages). `None` makes the connection manager ask another router.
+    /// Answers a request for the [account pages](vesta_wire::pages). `None` makes the connection manager ask another
+    /// router.
     async fn handle_page_request(self: Arc<Self>, _request: Bytes) -> Option<Bytes> {
         None
     }
@@ -51,7 +52,8 @@ impl Inspection {
         self.handler.get()?.upgrade()
     }
 
-    /// Names the account of `vesta probe`. Its logins and messages do not count as usage, and its logins emit no events.
+    /// Names the account of `vesta probe`. Its logins and messages do not count as usage, and its logins emit no
+    /// events.
     pub fn set_probe_account(&self, account: BareJid) {
         self.probe_account.store(Some(Arc::new(account)));
     }

@@ -1,4 +1,5 @@
-//! Records the stanzas of single accounts for a limited time. Only their structure is kept: no text, and no attribute of a payload.
+//! Records the stanzas of single accounts for a limited time. Only their structure is kept: no text, and no attribute
+//! of a payload.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -318,7 +318,8 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
     }
 }
 
-/// Answers a request for the account pages in a task. The handler limits the requests in progress. A probe needs no answer.
+/// Answers a request for the account pages in a task. The handler limits the requests in progress. A probe needs no
+/// answer.
 fn serve_page(router: &Router, handle: &Arc<ManagerHandle>, request: Relay) {
     if request.kind != RelayKind::Request {
         return;
@@ -335,8 +336,8 @@ fn serve_page(router: &Router, handle: &Arc<ManagerHandle>, request: Relay) {
     });
 }
 
-/// Returns the leader of the account's shard if it is on this router. Otherwise, redirects the manager. So does a draining shard,
-/// and the manager repeats the request until the new shards have started.
+/// Returns the leader of the account's shard if it is on this router. Otherwise, redirects the manager. So does a
+/// draining shard, and the manager repeats the request until the new shards have started.
 fn leader_or_redirect(
     router: &Arc<Router>,
     handle: &ManagerHandle,
@@ -351,8 +352,8 @@ fn leader_or_redirect(
     leader
 }
 
-/// Handles a session's inbound frame. A frame for another leader or for an unknown session is not acknowledged, and the connection manager
-/// retransmits it or ends the session.
+/// Handles a session's inbound frame. A frame for another leader or for an unknown session is not acknowledged, and the
+/// connection manager retransmits it or ends the session.
 fn handle_inbound(
     router: &Arc<Router>,
     handle: &Arc<ManagerHandle>,
@@ -380,8 +381,8 @@ fn handle_inbound(
         // A resumption is in progress. If it fails, the session is detached.
         return handle_detached(router, session, epoch);
     }
-    // The frame that ends a session has sequence number 1 if the connection manager never learned of the session, or has dropped it for
-    // hibernation.
+    // The frame that ends a session has sequence number 1 if the connection manager never learned of the session, or
+    // has dropped it for hibernation.
     let is_unknown_to_manager = is_unregistered_end && sequence == Sequence(1) && !leader.delivery.is_hibernating(key);
     if !matches!(arrival, Some(FrameArrival::Next | FrameArrival::NextMaybeProcessed)) && !is_unknown_to_manager {
         return;
@@ -409,7 +410,8 @@ fn handle_announce(
     let not_leader = || answer(AnnounceOutcome::NotLeader(router.leader(session.shard)));
     let Some(leader) = router.active_shard_leader(session.shard) else { return not_leader() };
     match term.cmp(&leader.state.term()) {
-        // The announcement is for an earlier term. The connection manager announces the session again when it learns of the current one.
+        // The announcement is for an earlier term. The connection manager announces the session again when it learns of
+        // the current one.
         Ordering::Less => return,
         Ordering::Greater => return not_leader(),
         Ordering::Equal => {}

@@ -1,5 +1,5 @@
-//! The task that sends the stanzas in the per-shard queues ([`Lanes`]) to their shards' leaders. Refused and lost stanzas are retransmitted
-//! in order, and bounced after a timeout.
+//! The task that sends the stanzas in the per-shard queues ([`Lanes`]) to their shards' leaders. Refused and lost
+//! stanzas are retransmitted in order, and bounced after a timeout.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -29,7 +29,8 @@ const TICK_INTERVAL: Duration = Duration::from_millis(250);
 /// How many ticks a new link spends at most in [`wait_for_known_leadership`].
 const LEADERSHIP_WAIT_TICKS: u32 = 4;
 
-/// The size of the recipients' addresses from which a frame takes no further part. It keeps a frame within a gRPC message.
+/// The size of the recipients' addresses from which a frame takes no further part. It keeps a frame within a gRPC
+/// message.
 const FRAME_RECIPIENT_BYTES_MAX: usize = 4 << 20;
 
 enum Event {
@@ -157,7 +158,8 @@ impl Forwarder {
         self.lanes.shards().filter(move |shard| slot.covers(*shard))
     }
 
-    /// Sends the ready lanes' items in the order in which they were queued, so that the parts of a broadcast are consecutive.
+    /// Sends the ready lanes' items in the order in which they were queued, so that the parts of a broadcast are
+    /// consecutive.
     fn flush(&mut self) {
         let ReadyLanes { mut shards, last_push_number } = self.lanes.take_ready(self.slot);
         shards.append(&mut self.waiting_for_link);
@@ -214,8 +216,8 @@ impl Forwarder {
         })
     }
 
-    /// The node to send a shard's stanzas to: its leader, or one of its voters if the leader is unknown and there is no local replica. A
-    /// voter replies with the leader.
+    /// The node to send a shard's stanzas to: its leader, or one of its voters if the leader is unknown and there is no
+    /// local replica. A voter replies with the leader.
     fn leader(&self, shard: ShardId) -> Option<NodeId> {
         let own = self.router.node_id();
         if let Some(known) = self.router.leader(shard).node {
@@ -291,7 +293,8 @@ impl Forwarder {
         self.peers.get_mut(&node)?.in_flight.remove(&number)
     }
 
-    /// Removes an answered frame from its shard's forwarding queue once the reply is final, and wakes that queue if it has more stanzas.
+    /// Removes an answered frame from its shard's forwarding queue once the reply is final, and wakes that queue if it
+    /// has more stanzas.
     fn complete_frame(&mut self, node: NodeId, number: u64) -> Option<QueuedForward> {
         let shard = self.take_in_flight(node, number)?;
         self.last_progress_at.extend(self.peers.get(&node).and_then(|it| Some((shard, it.last_reply_at?))));
@@ -382,8 +385,8 @@ async fn read_replies(node: NodeId, receiver: &mut mpsc::Receiver<FromOwner>, ev
     }
 }
 
-/// Waits briefly until this router, after a partition, knows whether it still leads its shards. If it was deposed, some of its queued
-/// stanzas are stale.
+/// Waits briefly until this router, after a partition, knows whether it still leads its shards. If it was deposed, some
+/// of its queued stanzas are stale.
 async fn wait_for_known_leadership(router: &Router) {
     for _ in 0..LEADERSHIP_WAIT_TICKS {
         if !router.all_shard_leaders().iter().any(|local_leader| local_leader.may_be_deposed()) {

@@ -117,8 +117,8 @@ fn handle_frame(router: &Arc<Router>, replies: &Arc<ForwardReplies>, node: NodeI
     }
 }
 
-/// Infers a shard's leader from a broadcast: a router that broadcasts presence from a service entity, such as a room, leads that entity's
-/// shard. Broadcasts from earlier leaders then count as stale.
+/// Infers a shard's leader from a broadcast: a router that broadcasts presence from a service entity, such as a room,
+/// leads that entity's shard. Broadcasts from earlier leaders then count as stale.
 fn learn_leader(router: &Router, node: NodeId, stanza: &Envelope, term: Term) {
     let StanzaType::Presence(_) = stanza.kind else { return };
     let Some(sender) = &stanza.from else { return };

@@ -1,7 +1,7 @@
 //! Addresses that restarted routers have announced and that `meta` has not committed yet.
 //!
-//! `meta` can commit a new address only with a quorum. If most routers change their addresses at once, they need the announced
-//! addresses to form that quorum.
+//! `meta` can commit a new address only with a quorum. If most routers change their addresses at once, they need the
+//! announced addresses to form that quorum.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -54,7 +54,8 @@ struct PlacementMessage {
     generation: u64,
     #[prost(uint64, repeated, tag = "5")]
     superseded_targets: Vec<u64>,
-    // The shard's Raft groups from before quorum recovery. Routers that decode this field as a single value read the last group.
+    // The shard's Raft groups from before quorum recovery. Routers that decode this field as a single value read the
+    // last group.
     #[prost(uint32, repeated, packed = "false", tag = "6")]
     earlier_groups: Vec<u32>,
 }

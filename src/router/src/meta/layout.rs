@@ -35,8 +35,8 @@ pub struct Resharding {
 pub enum Phase {
     /// The old shards store their sessions' unacked messages and end the sessions.
     Draining,
-    /// The old shards' fences are raised to this generation. It is committed first, so that a deposed leader of `meta` cannot choose
-    /// a higher one and fence the new shards.
+    /// The old shards' fences are raised to this generation. It is committed first, so that a deposed leader of `meta`
+    /// cannot choose a higher one and fence the new shards.
     Fencing(u64),
     /// The new shards elect their leaders.
     Starting,
@@ -58,7 +58,8 @@ impl Phase {
 pub enum LayoutCommand {
     /// Begins a change to this number of shards.
     Begin(u32),
-    /// Records that all routers are configured with this number of shards. Begins a change if they agreed on another number before.
+    /// Records that all routers are configured with this number of shards. Begins a change if they agreed on another
+    /// number before.
     Configure(u32),
     /// Discards the records that an interrupted attempt has added.
     ClearRecords,

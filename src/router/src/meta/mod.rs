@@ -1,4 +1,5 @@
-//! Raft group 0, `meta`, which records the cluster's members and the routers that hold each shard. [`crate::cluster`] acts on it.
+//! Raft group 0, `meta`, which records the cluster's members and the routers that hold each shard. [`crate::cluster`]
+//! acts on it.
 //!
 //! | file | subject |
 //! |---|---|

@@ -1,15 +1,16 @@
-//! Plans which routers should hold and lead each shard, and the next few steps toward that placement. The planner is pure: the caller
-//! plans again when a step completes or the cluster changes.
+//! Plans which routers should hold and lead each shard, and the next few steps toward that placement. The planner is
+//! pure: the caller plans again when a step completes or the cluster changes.
 //!
-//! A shard's voters are three routers, or all routers if there are fewer. The criteria, in order, are: routers that are not leaving, as
-//! many zones as possible, and an even load. Well-placed shards are not moved, so adding or removing a router moves only the replicas that
-//! it gains or loses.
+//! A shard's voters are three routers, or all routers if there are fewer. The criteria, in order, are: routers that are
+//! not leaving, as many zones as possible, and an even load. Well-placed shards are not moved, so adding or removing a
+//! router moves only the replicas that it gains or loses.
 //!
-//! No step removes a voter before its successor has a vote, and every step needs a quorum of live voters both before and after it. Each
-//! step improves one measure (missing voters, voters on leaving routers, voters that share a zone, the sum of squares of the loads), so
-//! planning terminates.
+//! No step removes a voter before its successor has a vote, and every step needs a quorum of live voters both before
+//! and after it. Each step improves one measure (missing voters, voters on leaving routers, voters that share a zone,
+//! the sum of squares of the loads), so planning terminates.
 //!
-//! The planner swaps one voter at a time instead of hashing, which would give some routers 50 % more shards than others.
+//! The planner swaps one voter at a time instead of hashing, which would give some routers 50 % more shards than
+//! others.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -113,7 +114,8 @@ pub fn initial_voters(members: Vec<Member>, count: u32) -> Vec<Vec<NodeId>> {
     (0..count).map(ShardId).map(place).collect()
 }
 
-/// Chooses the voters of `meta`: five routers, three if there are four, or all if there are fewer. Reachable current voters are preferred.
+/// Chooses the voters of `meta`: five routers, three if there are four, or all if there are fewer. Reachable current
+/// voters are preferred.
 pub fn meta_voters(members: &[Member], voters: &[NodeId]) -> Vec<NodeId> {
     const VOTERS_MAX: usize = 5;
     let staying = || members.iter().filter(|member| !member.is_leaving);
@@ -145,7 +147,8 @@ struct Planner<'a> {
     replica_counts: BTreeMap<NodeId, usize>,
     /// How many running and planned steps each router takes part in.
     step_counts: BTreeMap<NodeId, usize>,
-    /// Whether the next move must wait for a busy router. Later moves wait too, so that the limit does not affect the placement.
+    /// Whether the next move must wait for a busy router. Later moves wait too, so that the limit does not affect the
+    /// placement.
     is_blocked: bool,
     steps: Vec<Step>,
 }
@@ -331,8 +334,8 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// Transfers leaderships from the routers that lead the most shards to those that lead the fewest, through intermediate routers if
-    /// they share no shard.
+    /// Transfers leaderships from the routers that lead the most shards to those that lead the fewest, through
+    /// intermediate routers if they share no shard.
     fn balance_leaders(&mut self) {
         let may_lead = |node: &NodeId| self.is_reachable(*node) && self.is_staying(*node);
         let mut leaders: Vec<NodeId> =
@@ -356,8 +359,8 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// The shortest chain of handovers from a router that leads the most shards to one that leads at least two fewer. The last
-    /// handover goes to the router that leads the fewest, so that it need not pass the leadership on later.
+    /// The shortest chain of handovers from a router that leads the most shards to one that leads at least two fewer.
+    /// The last handover goes to the router that leads the fewest, so that it need not pass the leadership on later.
     fn handover_chain(&self, leaders: &[NodeId]) -> Option<Vec<(ShardId, NodeId)>> {
         let mut leadership_counts: BTreeMap<_, _> = self.candidates(&[]).map(|node| (node, 0)).collect();
         leaders.iter().for_each(|node| *leadership_counts.entry(*node).or_default() += 1);
@@ -396,8 +399,8 @@ impl<'a> Planner<'a> {
 type SwapGain = (isize, isize, bool, u64);
 
 impl ShardReplicas {
-    /// The routers that do the work of a move: the leader, which sends the state, and the new voters. Any voter stands in for an unknown
-    /// leader.
+    /// The routers that do the work of a move: the leader, which sends the state, and the new voters. Any voter stands
+    /// in for an unknown leader.
     fn routers_in_move(&self, target_voters: &[NodeId]) -> Vec<NodeId> {
         let sender = self.leader.or(self.voters.first().copied());
         let receivers =
@@ -424,7 +427,8 @@ fn same_voters(one: &[NodeId], other: &[NodeId]) -> bool {
     one.len() == other.len() && one.iter().all(|node| other.contains(node))
 }
 
-/// FNV-1a over shard and name, then a finalising mix so that neighbouring shards differ in all bits (rendezvous hashing).
+/// FNV-1a over shard and name, then a finalising mix so that neighbouring shards differ in all bits (rendezvous
+/// hashing).
 fn rendezvous_score(shard: ShardId, name: &str) -> u64 {
     let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
     for byte in shard.0.to_be_bytes().into_iter().chain(name.bytes()) {

@@ -42,16 +42,19 @@ pub enum MemberStatus {
 pub struct Placement {
     /// The shard's Raft group. Each quorum recovery creates a new one.
     pub group: GroupId,
-    /// A number that rises with each new group. Terms restart in a new group, so the shard's writes are fenced by (generation, term).
+    /// A number that rises with each new group. Terms restart in a new group, so the shard's writes are fenced by
+    /// (generation, term).
     pub generation: u64,
     /// The shard's voters, as last reported to `meta`.
     pub voters: Vec<NodeId>,
     /// The shard's target voters. Empty unless a move is in progress.
     pub target_voters: Vec<NodeId>,
-    /// The target voters of moves that a later move has replaced. They may already be voters and be needed for a quorum.
+    /// The target voters of moves that a later move has replaced. They may already be voters and be needed for a
+    /// quorum.
     pub superseded_targets: Vec<NodeId>,
-    /// The shard's groups from before quorum recovery, oldest first, limited to those that the recovering router had a replica of. The
-    /// current group starts from the surviving state of the newest one that was initialized. Cleared as soon as the voters change.
+    /// The shard's groups from before quorum recovery, oldest first, limited to those that the recovering router had a
+    /// replica of. The current group starts from the surviving state of the newest one that was initialized. Cleared as
+    /// soon as the voters change.
     pub earlier_groups: Vec<GroupId>,
 }
 
@@ -127,8 +130,8 @@ pub enum MetaOutcome {
     NameTaken(NodeId),
     /// The cluster has reached its size limit.
     ClusterFull,
-    /// The router's protocol version is below this feature level (the oldest version in the cluster), so the router could not read the
-    /// replicated data.
+    /// The router's protocol version is below this feature level (the oldest version in the cluster), so the router
+    /// could not read the replicated data.
     VersionTooOld(u32),
     /// The command is not allowed in the current state.
     Refused,
@@ -138,11 +141,13 @@ pub enum MetaOutcome {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetaState {
     pub(super) cluster: Option<ClusterId>,
-    /// The generation in which the cluster was bootstrapped. 0 if the state was written by a release without this field.
+    /// The generation in which the cluster was bootstrapped. 0 if the state was written by a release without this
+    /// field.
     pub(super) bootstrap_generation: u64,
     pub(super) routers: BTreeMap<NodeId, RouterEntry>,
     pub(super) placement: Vec<Placement>,
-    /// The last node id assigned. Ids only grow, so an id up to this one that is missing from `routers` belongs to a removed router.
+    /// The last node id assigned. Ids only grow, so an id up to this one that is missing from `routers` belongs to a
+    /// removed router.
     pub(super) last_node_id: u64,
     /// The last group id assigned.
     pub(super) last_group_id: u32,
@@ -223,8 +228,8 @@ impl MetaState {
         let group = GroupId(self.last_group_id + 1);
         let outcome = self.update_placement(shard, |placement| {
             let mut earlier_groups = if placement.voters == [recovering_node] {
-                // Keep the earlier groups, because the recovering router may not have initialized the group of its previous
-                // recovery yet.
+                // Keep the earlier groups, because the recovering router may not have initialized the group of its
+                // previous recovery yet.
                 std::mem::take(&mut placement.earlier_groups)
             } else {
                 Vec::new()
@@ -328,8 +333,8 @@ impl MetaState {
         self.cluster
     }
 
-    /// The generation in which the cluster was bootstrapped, or its shards were last reset. A shard stays in that generation until a quorum
-    /// recovery or a resharding gives it a new Raft group.
+    /// The generation in which the cluster was bootstrapped, or its shards were last reset. A shard stays in that
+    /// generation until a quorum recovery or a resharding gives it a new Raft group.
     pub fn bootstrap_generation(&self) -> u64 {
         match self.bootstrap_generation {
             0 => self.placement.iter().map(|placement| placement.generation).min().unwrap_or(0),
@@ -362,8 +367,8 @@ impl MetaState {
         (0..).map(ShardId).zip(&self.placement)
     }
 
-    /// The feature level: the highest version that every router supports, so logs and snapshots may use its features. It rises when the
-    /// last router is upgraded and never falls. Older routers are then refused.
+    /// The feature level: the highest version that every router supports, so logs and snapshots may use its features.
+    /// It rises when the last router is upgraded and never falls. Older routers are then refused.
     pub fn feature_level(&self) -> u32 {
         self.feature_level
     }
@@ -398,15 +403,16 @@ impl MetaState {
         self.placement.iter().any(|placement| placement.replica_nodes().any(|holder| holder == node))
     }
 
-    /// Whether a router remains a member: it is not being decommissioned, was not replaced, and is within the size limit.
+    /// Whether a router remains a member: it is not being decommissioned, was not replaced, and is within the size
+    /// limit.
     pub fn is_staying(&self, node: NodeId) -> bool {
         self.non_leaving_routers()
             .take(self.desired_router_count.map_or(usize::MAX, |size| size as usize))
             .any(|entry| entry.info.node == node)
     }
 
-    /// The routers that are neither being decommissioned nor replaced, by ordinal. Those beyond the size limit come last, like the last
-    /// pods of a StatefulSet.
+    /// The routers that are neither being decommissioned nor replaced, by ordinal. Those beyond the size limit come
+    /// last, like the last pods of a StatefulSet.
     fn non_leaving_routers(&self) -> impl Iterator<Item = &RouterEntry> {
         let mut staying: Vec<_> = self.router_entries().filter(|entry| entry.status == MemberStatus::Staying).collect();
         staying.sort_by_key(|entry| (statefulset_ordinal(&entry.info.name), entry.info.node));
@@ -565,8 +571,8 @@ pub(super) mod tests {
         assert_eq!(earlier_groups(&state), []);
     }
 
-    /// A recovering router may not have initialized a shard's new Raft group yet when another quorum recovery tells it to start the next
-    /// (P4).
+    /// A recovering router may not have initialized a shard's new Raft group yet when another quorum recovery tells it
+    /// to start the next (P4).
     #[test]
     fn repeated_quorum_recovery_remembers_every_group_that_may_hold_state() {
         let mut state = bootstrapped_state();

@@ -48,13 +48,13 @@ label_set! {
     }
 }
 
-/// Counts the copies of broadcast messages sent on one link. Consecutive frames with the same message count once, because the link
-/// transmits it once.
+/// Counts the copies of broadcast messages sent on one link. Consecutive frames with the same message count once,
+/// because the link transmits it once.
 #[derive(Debug, Default)]
 pub struct BroadcastCopyCounter {
     count: Counter,
-    /// A fingerprint of the last broadcast message: its memory address XOR its id in the message store, because a memory address alone may
-    /// be reused.
+    /// A fingerprint of the last broadcast message: its memory address XOR its id in the message store, because a
+    /// memory address alone may be reused.
     last_fingerprint: AtomicU64,
 }
 
@@ -236,7 +236,8 @@ impl RouterMetrics {
         queues::ACCOUNT_QUEUE.record_overflow();
     }
 
-    /// Records whether all acknowledged data survives a failure: a database `crash`, or a `failover` after the loss of its machine.
+    /// Records whether all acknowledged data survives a failure: a database `crash`, or a `failover` after the loss of
+    /// its machine.
     pub fn set_database_durability(&self, loss: &'static str, survives: bool) {
         self.database_durable.get_or_create(&[("loss", loss)]).set(survives.into());
     }

@@ -33,7 +33,8 @@ impl PeerMetrics {
         self.stanzas.get_or_create(&OutcomeLabel { outcome }).inc_by(stanzas as u64);
     }
 
-    /// Updates the gauges from each queue's state, its number of stored messages, and the time its oldest stanza was queued.
+    /// Updates the gauges from each queue's state, its number of stored messages, and the time its oldest stanza was
+    /// queued.
     pub(crate) fn update_gauges(&self, queues: &[(&str, u64, Option<Timestamp>)], limit: usize) {
         for state in PEER_STATE_LABELS {
             self.queues

@@ -1,6 +1,7 @@
 //! Declares each metric once, with its field, name and help text.
 
-/// Defines a struct of metrics. `register_fields` registers each field that has a name, with its one-line doc comment as the help text.
+/// Defines a struct of metrics. `register_fields` registers each field that has a name, with its one-line doc comment
+/// as the help text.
 macro_rules! metric_set {
     ($(#[$attribute:meta])* $visibility:vis struct $set:ident {
         $(#[doc = $help:literal] $field_visibility:vis $field:ident: $type:ty $(= $name:literal)?,)+

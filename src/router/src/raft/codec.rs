@@ -1,16 +1,16 @@
-//! The on-disk format of votes, entries and snapshots. The format is Vesta's own, so that a new release of openraft or of the storage
-//! engine cannot change the meaning of existing files.
+//! The on-disk format of votes, entries and snapshots. The format is Vesta's own, so that a new release of openraft or
+//! of the storage engine cannot change the meaning of existing files.
 //!
-//! Numbers are little-endian. `bytes` is a 32-bit length followed by that many bytes. An `option` is a byte 0 or 1, followed by the value
-//! if it is 1.
+//! Numbers are little-endian. `bytes` is a 32-bit length followed by that many bytes. An `option` is a byte 0 or 1,
+//! followed by the value if it is 1.
 //!
 //! ```text
 //! record      version (1 byte, 1) · body · checksum (u64: FNV-1a over version and body)
 //! vote        term u64 · node u64 · committed byte
 //! log id      term u64 · index u64
 //! entry       log id · kind byte: 0 blank, 1 batch (bytes), 2 membership
-//! membership  count u32 of sets · for each: count u32 of voters, voters u64 · count u32 of members · for each: node u64,
-//!             name bytes, address bytes
+//! membership  count u32 of sets · for each: count u32 of voters, voters u64 · count u32 of members ·
+//!             for each: node u64, name bytes, address bytes
 //! snapshot    option log id · option log id of the membership · membership · state bytes
 //! batch       version (1 byte, 1) · commands, each as bytes, to the end
 //! ```
@@ -174,7 +174,8 @@ pub(crate) fn decode_batch(batch: &CommandBatch) -> Result<Vec<Bytes>, DecodeErr
     Ok(commands)
 }
 
-/// 64-bit FNV-1a. Any single changed byte changes it, which suffices to detect corruption. It does not protect against tampering.
+/// 64-bit FNV-1a. Any single changed byte changes it, which suffices to detect corruption. It does not protect against
+/// tampering.
 pub(crate) fn checksum(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3))
 }

@@ -91,8 +91,8 @@ impl RecordId {
 }
 
 impl Database {
-    /// Opens or creates the database in `directory`, and returns it with its newest integrity mark. Its content is then durable and
-    /// verified.
+    /// Opens or creates the database in `directory`, and returns it with its newest integrity mark. Its content is then
+    /// durable and verified.
     pub(crate) fn open(directory: &Path) -> Result<(Self, IntegrityMark), ReadError> {
         let durable = marks::last_durable_batch(directory)?;
         let db = fjall::Database::builder(directory.join(marks::DATABASE_DIRECTORY))
@@ -110,7 +110,8 @@ impl Database {
         let snapshot_keyspace = keyspace("snapshots")?;
         let database = Database { db, node_keyspace, log_keyspace, snapshot_keyspace };
         let mark = database.verify_integrity(durable)?;
-        // Sync the writes that a killed process left unsynced. They are now readable, and will be reported to other nodes.
+        // Sync the writes that a killed process left unsynced. They are now readable, and will be reported to other
+        // nodes.
         database.db.persist(PersistMode::SyncAll)?;
         Ok((database, mark))
     }
@@ -244,8 +245,8 @@ pub(crate) enum ReadError {
 }
 
 impl ReadError {
-    /// Converts this into an error for the operator. Data loss also marks the directory as unusable, because the database has truncated
-    /// its journal where it stopped reading and the next start would not detect the loss.
+    /// Converts this into an error for the operator. Data loss also marks the directory as unusable, because the
+    /// database has truncated its journal where it stopped reading and the next start would not detect the loss.
     pub(crate) fn into_open_error(self, directory: &Path) -> OpenError {
         let reason = self.to_string();
         if matches!(self, ReadError::DurableBatchLost { .. }) {
@@ -268,8 +269,8 @@ impl ReadError {
 /// Maximum size of the journal in bytes before its content is flushed to tables.
 const JOURNAL_BYTES_MAX: u64 = 128 * 1024 * 1024;
 
-/// Memtable size per keyspace. Memtables hold old snapshots and purged entries that are never read. An existing database keeps its own
-/// limit (64 MiB by default).
+/// Memtable size per keyspace. Memtables hold old snapshots and purged entries that are never read. An existing
+/// database keeps its own limit (64 MiB by default).
 const MEMTABLE_BYTES: u64 = 8 * 1024 * 1024;
 
 /// Size of the block cache. The log is held in memory ([`super::log`]), so the database is read only at start-up.

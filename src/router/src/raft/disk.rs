@@ -1,11 +1,12 @@
 //! The disk storage shared by all groups of a node: one database with one journal, and one writer thread.
 //!
-//! The thread collects the pending writes of all groups, up to a limit, into one atomic batch and syncs once. Votes and appended entries
-//! wait for that fsync. If it fails, the process exits ([`super::failure::aborting_handler`]).
+//! The thread collects the pending writes of all groups, up to a limit, into one atomic batch and syncs once. Votes and
+//! appended entries wait for that fsync. If it fails, the process exits ([`super::failure::aborting_handler`]).
 //!
-//! fjall verifies each batch in its journal, but it treats an unreadable batch as a torn tail and drops it with all later ones. It also
-//! does not verify the sequence numbers that order batches. A flipped bit could therefore silently lose durable entries. To detect this,
-//! each batch starts with an integrity mark ([`super::marks`]). After a loss the directory is refused permanently.
+//! fjall verifies each batch in its journal, but it treats an unreadable batch as a torn tail and drops it with all
+//! later ones. It also does not verify the sequence numbers that order batches. A flipped bit could therefore silently
+//! lose durable entries. To detect this, each batch starts with an integrity mark ([`super::marks`]). After a loss the
+//! directory is refused permanently.
 
 #[cfg(test)]
 pub(crate) mod testing;
@@ -335,9 +336,11 @@ impl Waiter {
 /// Capacity of the write queue, and the maximum number of writes per batch.
 const QUEUE_CAPACITY: usize = 1024;
 
-/// The writer is busy if this many writes per second share a batch with another one. So a single group never makes it busy.
+/// The writer is busy if this many writes per second share a batch with another one. So a single group never makes it
+/// busy.
 const BUSY_WRITES_PER_SECOND: usize = 40;
-/// How long a busy writer waits for more writes. The entries of one [tick](super::pacer) arrive from several leaders within about this time.
+/// How long a busy writer waits for more writes. The entries of one [tick](super::pacer) arrive from several leaders
+/// within about this time.
 const GROUP_COMMIT_DELAY: Duration = Duration::from_millis(6);
 /// This many queued writes are worth a sync at once.
 const GROUP_COMMIT_WRITES: usize = 64;

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use vesta_wire::raft::GroupId;
 
-/// Called with the reason when the disk fails or a replica finds its own data corrupt. The handler should end the process
-/// ([`aborting_handler`]). If the handler returns, the replica is dead, the outcome of its proposals is unknown, and other replicas may
-/// call the handler too.
+/// Called with the reason when the disk fails or a replica finds its own data corrupt. The handler should end the
+/// process ([`aborting_handler`]). If the handler returns, the replica is dead, the outcome of its proposals is
+/// unknown, and other replicas may call the handler too.
 pub type FailureHandler = Arc<dyn Fn(&str) + Send + Sync>;
 
-/// Logs the reason and aborts the process. After a failed fsync the kernel may have dropped the unwritten pages, so this process can't
-/// trust its view of the disk (D7). A restart reads the actual content.
+/// Logs the reason and aborts the process. After a failed fsync the kernel may have dropped the unwritten pages, so
+/// this process can't trust its view of the disk (D7). A restart reads the actual content.
 pub fn aborting_handler() -> FailureHandler {
     Arc::new(|reason| {
         tracing::error!(reason, "the Raft data is damaged or unwritable; exiting. Check the disk");
@@ -35,8 +35,8 @@ pub enum OpenError {
         /// The operating system's error message.
         reason: String,
     },
-    /// The stored data is corrupt. The node must neither vote nor lead. The operator must move its directory away and admit the node again
-    /// as a new member.
+    /// The stored data is corrupt. The node must neither vote nor lead. The operator must move its directory away and
+    /// admit the node again as a new member.
     #[error(
         "the Raft log in {directory} is damaged ({reason}); it must not be used any more: move the directory away and \
          start with an empty one, so that the node joins as a new member"

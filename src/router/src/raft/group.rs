@@ -50,7 +50,8 @@ pub(super) struct Inner<M: Machine> {
     observer: LeadershipObserver,
     pub(super) transfer_term: TransferTerm,
     last_contact: LastLeaderContact,
-    /// The first commit index that a leader has sent to this process: the replica has caught up once it has applied that entry.
+    /// The first commit index that a leader has sent to this process: the replica has caught up once it has applied
+    /// that entry.
     catch_up_index: OnceLock<u64>,
     dialer: Arc<dyn RaftDialer>,
     tasks: TaskTracker,
@@ -142,8 +143,8 @@ impl<M: Machine> Group<M> {
         tasks.spawn(stop.clone().run_until_cancelled_owned(proposer));
         let last_contact = LastLeaderContact::default();
         if followed_leader(&raft.metrics().borrow_watched().vote).is_some_and(|leader| leader != node.0) {
-            // This node followed a leader before its restart, so count the start as contact with that leader. openraft forgets the acks
-            // that it sent before a restart, but the leader's lease relies on them.
+            // This node followed a leader before its restart, so count the start as contact with that leader. openraft
+            // forgets the acks that it sent before a restart, but the leader's lease relies on them.
             last_contact.record();
         }
         let timers = timers::run(id, raft.clone(), last_contact.clone(), transfer_term.clone(), settings.clone());
@@ -183,8 +184,8 @@ impl<M: Machine> Group<M> {
 
     /// Proposes a command, and returns the machine's reply once the command is committed and applied here.
     ///
-    /// Proposals are batched: those that arrive while an entry is in flight form the next entry. The queue holds 4,096 proposals, and
-    /// further callers wait for space. The command may be applied even if the caller stops waiting.
+    /// Proposals are batched: those that arrive while an entry is in flight form the next entry. The queue holds 4,096
+    /// proposals, and further callers wait for space. The command may be applied even if the caller stops waiting.
     pub async fn propose(&self, command: Bytes) -> Result<Bytes, ProposeError> {
         if self.inner.settings.is_standalone && self.is_leader_now() {
             return Ok(self.inner.replica.apply_standalone(&command));
@@ -192,8 +193,9 @@ impl<M: Machine> Group<M> {
         self.enqueue(Some(command), Instant::now(), false).await.await
     }
 
-    /// Queues an idempotent command that may wait for the group's next entry, for `delay` at most. It is applied before any command that is
-    /// proposed after this call has returned. The returned future gives the reply, and the command is retried until that future is dropped.
+    /// Queues an idempotent command that may wait for the group's next entry, for `delay` at most. It is applied before
+    /// any command that is proposed after this call has returned. The returned future gives the reply, and the command
+    /// is retried until that future is dropped.
     pub async fn propose_within(
         &self,
         delay: Duration,
@@ -237,8 +239,8 @@ impl<M: Machine> Group<M> {
         }
     }
 
-    /// Reads the state under a read lock. This blocks applying, so `reader` should be short. The state may be stale on a follower, or on a
-    /// leader that may not act ([`Leadership::is_leader`]).
+    /// Reads the state under a read lock. This blocks applying, so `reader` should be short. The state may be stale on
+    /// a follower, or on a leader that may not act ([`Leadership::is_leader`]).
     pub fn read<R>(&self, reader: impl FnOnce(&M) -> R) -> R {
         self.inner.replica.read(reader)
     }
@@ -253,7 +255,8 @@ impl<M: Machine> Group<M> {
         self.inner.replica.previous_term()
     }
 
-    /// The commands in this replica's log that it has not applied because it does not know them to be committed, oldest first.
+    /// The commands in this replica's log that it has not applied because it does not know them to be committed, oldest
+    /// first.
     pub fn uncommitted_commands(&self) -> Vec<Bytes> {
         let applied = *self.watch_applied_index().borrow();
         commands_of(self.inner.log.entries_after(applied))
@@ -269,8 +272,8 @@ impl<M: Machine> Group<M> {
         self.inner.leadership.clone()
     }
 
-    /// Whether this node leads right now, by its clock. Also correct just after the process was paused, when [`Group::watch_leadership`] is
-    /// still stale.
+    /// Whether this node leads right now, by its clock. Also correct just after the process was paused, when
+    /// [`Group::watch_leadership`] is still stale.
     pub fn is_leader_now(&self) -> bool {
         self.inner.observer.current_leadership().0.is_leader
     }
@@ -340,7 +343,8 @@ pub(crate) trait AnyReplica: RaftAcceptor {
     async fn stop(&self);
     /// Whether the replica currently follows `leader`.
     fn follows(&self, leader: NodeId) -> bool;
-    /// Whether a member's process appears to have exited. Probes several times, because a dying process closes its sockets one by one.
+    /// Whether a member's process appears to have exited. Probes several times, because a dying process closes its
+    /// sockets one by one.
     async fn has_exited(&self, member: NodeId) -> bool;
 }
 
@@ -425,8 +429,8 @@ impl<M: Machine> RaftAcceptor for Group<M> {
         Ok(())
     }
 
-    /// Ends the lease of a leader whose process has exited. To make openraft drop the lease, this simulates a leadership transfer to the
-    /// dead leader itself.
+    /// Ends the lease of a leader whose process has exited. To make openraft drop the lease, this simulates a
+    /// leadership transfer to the dead leader itself.
     async fn on_leader_link_lost(&self, leader: NodeId) {
         if !self.follows(leader) {
             return;

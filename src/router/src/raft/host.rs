@@ -145,8 +145,8 @@ impl RaftHost {
         }
     }
 
-    /// Starts this node's replica of a group from its data on disk. `node` must be the id under which the group knows this node, and never
-    /// one that belonged to another disk (D1).
+    /// Starts this node's replica of a group from its data on disk. `node` must be the id under which the group knows
+    /// this node, and never one that belonged to another disk (D1).
     pub async fn open_group<M: Machine>(
         &self,
         group: GroupId,
@@ -235,7 +235,8 @@ impl RaftHost {
         Ok(true)
     }
 
-    /// Reads the data of a group whose replica is not open. Returns `None` if the storage is in memory. Blocks while it reads.
+    /// Reads the data of a group whose replica is not open. Returns `None` if the storage is in memory. Blocks while it
+    /// reads.
     pub fn read_closed_replica_state(&self, group: GroupId) -> Result<Option<SurvivingState>, OpenError> {
         let Some((_, stored)) = self.inner.storage.open(group)? else { return Ok(None) };
         let last = stored.snapshot.as_ref().and_then(|snapshot| snapshot.meta.last_log_id);
@@ -245,7 +246,8 @@ impl RaftHost {
         Ok(Some(SurvivingState { snapshot: stored.snapshot.map(|snapshot| snapshot.snapshot), commands }))
     }
 
-    /// Reads a value of the node's identity (its cluster, its Raft id, the number of its disk) that [`RaftHost::write_identity`] stored.
+    /// Reads a value of the node's identity (its cluster, its Raft id, the number of its disk) that
+    /// [`RaftHost::write_identity`] stored.
     pub fn read_identity(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
         self.inner.storage.read_identity(name)
     }
@@ -255,8 +257,8 @@ impl RaftHost {
         self.inner.storage.write_identity(name, value).await
     }
 
-    /// Returns once the data has turned out to be an older copy, as from a volume snapshot. The node may have forgotten votes too, so it
-    /// answers no more requests, and must join again under a new id (D1).
+    /// Returns once the data has turned out to be an older copy, as from a volume snapshot. The node may have forgotten
+    /// votes too, so it answers no more requests, and must join again under a new id (D1).
     pub async fn wait_for_rollback(&self) {
         self.inner.rolled_back.cancelled().await;
     }
@@ -275,8 +277,8 @@ impl RaftHost {
         self.inner.replicas.read().values().flatten().filter(|it| it.follows(leader)).cloned().collect()
     }
 
-    /// Finds the replica that a request addresses. Refuses a request for another node, as when an address was reassigned, because the
-    /// sender counts votes and entries by node.
+    /// Finds the replica that a request addresses. Refuses a request for another node, as when an address was
+    /// reassigned, because the sender counts votes and entries by node.
     fn replica(&self, receiver: TargetReplica) -> Result<Arc<dyn AnyReplica>, RaftRefusal> {
         if self.inner.rolled_back.is_cancelled() {
             return Err(rolled_back_refusal());

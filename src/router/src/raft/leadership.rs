@@ -1,8 +1,9 @@
 //! Tracks a group's leader, and the period in which this node may act as leader.
 //!
-//! A leader may act for one lease after it sent the last heartbeat that a quorum answered. Each follower withholds its vote from other
-//! routers for one lease after it received that heartbeat. Both use their own monotonic clocks, so two leaders overlap by at most the
-//! lease times the difference of the clocks' rates: 0.2 s for a lease of 2 s and a clock that is 10 % slow.
+//! A leader may act for one lease after it sent the last heartbeat that a quorum answered. Each follower withholds its
+//! vote from other routers for one lease after it received that heartbeat. Both use their own monotonic clocks, so two
+//! leaders overlap by at most the lease times the difference of the clocks' rates: 0.2 s for a lease of 2 s and a clock
+//! that is 10 % slow.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -25,9 +26,10 @@ pub struct Leadership {
     pub term: Term,
     /// The leader of that term, where it is known.
     pub leader: Option<NodeId>,
-    /// Whether this node leads and may act: it has applied all entries that earlier leaders committed (up to and including the first entry
-    /// of its own term), a quorum has answered within the lease, and no leadership transfer is in progress. The end of this state is
-    /// published immediately. A paused process learns of it late, so its external writes are fenced by the term (D3).
+    /// Whether this node leads and may act: it has applied all entries that earlier leaders committed (up to and
+    /// including the first entry of its own term), a quorum has answered within the lease, and no leadership transfer
+    /// is in progress. The end of this state is published immediately. A paused process learns of it late, so its
+    /// external writes are fenced by the term (D3).
     pub is_leader: bool,
 }
 

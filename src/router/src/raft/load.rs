@@ -7,7 +7,8 @@ use tokio::time::Instant;
 /// The load is measured in windows of this length.
 const MEASUREMENT_WINDOW: Duration = Duration::from_millis(100);
 
-/// Counts events, such as proposed Raft entries, in fixed windows, to tell whether they arrive at or above a given rate.
+/// Counts events, such as proposed Raft entries, in fixed windows, to tell whether they arrive at or above a given
+/// rate.
 #[derive(Debug)]
 pub(crate) struct LoadDetector {
     /// The count per [`MEASUREMENT_WINDOW`] at which the load is considered busy.

@@ -1,6 +1,7 @@
 //! A group's Raft log and vote, held entirely in memory and mirrored to the disk if there is one.
 //!
-//! The snapshot policy bounds memory: all but a few of the entries that a snapshot covers are purged. Reads never touch the disk.
+//! The snapshot policy bounds memory: all but a few of the entries that a snapshot covers are purged. Reads never touch
+//! the disk.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
@@ -31,8 +32,8 @@ struct Log {
     last_committed: Option<LogId>,
     last_purged: Option<LogId>,
     entries: BTreeMap<u64, Entry>,
-    /// The purged entries that are still on disk, oldest first. Each append deletes some, because deleting a long log at once would stall
-    /// the writer thread of all groups. After a restart they are part of the log again.
+    /// The purged entries that are still on disk, oldest first. Each append deletes some, because deleting a long log
+    /// at once would stall the writer thread of all groups. After a restart they are part of the log again.
     undeleted: VecDeque<LogId>,
 }
 
@@ -119,8 +120,8 @@ impl RaftLogStorage<Types> for LogStore {
         }
     }
 
-    /// The committed id is written with the next entries. Losing it only delays applying entries until the leader reports them as
-    /// committed again.
+    /// The committed id is written with the next entries. Losing it only delays applying entries until the leader
+    /// reports them as committed again.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         self.log.lock().last_committed = committed;
         Ok(())

@@ -16,29 +16,30 @@ use super::log::size_of_payload;
 use super::types::{CommandBatch, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
 use crate::metrics::raft::RAFT_METRICS;
 
-/// A snapshot is due when the log has grown by this multiple of the previous snapshot's size. So a command's share of the snapshots does
-/// not grow with the state, and the log's memory stays in proportion to the state's.
+/// A snapshot is due when the log has grown by this multiple of the previous snapshot's size. So a command's share of
+/// the snapshots does not grow with the state, and the log's memory stays in proportion to the state's.
 const LOG_BYTES_PER_SNAPSHOT_BYTE: usize = 2;
 /// Roughly the memory that a log entry takes besides its commands.
 const ENTRY_OVERHEAD_BYTES: usize = 200;
 
-/// The deterministic state of a group. The same commands in the same order give the same state and replies on every replica, in every
-/// release that may take part. A machine must not use clocks, randomness or I/O. It chooses its own encoding of commands, replies and
-/// snapshots.
+/// The deterministic state of a group. The same commands in the same order give the same state and replies on every
+/// replica, in every release that may take part. A machine must not use clocks, randomness or I/O. It chooses its own
+/// encoding of commands, replies and snapshots.
 pub trait Machine: Send + Sync + 'static {
-    /// The most commands that one log entry may carry. All commands of an entry see the same `index`, so a machine that uses indexes as
-    /// unique ids sets this to 1.
+    /// The most commands that one log entry may carry. All commands of an entry see the same `index`, so a machine that
+    /// uses indexes as unique ids sets this to 1.
     const COMMANDS_PER_ENTRY: usize = 1024;
 
-    /// Applies a committed command and returns the reply for its proposer. `index` is the entry's log index and only grows. An invalid
-    /// command must produce an error reply, not a panic.
+    /// Applies a committed command and returns the reply for its proposer. `index` is the entry's log index and only
+    /// grows. An invalid command must produce an error reply, not a panic.
     fn apply(&mut self, index: u64, command: &[u8]) -> Bytes;
 
-    /// Encodes the whole state. Runs on the group's own task with writers locked out, so it stalls the group until it returns.
+    /// Encodes the whole state. Runs on the group's own task with writers locked out, so it stalls the group until it
+    /// returns.
     fn snapshot(&self) -> Bytes;
 
-    /// Replaces the state with the output of [`Machine::snapshot`] from this or another replica. After an error the state is unspecified
-    /// and the replica stops.
+    /// Replaces the state with the output of [`Machine::snapshot`] from this or another replica. After an error the
+    /// state is unspecified and the replica stops.
     fn restore(&mut self, state: &[u8]) -> Result<(), RestoreError>;
 }
 
@@ -84,7 +85,8 @@ impl<M: Machine> Replica<M> {
         self.applied_index.subscribe()
     }
 
-    /// The second-newest term that has an applied entry. `None` if it is unknown because the state came from a snapshot.
+    /// The second-newest term that has an applied entry. `None` if it is unknown because the state came from a
+    /// snapshot.
     pub(crate) fn previous_term(&self) -> Option<u64> {
         self.state.read().previous_term
     }
@@ -165,8 +167,8 @@ impl<M: Machine> StateMachine<M> {
         StateMachine { replica, snapshots: SnapshotStore::new(None, None), log_bytes_until_snapshot: 0 }
     }
 
-    /// A state machine that keeps its snapshots on disk. openraft installs `stored`, the snapshot found there, before it applies later
-    /// entries.
+    /// A state machine that keeps its snapshots on disk. openraft installs `stored`, the snapshot found there, before
+    /// it applies later entries.
     pub(crate) fn on_disk(replica: Arc<Replica<M>>, disk: GroupDisk, stored: Option<Snapshot>) -> Self {
         StateMachine { replica, snapshots: SnapshotStore::new(stored, Some(disk)), log_bytes_until_snapshot: 0 }
     }
@@ -196,7 +198,8 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
         Ok(())
     }
 
-    /// After a refusal, openraft asks again when [`super::RaftSettings::entries_between_snapshots`] more entries are committed.
+    /// After a refusal, openraft asks again when [`super::RaftSettings::entries_between_snapshots`] more entries are
+    /// committed.
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
         if force || self.log_bytes_until_snapshot == 0 { Some(self.get_snapshot_builder().await) } else { None }
     }
@@ -254,7 +257,8 @@ impl SnapshotStore {
 
     /// Returns when the snapshot, or a newer one, is durable: only then may the entries it covers be purged.
     ///
-    /// openraft builds and installs snapshots concurrently, so an older one can arrive after a newer one whose entries are purged.
+    /// openraft builds and installs snapshots concurrently, so an older one can arrive after a newer one whose entries
+    /// are purged.
     async fn save(&self, snapshot: Snapshot) -> Result<(), io::Error> {
         let position = Some(snapshot.meta.last_log_id);
         if let Some(disk) = &self.disk {

@@ -1,14 +1,15 @@
 //! Integrity marks in the journal, which distinguish lost or changed data from a torn tail.
 //!
-//! Each batch starts with a mark: its number, the number of the last batch that was durable when it was written, and a digest of all
-//! stored data including this batch. Start-up checks two conditions:
+//! Each batch starts with a mark: its number, the number of the last batch that was durable when it was written, and a
+//! digest of all stored data including this batch. Start-up checks two conditions:
 //!
-//! - The digest of the readable data equals the digest in the newest readable mark, so no record has changed, vanished or reappeared.
-//! - No mark in the journal's files reports a later batch as durable. A crash may lose only the batches after the last sync. If more are
-//!   missing, recovery stopped at damage and dropped durable batches.
+//! - The digest of the readable data equals the digest in the newest readable mark, so no record has changed, vanished
+//!   or reappeared.
+//! - No mark in the journal's files reports a later batch as durable. A crash may lose only the batches after the last
+//!   sync. If more are missing, recovery stopped at damage and dropped durable batches.
 //!
-//! If either check fails, the directory is refused. If the second fails, a file in the directory also records the damage, because the
-//! database has truncated its journal there and would look intact at the next start.
+//! If either check fails, the directory is refused. If the second fails, a file in the directory also records the
+//! damage, because the database has truncated its journal there and would look intact at the next start.
 
 use std::io;
 use std::path::Path;

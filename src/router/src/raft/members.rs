@@ -31,8 +31,9 @@ pub enum MembershipChangeError {
 }
 
 impl<M: Machine> Group<M> {
-    /// Bootstraps the group: writes the first membership into an empty log, with all of `members` as voters, and starts an election. Each
-    /// initial member may call this, with the same list. Returns `false`, and does nothing, if the group already has a membership.
+    /// Bootstraps the group: writes the first membership into an empty log, with all of `members` as voters, and starts
+    /// an election. Each initial member may call this, with the same list. Returns `false`, and does nothing, if the
+    /// group already has a membership.
     pub async fn initialize(&self, members: &[RouterInfo]) -> Result<bool, MembershipChangeError> {
         let nodes: BTreeMap<_, _> =
             members.iter().map(|router| (router.node.0, convert::member_from_router(router))).collect();
@@ -43,12 +44,12 @@ impl<M: Machine> Group<M> {
         }
     }
 
-    /// Changes the group to these members. New members first receive the log as learners. Once the new voters have caught up, the voters
-    /// change by joint consensus, and the remaining members are removed. The call is idempotent, and completes a change that was
-    /// interrupted here or on an earlier leader.
+    /// Changes the group to these members. New members first receive the log as learners. Once the new voters have
+    /// caught up, the voters change by joint consensus, and the remaining members are removed. The call is idempotent,
+    /// and completes a change that was interrupted here or on an earlier leader.
     ///
-    /// A leader that is not among the new voters awaits `before_transfer`, transfers leadership to one of them, and returns
-    /// [`MembershipChangeError::NotLeader`]. The new leader must complete the change.
+    /// A leader that is not among the new voters awaits `before_transfer`, transfers leadership to one of them, and
+    /// returns [`MembershipChangeError::NotLeader`]. The new leader must complete the change.
     pub async fn set_members(
         &self,
         voters: &[RouterInfo],
@@ -138,11 +139,12 @@ impl<M: Machine> Group<M> {
         responders.filter(|(time_since_reply, _)| *time_since_reply <= lease).min().map(|(_, node)| node)
     }
 
-    /// Transfers leadership to another voter. [`super::Leadership::is_leader`] turns false at once and proposals are refused.
-    /// `before_transfer` is awaited before the other voter may lead.
+    /// Transfers leadership to another voter. [`super::Leadership::is_leader`] turns false at once and proposals are
+    /// refused. `before_transfer` is awaited before the other voter may lead.
     ///
-    /// Returns when `to` leads. If that takes more than two election timeouts, returns [`MembershipChangeError::OutcomeUnknown`]. This node then
-    /// stands for election again, as it does if the call is cancelled.
+    /// Returns when `to` leads. If that takes more than two election timeouts, returns
+    /// [`MembershipChangeError::OutcomeUnknown`]. This node then stands for election again, as it does if the call is
+    /// cancelled.
     pub async fn transfer_leadership(
         &self,
         to: NodeId,
@@ -159,7 +161,8 @@ impl<M: Machine> Group<M> {
             return Err(MembershipChangeError::Refused(format!("node {to} is not a voter")));
         }
         let time_limit = self.inner.settings.election_timeout.1 * 2;
-        // Check that the target is alive. If it had just exited, the group would be leaderless until the voters noticed.
+        // Check that the target is alive. If it had just exited, the group would be leaderless until the voters
+        // noticed.
         let refused = |error: Fatal<Types>| MembershipChangeError::Refused(error.to_string());
         let started = clock::monotonic_now();
         self.inner.raft.trigger().heartbeat().await.map_err(refused)?;

@@ -1,7 +1,8 @@
 //! Runs many Raft groups on one node, using openraft (0.10.0-alpha.37), whose types stay in this module.
 //!
-//! A [`RaftHost`] keeps the logs of all groups (in memory, or on one shared disk with one fsync per batch) and dispatches the calls of
-//! other nodes to the right group. A [`Group`] is one replica: it accepts commands, applies them to a [`Machine`], and reports the leader.
+//! A [`RaftHost`] keeps the logs of all groups (in memory, or on one shared disk with one fsync per batch) and
+//! dispatches the calls of other nodes to the right group. A [`Group`] is one replica: it accepts commands, applies
+//! them to a [`Machine`], and reports the leader.
 //!
 //! ```text
 //! Group::propose ─ proposals ─ openraft ─┬─ log ── disk (one thread, one fsync for all groups)
@@ -10,9 +11,9 @@
 //! Group::leadership ◄─ leadership ◄─ openraft's metrics
 //! ```
 //!
-//! This module adds to openraft: batching of proposals (`proposals`); an `is_leader` flag that holds only during the lease (`leadership`);
-//! timers instead of ticks (`timers`); a log that refuses to run on damaged data (`marks`); and a leadership transfer with a timeout
-//! ([`Group::transfer_leadership`]).
+//! This module adds to openraft: batching of proposals (`proposals`); an `is_leader` flag that holds only during the
+//! lease (`leadership`); timers instead of ticks (`timers`); a log that refuses to run on damaged data (`marks`); and a
+//! leadership transfer with a timeout ([`Group::transfer_leadership`]).
 //!
 //! | file | subject |
 //! |---|---|

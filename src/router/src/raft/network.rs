@@ -1,10 +1,11 @@
 //! openraft's calls to other members, made through the group's [`RaftDialer`].
 //!
-//! Each follower has one AppendEntries in flight at a time. Proposals are batched before they get here ([`super::proposals`]), so the next
-//! call carries everything that arrived during the previous one.
+//! Each follower has one AppendEntries in flight at a time. Proposals are batched before they get here
+//! ([`super::proposals`]), so the next call carries everything that arrived during the previous one.
 //!
-//! A shard's followers learn the new commit index with the next entries or heartbeat, because separate calls for it would be half of all
-//! calls. Only the followers of `meta` are notified at once, because every router acts on that state.
+//! A shard's followers learn the new commit index with the next entries or heartbeat, because separate calls for it
+//! would be half of all calls. Only the followers of `meta` are notified at once, because every router acts on that
+//! state.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -46,7 +47,8 @@ pub(crate) struct Network {
     pub(crate) acknowledged: Acknowledged,
 }
 
-/// The term and the highest index that each member has acknowledged. Heartbeats and entries use different connections, which share it.
+/// The term and the highest index that each member has acknowledged. Heartbeats and entries use different connections,
+/// which share it.
 type Acknowledged = Arc<Mutex<BTreeMap<NodeId, (u64, u64)>>>;
 
 impl RaftNetworkFactory<Types> for Network {
@@ -184,8 +186,8 @@ impl RaftNetworkV2<Types> for Connection {
     }
 }
 
-/// The state of one stream of AppendEntries calls to a follower. The stream ends at the first failed call, so a further request implies
-/// that the previous one succeeded.
+/// The state of one stream of AppendEntries calls to a follower. The stream ends at the first failed call, so a further
+/// request implies that the previous one succeeded.
 struct FollowerStream {
     /// Whether the follower is notified of commits immediately.
     sends_commits_at_once: bool,
@@ -194,8 +196,8 @@ struct FollowerStream {
 }
 
 impl FollowerStream {
-    /// Whether a request carries more than a new commit index. A skipped request gets no answer either, because an answer would imply that
-    /// the follower is alive.
+    /// Whether a request carries more than a new commit index. A skipped request gets no answer either, because an
+    /// answer would imply that the follower is alive.
     fn should_send(&mut self, request: &AppendEntriesRequest<Types>) -> bool {
         let last = request.entries.last().map(RaftEntry::log_id).or(request.prev_log_id);
         let has_update = self.sends_commits_at_once || !request.entries.is_empty() || self.last_sent != Some(last);

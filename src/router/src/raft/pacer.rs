@@ -1,7 +1,8 @@
 //! Aligns the proposals of all Raft groups that a node leads, so that they share messages and fsyncs (group commit).
 //!
-//! With 64 shards, even a login storm gives each group only about one command per entry. While the node is busy, all groups therefore
-//! propose their entries on common ticks. The entries then share one message to each follower, and one fsync on each node.
+//! With 64 shards, even a login storm gives each group only about one command per entry. While the node is busy, all
+//! groups therefore propose their entries on common ticks. The entries then share one message to each follower, and one
+//! fsync on each node.
 //!
 //! The ticks follow the wall clock, so that all routers tick together.
 
@@ -25,8 +26,8 @@ pub(crate) fn common_deadline(delay: Duration) -> Instant {
     Instant::now() + delay.saturating_sub(phase_after(delay, DEADLINE_INTERVAL))
 }
 
-/// The wall clock's position within `interval` after `delay`. Routers with synchronized clocks tick together, so a follower syncs several
-/// leaders' entries at once.
+/// The wall clock's position within `interval` after `delay`. Routers with synchronized clocks tick together, so a
+/// follower syncs several leaders' entries at once.
 fn phase_after(delay: Duration, interval: Duration) -> Duration {
     Duration::from_millis((crate::clock::now().0 + delay.as_millis() as u64) % interval.as_millis() as u64)
 }
@@ -39,7 +40,8 @@ pub(crate) struct Pacer {
 
 struct State {
     entries_in_flight: usize,
-    /// Counts only log entries that are proposed while another is in flight, so that a single Raft group never makes the node busy.
+    /// Counts only log entries that are proposed while another is in flight, so that a single Raft group never makes
+    /// the node busy.
     load: LoadDetector,
 }
 

@@ -1,5 +1,5 @@
-//! Batches proposals: those that arrive while an entry is being replicated go into the next one. On an idle node, a proposal does
-//! not wait unless it was deferred.
+//! Batches proposals: those that arrive while an entry is being replicated go into the next one. On an idle node, a
+//! proposal does not wait unless it was deferred.
 
 use std::time::Duration;
 
@@ -20,11 +20,12 @@ use crate::metrics::raft::RAFT_METRICS;
 /// Why a proposal has no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// The command was not proposed, because this node doesn't lead the group or its lease has expired. Carries the leader, if known.
+    /// The command was not proposed, because this node doesn't lead the group or its lease has expired. Carries the
+    /// leader, if known.
     #[error("this node does not lead the group")]
     NotLeader(Option<NodeId>),
-    /// The command was proposed, but it is unknown whether it will be applied: no quorum answered in time, another leader took over, or
-    /// the replica stopped. The proposer must be able to retry it.
+    /// The command was proposed, but it is unknown whether it will be applied: no quorum answered in time, another
+    /// leader took over, or the replica stopped. The proposer must be able to retry it.
     #[error("it is not known whether the proposal was applied")]
     OutcomeUnknown,
 }

@@ -10,21 +10,21 @@ use openraft::{Config, SnapshotPolicy};
 pub struct RaftSettings {
     /// A leader's heartbeat interval. Default: 500 ms, a quarter of its lease.
     pub heartbeat_interval: Duration,
-    /// Range of the random election timeout, which starts when the leader's lease has expired. The upper bound is also the length of the
-    /// lease. The lower bound must exceed the heartbeat interval. Default: 1 s and 2 s.
+    /// Range of the random election timeout, which starts when the leader's lease has expired. The upper bound is also
+    /// the length of the lease. The lower bound must exceed the heartbeat interval. Default: 1 s and 2 s.
     pub election_timeout: (Duration, Duration),
     /// After this time an uncommitted proposal fails with an unknown outcome. Default: 5 s.
     pub proposal_timeout: Duration,
     /// Timeout for sending a snapshot to another member. Default: 60 s.
     pub snapshot_timeout: Duration,
-    /// The number of log entries between checks whether a snapshot is due. One is due when the log, which is also held in memory, has grown
-    /// by twice the size of the previous snapshot. Default: 1,024.
+    /// The number of log entries between checks whether a snapshot is due. One is due when the log, which is also held
+    /// in memory, has grown by twice the size of the previous snapshot. Default: 1,024.
     pub entries_between_snapshots: u64,
-    /// The number of entries that stay in the log after a snapshot covers them, so that a slightly lagging follower needs no snapshot.
-    /// Default: 256.
+    /// The number of entries that stay in the log after a snapshot covers them, so that a slightly lagging follower
+    /// needs no snapshot. Default: 256.
     pub entries_kept_after_snapshot: u64,
-    /// Whether this node is the only member of its groups and no state outlives the process. Commands are then applied immediately and no
-    /// log is kept, because no entry would ever be read. Members can't be added. Default: no.
+    /// Whether this node is the only member of its groups and no state outlives the process. Commands are then applied
+    /// immediately and no log is kept, because no entry would ever be read. Members can't be added. Default: no.
     pub is_standalone: bool,
 }
 
@@ -71,8 +71,8 @@ impl RaftSettings {
             enable_pre_vote: Some(true),
             // The `timers` module triggers heartbeats and elections instead.
             enable_tick: false,
-            // A restarted leader must win a new election, so that its first entry has a new term. Applying that entry proves that it has
-            // applied everything it committed before ([`super::leadership`]).
+            // A restarted leader must win a new election, so that its first entry has a new term. Applying that entry
+            // proves that it has applied everything it committed before ([`super::leadership`]).
             enable_leader_restore: Some(false),
             // Never accept a node whose log has reverted. It may have lost votes or entries that it acknowledged (D1).
             allow_log_reversion: Some(false),

@@ -1,16 +1,17 @@
-//! A replica's heartbeat and election timers. A leader sends heartbeats, and a follower that has had no contact with a leader for too long
-//! starts an election.
+//! A replica's heartbeat and election timers. A leader sends heartbeats, and a follower that has had no contact with a
+//! leader for too long starts an election.
 //!
-//! openraft's ticks are off, because they would poll each group twenty times a second. Here a replica sleeps until a timer expires. In an
-//! idle cluster of 64 shards, ticks would be most of the routers' work.
+//! openraft's ticks are off, because they would poll each group twenty times a second. Here a replica sleeps until a
+//! timer expires. In an idle cluster of 64 shards, ticks would be most of the routers' work.
 //!
-//! If the leader's process has exited, followers skip the election timeout and start elections at once, one after the other
-//! ([`LastLeaderContact::record_leader_exit`]).
+//! If the leader's process has exited, followers skip the election timeout and start elections at once, one after the
+//! other ([`LastLeaderContact::record_leader_exit`]).
 //!
-//! A refused connection counts as such an exit. If a firewall sent the refusal, two leaders overlap briefly and the newer one wins.
+//! A refused connection counts as such an exit. If a firewall sent the refusal, two leaders overlap briefly and the
+//! newer one wins.
 //!
-//! This module chooses only the timing. openraft decides who may be a candidate, who gets a vote and whose lease holds. Even when
-//! triggered, it starts no election while the leader has been in contact within the lease.
+//! This module chooses only the timing. openraft decides who may be a candidate, who gets a vote and whose lease holds.
+//! Even when triggered, it starts no election while the leader has been in contact within the lease.
 
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
@@ -120,8 +121,8 @@ pub(crate) async fn run<M: Machine>(
     }
 }
 
-/// Stands for election again. openraft cannot cancel a transfer, and a leader starts no election. So the leader first steps down, by giving
-/// its vote in the next term to the id 0, which no node has.
+/// Stands for election again. openraft cannot cancel a transfer, and a leader starts no election. So the leader first
+/// steps down, by giving its vote in the next term to the id 0, which no node has.
 async fn abort_transfer<M: Machine>(raft: &Raft<Types, StateMachine<M>>, term: u64) -> Result<(), Fatal<Types>> {
     let last_log_id = raft.data_metrics().borrow_watched().last_log;
     let request = VoteRequest { vote: Vote::new(term + 1, 0), last_log_id, leadership_transfer: true };
@@ -142,7 +143,8 @@ impl ElectionTimer {
         ElectionTimer { started_at: clock::monotonic_now(), timeout: clock::random_duration(shortest, longest) }
     }
 
-    /// A short timeout after start-up. An existing leader makes contact soon, and there is none if all nodes have just started.
+    /// A short timeout after start-up. An existing leader makes contact soon, and there is none if all nodes have just
+    /// started.
     fn after_start(settings: &RaftSettings) -> Self {
         ElectionTimer {
             started_at: clock::monotonic_now(),
@@ -150,8 +152,8 @@ impl ElectionTimer {
         }
     }
 
-    /// A staggered timeout after the leader has exited. The first candidate waits until the others have noticed too, and each later one
-    /// until its predecessor should have been elected.
+    /// A staggered timeout after the leader has exited. The first candidate waits until the others have noticed too,
+    /// and each later one until its predecessor should have been elected.
     fn staggered(rank: u32, settings: &RaftSettings) -> Self {
         ElectionTimer {
             started_at: clock::monotonic_now(),
@@ -167,19 +169,20 @@ impl ElectionTimer {
     }
 }
 
-/// A node's position, from 0, in the order in which the remaining voters start elections. The order differs per group, so that a lost
-/// router's groups get different leaders.
+/// A node's position, from 0, in the order in which the remaining voters start elections. The order differs per group,
+/// so that a lost router's groups get different leaders.
 fn election_rank(group: GroupId, node: u64, survivors: &[u64]) -> u32 {
     let count = survivors.len().max(1) as u32;
     let index = survivors.iter().position(|voter| *voter == node).unwrap_or_default() as u32;
     (index + group.0 % count) % count
 }
 
-/// How many consecutive groups send their heartbeats at the same moment, so that those to one router are batched (`vesta_wire::grpc`). A
-/// larger burst would delay stanzas.
+/// How many consecutive groups send their heartbeats at the same moment, so that those to one router are batched
+/// (`vesta_wire::grpc`). A larger burst would delay stanzas.
 const GROUPS_PER_HEARTBEAT_BURST: u32 = 64;
 
-/// A group's offset within the heartbeat interval. Reversing the bits gives 0, ½, ¼, ¾ and so on, which spreads any number of bursts.
+/// A group's offset within the heartbeat interval. Reversing the bits gives 0, ½, ¼, ¾ and so on, which spreads any
+/// number of bursts.
 fn heartbeat_phase(group: GroupId, interval: Duration) -> Duration {
     let burst = (group.0.saturating_sub(1) / GROUPS_PER_HEARTBEAT_BURST) as u8;
     interval * u32::from(burst.reverse_bits()) / 256

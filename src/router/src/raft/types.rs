@@ -1,5 +1,5 @@
-//! The types with which openraft is instantiated. They do not leave this module. Other code uses the types of `vesta_wire::raft`, and
-//! [`super::convert`] translates.
+//! The types with which openraft is instantiated. They do not leave this module. Other code uses the types of
+//! `vesta_wire::raft`, and [`super::convert`] translates.
 
 use std::fmt;
 use std::sync::Arc;
@@ -9,8 +9,8 @@ use openraft::TokioRuntime;
 use openraft::vote::leader_id_std;
 
 openraft::declare_raft_types!(
-    /// Standard Raft, with at most one leader per term. Stores fence their transactions by term alone, so openraft's variant with several
-    /// leaders per term would be unsafe.
+    /// Standard Raft, with at most one leader per term. Stores fence their transactions by term alone, so openraft's
+    /// variant with several leaders per term would be unsafe.
     pub(crate) Types:
         D = CommandBatch,
         R = Vec<Bytes>,

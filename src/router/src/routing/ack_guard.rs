@@ -1,7 +1,7 @@
 //! Ack guards, which track a frame until all the work that it causes is done.
 //!
-//! Each guard is one span of a trace, so the span covers all that work. An IQ response is tied to the request's guard, and is sent when
-//! every affected shard has received the resulting stanzas.
+//! Each guard is one span of a trace, so the span covers all that work. An IQ response is tied to the request's guard,
+//! and is sent when every affected shard has received the resulting stanzas.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -22,7 +22,8 @@ use super::lanes::LaneTicket;
 #[derive(Debug)]
 pub struct RoutedStanza {
     pub stanza: Arc<Envelope>,
-    /// Identifies the frame that brought the stanza into the cluster, for deduplication. `None` for stanzas that the server generates.
+    /// Identifies the frame that brought the stanza into the cluster, for deduplication. `None` for stanzas that the
+    /// server generates.
     pub ingress: Option<IngressId>,
     pub guard: AckGuard,
 }
@@ -33,18 +34,19 @@ impl RoutedStanza {
         Self { stanza, ingress: None, guard: AckGuard::none() }
     }
 
-    /// Whether this is a message of which an earlier copy may arrive. A full queue takes it, because its bounce could be false.
+    /// Whether this is a message of which an earlier copy may arrive. A full queue takes it, because its bounce could
+    /// be false.
     pub fn is_retransmitted_message(&self) -> bool {
         let Envelope { kind, flags, .. } = &*self.stanza;
         matches!(kind, StanzaType::Message(_)) && (flags.has(Flags::MAYBE_APPLIED) || flags.has(Flags::MAYBE_DELIVERED))
     }
 }
 
-/// Follows an inbound frame through all the work that it causes. The frame is acked to its sender when every clone has called
-/// [`AckGuard::mark_done`].
+/// Follows an inbound frame through all the work that it causes. The frame is acked to its sender when every clone has
+/// called [`AckGuard::mark_done`].
 ///
-/// If a clone is dropped without being marked as done, the frame is not acked, and the connection manager or router that sent it
-/// retransmits it to the next leader.
+/// If a clone is dropped without being marked as done, the frame is not acked, and the connection manager or router
+/// that sent it retransmits it to the next leader.
 #[derive(Clone, Debug, Default)]
 pub struct AckGuard(Option<Arc<PendingFrame>>, Option<Arc<Credit>>);
 
@@ -94,8 +96,8 @@ pub trait FrameOwner: Send + Sync {
 
 /// The source of a frame, which is notified when the frame is done.
 ///
-/// The variants reach the router only through trait objects. The router holds ack guards, so its types would otherwise be recursive, and
-/// the compiler would take minutes to prove that futures are `Send`.
+/// The variants reach the router only through trait objects. The router holds ack guards, so its types would otherwise
+/// be recursive, and the compiler would take minutes to prove that futures are `Send`.
 enum FrameOrigin {
     /// A client's session. The reference is weak, so that a frame in flight does not keep an ended leadership alive.
     Session {
@@ -107,7 +109,8 @@ enum FrameOrigin {
         frame_number: u64,
         shard: ShardId,
     },
-    /// A batch from another server or a component, or a command's message. `done_sender` is dropped if it must be submitted again.
+    /// A batch from another server or a component, or a command's message. `done_sender` is dropped if it must be
+    /// submitted again.
     Peer {
         leader: Weak<dyn FrameOwner>,
         done_sender: Option<tokio::sync::oneshot::Sender<()>>,
@@ -190,7 +193,8 @@ impl AckGuard {
         }
     }
 
-    /// Keeps `stanza` for the command that waits for this guard, and returns `true`, if it is the bounce of that command's message.
+    /// Keeps `stanza` for the command that waits for this guard, and returns `true`, if it is the bounce of that
+    /// command's message.
     pub fn capture_bounce(&self, stanza: &Envelope, to: &[Jid]) -> bool {
         stanza.kind.is_error()
             && self.bounce_slot().is_some_and(|BounceSlot { message, bounce }| {
@@ -217,8 +221,8 @@ impl AckGuard {
         self.0.is_some()
     }
 
-    /// Whether the frame came from a router that already has many unanswered frames. Holding more of them would take the queue capacity
-    /// that it needs for messages.
+    /// Whether the frame came from a router that already has many unanswered frames. Holding more of them would take
+    /// the queue capacity that it needs for messages.
     pub fn is_from_congested_router(&self) -> bool {
         matches!(self.0.as_deref(), Some(PendingFrame { origin: FrameOrigin::Router { replies, .. }, .. }) if replies.is_congested())
     }
@@ -232,8 +236,8 @@ impl AckGuard {
         }
     }
 
-    /// Clones the guard for a further stanza that this frame causes. The original stanza stops blocking its forwarding queue, which the new
-    /// stanza may have to pass through.
+    /// Clones the guard for a further stanza that this frame causes. The original stanza stops blocking its forwarding
+    /// queue, which the new stanza may have to pass through.
     pub fn clone_for_routing(&self) -> Self {
         self.unblock_lane();
         self.clone()
@@ -266,7 +270,8 @@ impl AckGuard {
         }
     }
 
-    /// Whether the frame came from a session or peer whose shard leadership has ended. The connection manager then retransmits it.
+    /// Whether the frame came from a session or peer whose shard leadership has ended. The connection manager then
+    /// retransmits it.
     pub fn has_origin_leader_ended(&self) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
             Some(FrameOrigin::Session { leader, .. } | FrameOrigin::Peer { leader, .. }) => {
@@ -277,8 +282,8 @@ impl AckGuard {
         }
     }
 
-    /// Whether the shard leader that received the frame has been continuously active for at least `time`. Also `true` if that
-    /// leadership has ended, or if the frame did not come from a session or peer.
+    /// Whether the shard leader that received the frame has been continuously active for at least `time`. Also `true`
+    /// if that leadership has ended, or if the frame did not come from a session or peer.
     pub fn has_origin_been_active_for(&self, time: Duration, now: Instant) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
             Some(FrameOrigin::Session { leader, .. } | FrameOrigin::Peer { leader, .. }) => {
@@ -289,7 +294,8 @@ impl AckGuard {
         }
     }
 
-    /// The ingress id of a client's frame, if this router still leads the session's shard. In that case nobody retransmits the frame.
+    /// The ingress id of a client's frame, if this router still leads the session's shard. In that case nobody
+    /// retransmits the frame.
     pub fn session_ingress_id(&self) -> Option<IngressId> {
         match self.0.as_deref()?.origin {
             FrameOrigin::Session { ref leader, ingress } => {
@@ -300,8 +306,8 @@ impl AckGuard {
         }
     }
 
-    /// Defers the session's response until the frame is done. Returns `false` if the frame belongs to another session or already has a
-    /// response.
+    /// Defers the session's response until the frame is done. Returns `false` if the frame belongs to another session
+    /// or already has a response.
     pub fn defer_response(&self, session: SessionKey, answer: &Arc<Envelope>) -> bool {
         let Some(PendingFrame { origin: FrameOrigin::Session { ingress, .. }, response: response_slot, .. }) =
             self.0.as_deref()

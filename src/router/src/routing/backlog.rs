@@ -1,6 +1,7 @@
 //! The stanzas of one source that a recipient has yet to get, because it is behind.
 //!
-//! Sessions, other servers and components all use this queue, so a stanza's fate depends on its class and not on its recipient:
+//! Sessions, other servers and components all use this queue, so a stanza's fate depends on its class and not on its
+//! recipient:
 //!
 //! | class | the backlog holds |
 //! |---|---|
@@ -57,7 +58,8 @@ pub fn is_stored_room_message(stanza: &Envelope) -> bool {
     is_groupchat && is_ordinary && stanza.stored_id() > 0
 }
 
-/// Whether the sender's next stanza of the same kind supersedes this one: presence, a chat state, or a read marker in a room.
+/// Whether the sender's next stanza of the same kind supersedes this one: presence, a chat state, or a read marker in a
+/// room.
 pub fn is_state(stanza: &Envelope) -> bool {
     if stanza.flags.has(Flags::JOIN_RESPONSE) || stanza.stored_id() > 0 {
         return false;
@@ -184,7 +186,8 @@ impl Backlog {
         self.length_after_compaction = self.len();
     }
 
-    /// Makes the stored messages continue after `position`, which is the newest one that the recipient turns out to have.
+    /// Makes the stored messages continue after `position`, which is the newest one that the recipient turns out to
+    /// have.
     pub fn start_at(&mut self, position: StoredId) {
         for (index, entry) in self.entries.iter_mut().enumerate() {
             match entry {
@@ -205,7 +208,8 @@ impl Backlog {
         }
     }
 
-    /// The ids to read, if a range comes next. They extend to the newest message, so that one page can serve several ranges.
+    /// The ids to read, if a range comes next. They extend to the newest message, so that one page can serve several
+    /// ranges.
     pub fn range_to_read(&self) -> Option<IdRange> {
         let Entry::Stored(next) = self.entries.front()? else { return None };
         let up_to = self.newest_id.map_or(next.up_to, |newest| newest.max(next.up_to));

@@ -50,7 +50,8 @@ impl RouterCore {
         let Some(leader) = leader.and_then(|node| self.router_info(node)) else {
             return self.run_account_command_locally(command).await;
         };
-        // Probe the leader first, to detect a dead one before it could have received the command. A command must not run twice.
+        // Probe the leader first, to detect a dead one before it could have received the command. A command must not
+        // run twice.
         if self.dialers.cluster.identify(&leader.address).await.is_err() {
             return Err(AdministrationError::NoLeader);
         }
@@ -104,7 +105,8 @@ impl RouterCore {
         }
     }
 
-    /// Tells all connection managers to trace an account, because traces begin there. Every manager is linked to every router.
+    /// Tells all connection managers to trace an account, because traces begin there. Every manager is linked to every
+    /// router.
     fn trace_account(&self, account: BareJid, duration_seconds: u32) -> Result<CommandOutcome, AdministrationError> {
         if !self.engine().routes().is_local(account.domain()) {
             return Err(to_administration_error(AdminError::UnknownHost(account.domain().into()), None));

@@ -30,10 +30,11 @@ use crate::meta::MetaMachine;
 use crate::metrics::RouterMetrics;
 use crate::raft::Group;
 
-/// The limit on concurrent connection attempts to other servers. A connection manager sets up 512 connections at a time, and attempts to
-/// reach a dead server are slow.
+/// The limit on concurrent connection attempts to other servers. A connection manager sets up 512 connections at a
+/// time, and attempts to reach a dead server are slow.
 const DIAL_BUDGET: Budget = Budget { capacity: 512, per_party_max: 64 };
-/// How many batches all draining shards store at a time. They must fit into the store's queue, which refuses further writes.
+/// How many batches all draining shards store at a time. They must fit into the store's queue, which refuses further
+/// writes.
 const DRAIN_BATCHES_MAX: usize = 128;
 pub(crate) const TEMPORARY_AUTH_FAILURE: Verdict = Verdict::Denied(SaslCondition::TemporaryAuthFailure);
 
@@ -65,7 +66,8 @@ pub struct RouterParts {
 /// A node's cluster and its Raft id in that cluster. `None` while its disk is empty.
 type Membership = Option<(ClusterId, NodeId)>;
 
-/// The part of a [`Router`](crate::Router) that the shards use. It reaches the shard leaders only through the `LocalLeader` trait.
+/// The part of a [`Router`](crate::Router) that the shards use. It reaches the shard leaders only through the
+/// `LocalLeader` trait.
 pub struct RouterCore {
     /// The router's configuration.
     pub config: RouterConfig,
@@ -90,7 +92,8 @@ pub struct RouterCore {
     /// This node's cluster membership as stored on disk. `None` until the disk has been read.
     membership: watch::Sender<Option<Membership>>,
     meta_group: OnceLock<Group<MetaMachine>>,
-    /// The number of shards by which this router routes. After a resharding it follows `meta` once the old leaders have stopped.
+    /// The number of shards by which this router routes. After a resharding it follows `meta` once the old leaders have
+    /// stopped.
     shard_count: AtomicU32,
     /// The [generation](crate::meta::layout::Layout::generation) that belongs to `shard_count`.
     layout_generation: watch::Sender<u64>,
@@ -128,7 +131,8 @@ impl RouterCore {
         })
     }
 
-    /// Waits until the stored cluster membership has been read from disk, then returns [`RouterCore::cluster_and_node_id`].
+    /// Waits until the stored cluster membership has been read from disk, then returns
+    /// [`RouterCore::cluster_and_node_id`].
     pub(crate) async fn wait_for_stored_membership(&self) -> Option<(ClusterId, NodeId)> {
         self.membership.subscribe().wait_for(Option::is_some).await.ok().and_then(|known| known.flatten())
     }
@@ -245,8 +249,8 @@ impl RouterCore {
         });
     }
 
-    /// Returns a session's login data if it can be replicated. Returns empty bytes if some router is too old to read the data, or if the
-    /// data is too large.
+    /// Returns a session's login data if it can be replicated. Returns empty bytes if some router is too old to read
+    /// the data, or if the data is too large.
     pub(crate) fn replicable_login(&self, login: Bytes) -> Bytes {
         if self.feature_level() >= levels::LOGIN && login.len() <= Slot::BYTES_MAX { login } else { Bytes::new() }
     }

@@ -1,10 +1,11 @@
 //! Backpressure on service entities, such as rooms.
 //!
-//! An entity needs a credit for each stanza that it takes from its queue. The credit travels in the stanza's ack guard, and returns when
-//! the connection managers have all resulting stanzas. Meanwhile further stanzas stay unacknowledged, which slows only their senders.
+//! An entity needs a credit for each stanza that it takes from its queue. The credit travels in the stanza's ack guard,
+//! and returns when the connection managers have all resulting stanzas. Meanwhile further stanzas stay unacknowledged,
+//! which slows only their senders.
 //!
-//! Credits belong to the source and not to each destination. A room could not skip a slow destination anyway, and this also covers the
-//! database and the managers' links.
+//! Credits belong to the source and not to each destination. A room could not skip a slow destination anyway, and this
+//! also covers the database and the managers' links.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,7 +14,8 @@ use parking_lot::Mutex;
 use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::HashMap;
 
-/// If no credit returns for this long, the entity may use as many again. So an unreachable recipient slows it, but cannot stop it.
+/// If no credit returns for this long, the entity may use as many again. So an unreachable recipient slows it, but
+/// cannot stop it.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The credits that a shard's entities are using.

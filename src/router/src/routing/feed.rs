@@ -12,7 +12,8 @@ use vesta_xmpp::{Jid, MessageType};
 use super::{AckGuard, RoutedStanza, RouterCore};
 
 impl RouterCore {
-    /// Sends one broadcast to each shard. Its recipient list is the subscribers' bare JIDs, followed by the full JIDs to leave out.
+    /// Sends one broadcast to each shard. Its recipient list is the subscribers' bare JIDs, followed by the full JIDs
+    /// to leave out.
     pub fn publish(self: &Arc<Self>, feed: &FeedBroadcast, term: Term, guard: AckGuard) {
         self.metrics.observe_fan_out(feed.stanza.kind, feed.subscribers.len());
         let local_shard = |jid: &Jid| {

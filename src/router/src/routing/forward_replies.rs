@@ -44,7 +44,8 @@ impl ForwardReplies {
         })
     }
 
-    /// Whether too many frames are unanswered. Each one's guard holds a reference to `self`, so the reference count gives their number.
+    /// Whether too many frames are unanswered. Each one's guard holds a reference to `self`, so the reference count
+    /// gives their number.
     pub fn is_congested(self: &Arc<Self>) -> bool {
         Arc::strong_count(self) > CONGESTION_THRESHOLD
     }

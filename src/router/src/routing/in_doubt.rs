@@ -1,7 +1,8 @@
 //! Decides the outcome of a message that was in flight when the link to its recipient's router was lost.
 //!
-//! If the link stays down, the message must not bounce although it has arrived. The recipient's stored copy decides, so the sender's router
-//! looks for it in the database. A stored message is acknowledged. It stays queued, because its leader may have failed before delivering it.
+//! If the link stays down, the message must not bounce although it has arrived. The recipient's stored copy decides, so
+//! the sender's router looks for it in the database. A stored message is acknowledged. It stays queued, because its
+//! leader may have failed before delivering it.
 
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};

@@ -1,8 +1,8 @@
 //! The ordered queue of one shard's stanzas on their way to its leader (P3).
 //!
-//! All stanzas in flight go to the same leader in the same term. If that leader refuses one, the queue waits for the remaining replies,
-//! then retransmits in the original order. A stanza at this router's own leader stops blocking the queue once it only waits for the stanzas
-//! that it has caused, because those may have to pass through the same queue.
+//! All stanzas in flight go to the same leader in the same term. If that leader refuses one, the queue waits for the
+//! remaining replies, then retransmits in the original order. A stanza at this router's own leader stops blocking the
+//! queue once it only waits for the stanzas that it has caused, because those may have to pass through the same queue.
 //!
 //! Stanzas between two shards on the same router also use a lane, because either shard can move.
 
@@ -30,7 +30,8 @@ pub struct Lane<T> {
     /// Items that this router's leader is still processing, but that no longer block later items.
     non_blocking_in_flight: BTreeMap<u64, T>,
     refused_items: BTreeMap<u64, T>,
-    /// The routers that have refused an item. The next frame to each carries the restart flag, which marks the start of the retransmission.
+    /// The routers that have refused an item. The next frame to each carries the restart flag, which marks the start of
+    /// the retransmission.
     refused_by: SmallVec<[NodeId; 1]>,
 }
 
@@ -113,7 +114,8 @@ impl<T> Lane<T> {
         taken
     }
 
-    /// Whether the next frame to router `to` must carry the restart flag, because that router has refused an earlier frame.
+    /// Whether the next frame to router `to` must carry the restart flag, because that router has refused an earlier
+    /// frame.
     pub fn needs_restart_flag(&self, to: NodeId) -> bool {
         self.refused_by.contains(&to)
     }
@@ -135,7 +137,8 @@ impl<T> Lane<T> {
         in_flight.into_iter().flatten()
     }
 
-    /// Stops an item at this router's own leader from blocking the queue, because it now waits only for the stanzas that it has caused.
+    /// Stops an item at this router's own leader from blocking the queue, because it now waits only for the stanzas
+    /// that it has caused.
     pub fn mark_non_blocking(&mut self, number: u64) {
         if let Some(item) = self.in_flight.remove(&number) {
             self.non_blocking_in_flight.insert(number, item);
@@ -236,7 +239,8 @@ mod tests {
         assert_eq!(send(&mut lane, ROUTER_B, 1), [(3, false)]);
     }
 
-    /// Router A refuses the second item while it still processes the first, and leads again before it receives the third.
+    /// Router A refuses the second item while it still processes the first, and leads again before it receives the
+    /// third.
     #[test]
     fn refusal_pauses_sending_until_all_replies_arrive_then_resends_in_order() {
         let mut lane = lane_with_items(3);
@@ -250,7 +254,8 @@ mod tests {
         assert_eq!(send(&mut lane, ROUTER_A, 4), [(1, true), (2, false), (3, false), (4, false)]);
     }
 
-    /// This router's own leadership ends while it processes the first item. Nothing may go to router B until that item is answered.
+    /// This router's own leadership ends while it processes the first item. Nothing may go to router B until that item
+    /// is answered.
     #[test]
     fn locally_refused_items_are_resent_in_order() {
         let mut lane = lane_with_items(0);

@@ -110,7 +110,8 @@ impl Lanes {
         (0..self.lanes.read().len() as u32).map(ShardId)
     }
 
-    /// Whether a shard's forwarding queue has no pending stanzas, so that a new stanza can bypass it without reordering.
+    /// Whether a shard's forwarding queue has no pending stanzas, so that a new stanza can bypass it without
+    /// reordering.
     pub fn is_idle(&self, shard: ShardId) -> bool {
         self.lanes.read().get(shard.0 as usize).is_none_or(|slot| slot.pending_count.load(Ordering::SeqCst) == 0)
     }
@@ -151,8 +152,9 @@ impl Lanes {
         std::iter::from_fn(|| deferred_probes.pop_first()).take(BATCH_SIZE).collect()
     }
 
-    /// Whether a lane refuses new work. Each lane keeps its share of the capacity, so that one slow shard does not block the others.
-    /// Accepted work does not use up that share, because a room's burst is in every lane and its credits bound it.
+    /// Whether a lane refuses new work. Each lane keeps its share of the capacity, so that one slow shard does not
+    /// block the others. Accepted work does not use up that share, because a room's burst is in every lane and its
+    /// credits bound it.
     pub fn is_full(&self, shard: ShardId, shard_count: u32) -> bool {
         if self.pending_count() < self.capacity {
             return false;
@@ -185,8 +187,8 @@ impl Lanes {
         self.wake_shard(shard);
     }
 
-    /// Records a stanza or broadcast as sent to the local leader, and returns a copy for that leader. If the copy's ack guard is dropped,
-    /// the stanza is retransmitted. Returns the original as the error if other stanzas must go first.
+    /// Records a stanza or broadcast as sent to the local leader, and returns a copy for that leader. If the copy's ack
+    /// guard is dropped, the stanza is retransmitted. Returns the original as the error if other stanzas must go first.
     pub fn try_send_local(
         self: &Arc<Self>,
         leader: &dyn LocalLeader,
@@ -234,7 +236,8 @@ impl Lanes {
         });
     }
 
-    /// Drops the matching queued stanzas without marking their ack guards done, so the frames that caused them are not acked.
+    /// Drops the matching queued stanzas without marking their ack guards done, so the frames that caused them are not
+    /// acked.
     pub fn discard_if(&self, predicate: impl Fn(&RoutedStanza) -> bool) {
         let predicate =
             |pending: &QueuedForward| matches!(&pending.forward, ForwardItem::Single(routed) if predicate(routed));
@@ -331,7 +334,8 @@ pub struct LaneTicket {
 }
 
 impl LaneTicket {
-    /// Stops the stanza from blocking its forwarding queue, because it now waits only for the stanzas that it has caused.
+    /// Stops the stanza from blocking its forwarding queue, because it now waits only for the stanzas that it has
+    /// caused.
     pub fn mark_non_blocking(&self) {
         if !self.is_non_blocking.swap(true, Ordering::Relaxed)
             && let Some(lanes) = self.lanes.upgrade()

@@ -26,7 +26,8 @@ pub type AdminReply = oneshot::Sender<Result<Option<Element>, AdministrationErro
 pub trait LocalLeader: Any + Send + Sync {
     /// The leadership's shard and term.
     fn shard_and_term(&self) -> (ShardId, Term);
-    /// Submits a stanza or a broadcast. Returns `false` if the leadership has ended, in which case the stanza goes to the next leader.
+    /// Submits a stanza or a broadcast. Returns `false` if the leadership has ended, in which case the stanza goes to
+    /// the next leader.
     fn submit_forward(self: Arc<Self>, forward: ForwardItem) -> bool;
     /// Queues an administrator's command.
     fn administer(
@@ -127,8 +128,8 @@ impl RouterCore {
         self.update_leader(leader, |slot| leader.term > slot.term || leader.node != slot.leader_node);
     }
 
-    /// Records a shard's leader as reported by another router. Ignores a report of no leader for a term whose leader is known, because a
-    /// leader also reports that while it applies earlier entries or has briefly lost its quorum.
+    /// Records a shard's leader as reported by another router. Ignores a report of no leader for a term whose leader is
+    /// known, because a leader also reports that while it applies earlier entries or has briefly lost its quorum.
     pub fn learn_leader(&self, leader: Leader) {
         self.update_leader(leader, |slot| {
             leader.term > slot.term || (slot.leader_node.is_none() && leader.node.is_some())

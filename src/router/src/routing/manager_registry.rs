@@ -22,7 +22,8 @@ pub struct ManagerRegistry {
 pub(super) struct KnownManager {
     /// Whether a process with the same name has attached since this one.
     is_superseded: bool,
-    /// The manager's links, newest last. There is usually one pool. A manager that reaches this router under two names drops one.
+    /// The manager's links, newest last. There is usually one pool. A manager that reaches this router under two names
+    /// drops one.
     links: SmallVec<[Arc<ManagerHandle>; 1]>,
     /// When the newest link was made, or when the last one was lost.
     links_changed_at: Instant,
@@ -35,7 +36,8 @@ impl KnownManager {
 }
 
 impl ManagerRegistry {
-    /// Registers a manager's link. An earlier process with the same name keeps its sessions for as long as it stays linked.
+    /// Registers a manager's link. An earlier process with the same name keeps its sessions for as long as it stays
+    /// linked.
     pub fn attach(&self, link: Arc<ManagerHandle>, now: Instant) {
         let mut known = self.by_name.lock();
         for (name, other) in known.iter_mut().filter(|(name, _)| name.name == link.name.name) {
@@ -70,7 +72,8 @@ impl ManagerRegistry {
         self.by_name.lock().get(name)?.link_for(shard)
     }
 
-    /// Relays a message to another manager. It is dropped if that manager's link is full, and the requester then times out.
+    /// Relays a message to another manager. It is dropped if that manager's link is full, and the requester then times
+    /// out.
     pub fn relay(&self, sender: &ManagerHandle, relay: Relay) {
         let recipient = {
             let known = self.by_name.lock();
@@ -117,8 +120,8 @@ impl ManagerRegistry {
         Some(now.saturating_duration_since(known.links_changed_at))
     }
 
-    /// Whether a manager process is gone: it has no link, and either `grace` has passed or a process with the same name has attached. For a
-    /// manager that never attached, `grace` counts from `since`.
+    /// Whether a manager process is gone: it has no link, and either `grace` has passed or a process with the same name
+    /// has attached. For a manager that never attached, `grace` counts from `since`.
     pub fn is_lost(&self, name: &ManagerName, since: Instant, now: Instant, grace: Duration) -> bool {
         let has_timed_out = |from: Instant| now.saturating_duration_since(from) > grace;
         let all = self.by_name.lock();

@@ -1,7 +1,8 @@
 //! The router's links to connection managers.
 //!
-//! Stanza processing never waits for a link. If a link is full, a stanza stays in its session's outbox (the session is *lagging*), and
-//! `Accepted` frames and control frames stay in the link's send queue. The link's writer sends them when there is capacity.
+//! Stanza processing never waits for a link. If a link is full, a stanza stays in its session's outbox (the session is
+//! *lagging*), and `Accepted` frames and control frames stay in the link's send queue. The link's writer sends them
+//! when there is capacity.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,7 +23,8 @@ use vesta_xmpp::{Envelope, StreamError};
 use super::{AckGuard, MessageId};
 use crate::metrics::{BroadcastCopyCounter, queues};
 
-/// The maximum number of control frames queued for one link. Exceeding it closes the link, because its manager is not reading.
+/// The maximum number of control frames queued for one link. Exceeding it closes the link, because its manager is not
+/// reading.
 const CONTROL_FRAMES_MAX: usize = 65_536;
 /// The maximum number of stanzas that await a receipt on one link. Exceeding it closes the link.
 const IN_FLIGHT_STANZAS_MAX: usize = 65_536;
@@ -83,7 +85,8 @@ pub enum NextToSend {
 }
 
 impl ManagerHandle {
-    /// With `wants_receipts`, a stanza's guard is held until the manager confirms the stanza, so that two nodes have it before it is acked.
+    /// With `wants_receipts`, a stanza's guard is held until the manager confirms the stanza, so that two nodes have it
+    /// before it is acked.
     pub fn new(name: ManagerName, sender: mpsc::Sender<ToManager>, wants_receipts: bool) -> Self {
         Self {
             in_flight: wants_receipts.then(Mutex::default),
@@ -119,7 +122,8 @@ impl ManagerHandle {
         self.overflow_token.cancel();
     }
 
-    /// Marks the link as closed, which must happen before its sessions are looked up. Returns the stanzas that may not have arrived.
+    /// Marks the link as closed, which must happen before its sessions are looked up. Returns the stanzas that may not
+    /// have arrived.
     pub fn mark_closed(&self) -> Vec<InFlightStanza> {
         self.closed.store(true, Ordering::SeqCst);
         self.receipt_received.notify_waiters();
@@ -146,7 +150,8 @@ impl ManagerHandle {
         refused_stanzas
     }
 
-    /// Waits for the receipts of all stanzas sent so far. Returns `false` if the manager refused one or the link has closed.
+    /// Waits for the receipts of all stanzas sent so far. Returns `false` if the manager refused one or the link has
+    /// closed.
     pub async fn wait_for_receipts(&self) -> bool {
         let Some(in_flight) = &self.in_flight else { return !self.is_closed() };
         let counters = || {
@@ -236,7 +241,8 @@ impl ManagerHandle {
             (&self.in_flight, &mut frame)
         {
             let mut in_flight = in_flight.lock();
-            // `mark_closed` sets the flag before it takes the stanzas, so a stanza that passes this check is never missed.
+            // `mark_closed` sets the flag before it takes the stanzas, so a stanza that passes this check is never
+            // missed.
             if self.is_closed() {
                 return false;
             }
@@ -276,8 +282,8 @@ impl ManagerHandle {
     /// Queues an `Accepted` frame, which acks a session's inbound frames up to `sequence`.
     pub fn queue_accepted_ack(&self, session: SessionId, epoch: Epoch, sequence: Sequence, uncommitted_count: u32) {
         self.send_queue.lock().pending_acks.insert(session, (epoch, sequence, uncommitted_count));
-        // `end_batch` clears `in_batch` before it flushes. So either that flush sees the ack just queued, or this check sees the flag
-        // cleared and wakes the writer.
+        // `end_batch` clears `in_batch` before it flushes. So either that flush sees the ack just queued, or this check
+        // sees the flag cleared and wakes the writer.
         if !self.in_batch.load(Ordering::SeqCst) {
             self.wake.notify_one();
         }
@@ -472,7 +478,8 @@ mod tests {
         }
     }
 
-    /// Without a limit on each link's unacked deliveries, only the senders' flow-control windows would bound their number (P7).
+    /// Without a limit on each link's unacked deliveries, only the senders' flow-control windows would bound their
+    /// number (P7).
     #[tokio::test]
     async fn manager_that_never_acks_deliveries_is_disconnected() {
         let (link, _receiver) = new_manager_handle(IN_FLIGHT_STANZAS_MAX + 1);

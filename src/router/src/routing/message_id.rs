@@ -7,7 +7,8 @@ use vesta_wire::forward::IngressId;
 use vesta_wire::high_water::BroadcastEntry;
 use vesta_xmpp::{DedupKey, Envelope, Flags, MessageType, StanzaType};
 
-/// The deduplication key of an ingress id. It omits the session's epoch, because a resumed session continues its sequence numbers.
+/// The deduplication key of an ingress id. It omits the session's epoch, because a resumed session continues its
+/// sequence numbers.
 pub fn ingress_dedup_key(
     bootstrap_generation: u64,
     IngressId { session, sequence, stanza_index, .. }: IngressId,
@@ -53,8 +54,8 @@ impl MessageId {
 
 /// Marks a stanza as a possible duplicate.
 pub fn with_duplicate_flag(mut stanza: Arc<Envelope>) -> Arc<Envelope> {
-    // Only stored messages need the flag: the deduplication key of an unstored one is always checked, and so is a feed's
-    // high-water mark.
+    // Only stored messages need the flag: the deduplication key of an unstored one is always checked, and so is a
+    // feed's high-water mark.
     if stanza.stored_id() > 0 && !stanza.flags.has(Flags::FEED) && !stanza.flags.has(Flags::MAYBE_DELIVERED) {
         Arc::make_mut(&mut stanza).flags.set(Flags::MAYBE_DELIVERED);
     }

@@ -10,8 +10,9 @@ use super::lane::Lane;
 use super::{AckGuard, Broadcast, RoutedStanza, RouterCore};
 use crate::clock;
 
-/// How long a stanza waits for a leader before it is bounced. The timer pauses while the stanza is in flight. It also pauses while the
-/// sender's leadership is suspended, because the next leader would resend the stanza out of order (P3).
+/// How long a stanza waits for a leader before it is bounced. The timer pauses while the stanza is in flight. It also
+/// pauses while the sender's leadership is suspended, because the next leader would resend the stanza out of order
+/// (P3).
 pub const STANZA_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Whether a queued message [may have arrived](super::in_doubt).
@@ -26,7 +27,8 @@ pub enum Doubt {
 #[derive(Debug)]
 pub struct QueuedForward {
     pub forward: ForwardItem,
-    /// Orders the items of all lanes. The parts of one broadcast share it. 0 for an item that a local leader has given back.
+    /// Orders the items of all lanes. The parts of one broadcast share it. 0 for an item that a local leader has given
+    /// back.
     pub push_number: u64,
     /// Whether the item results from accepted work, so that no sender would see its failure. It does not time out.
     pub is_accepted: bool,
@@ -158,8 +160,8 @@ impl ForwardItem {
     }
 }
 
-/// Removes the stanzas that have timed out, with all later stanzas between the same addresses (P3), unless some of those are still in
-/// flight.
+/// Removes the stanzas that have timed out, with all later stanzas between the same addresses (P3), unless some of
+/// those are still in flight.
 pub fn take_expired(lane: &mut Lane<QueuedForward>, now: Instant) -> Vec<QueuedForward> {
     let late = lane.unsent().filter(|it| !it.is_accepted && it.is_overdue(now));
     let late: Vec<_> = late.map(|it| it.forward.sender_and_recipient()).collect();

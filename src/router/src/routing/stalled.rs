@@ -1,8 +1,8 @@
 //! Bounds the accepted stanzas in a lane whose shard is unreachable.
 //!
-//! Their senders stop waiting, and the stanzas stay queued. If they become too many, the lane first drops those that a later one makes up
-//! for: a stored message, which its recipients then read from its source's store, and superseded presence. Only then does it lose the
-//! oldest of the others, and reports that to their source.
+//! Their senders stop waiting, and the stanzas stay queued. If they become too many, the lane first drops those that a
+//! later one makes up for: a stored message, which its recipients then read from its source's store, and superseded
+//! presence. Only then does it lose the oldest of the others, and reports that to their source.
 
 use std::mem::discriminant;
 use std::sync::Arc;
@@ -77,7 +77,8 @@ fn take_oldest_beyond(lane: &mut Lane<QueuedForward>, count: usize) -> Vec<Queue
     lane.take_if(|it| it.is_discarded)
 }
 
-/// Whether recipients learn from this broadcast that they lack others: it is its source's newest stored message, or their removal.
+/// Whether recipients learn from this broadcast that they lack others: it is its source's newest stored message, or
+/// their removal.
 fn reveals_loss(item: &ForwardItem) -> bool {
     let ForwardItem::Broadcast(broadcast) = item else { return false };
     let Envelope { kind, flags, logged, .. } = &*broadcast.stanza;

@@ -45,8 +45,8 @@ impl RouterCore {
     }
 
     fn send_to_shard(self: &Arc<Self>, shard: ShardId, forward: ForwardItem) {
-        // Queued stanzas go first (P3). A leader that is stepping down still accepts stanzas, so that they stay behind the queued work that
-        // it forwards to its successor.
+        // Queued stanzas go first (P3). A leader that is stepping down still accepts stanzas, so that they stay behind
+        // the queued work that it forwards to its successor.
         let leader = if self.lanes.is_idle(shard) { self.local_leader(shard, false) } else { None };
         let Some(leader) = leader else { return self.queue_forward(shard, forward) };
         // A single-process server has no other router to forward to.
@@ -58,7 +58,8 @@ impl RouterCore {
         }
     }
 
-    /// Sends a stanza to each shard's recipients. The parts for other routers are queued together, so that they share frames.
+    /// Sends a stanza to each shard's recipients. The parts for other routers are queued together, so that they share
+    /// frames.
     pub(super) fn send_to_shards(
         self: &Arc<Self>,
         stanza: &Arc<Envelope>,
@@ -82,8 +83,8 @@ impl RouterCore {
         guard.mark_done();
     }
 
-    /// Sends a stanza that has no `to` attribute to the addresses in `to`, as one frame per router. `term` is the term of the leader of the
-    /// sender's shard.
+    /// Sends a stanza that has no `to` attribute to the addresses in `to`, as one frame per router. `term` is the term
+    /// of the leader of the sender's shard.
     pub fn broadcast(self: &Arc<Self>, stanza: &Arc<Envelope>, to: &[Jid], term: Term, guard: AckGuard) {
         self.metrics.count_broadcast(stanza);
         self.metrics.observe_fan_out(stanza.kind, to.len());
@@ -92,7 +93,8 @@ impl RouterCore {
         for to in to {
             if self.engine().routes().is_local(to.domain()) {
                 let shard = shard_of(to.bare_str(), self.shard_count());
-                // A single recipient, as for a node's last published item or a room's occupant list, needs no grouping by shard.
+                // A single recipient, as for a node's last published item or a room's occupant list, needs no grouping
+                // by shard.
                 if is_single {
                     return self.send_to_shards(stanza, [(shard, [to.clone()].into())], term, guard);
                 } else {
@@ -107,7 +109,8 @@ impl RouterCore {
         self.send_to_shards(stanza, by_shard.into_iter().map(|(shard, to)| (shard, to.into())), term, guard);
     }
 
-    /// Like [`RouterCore::broadcast`], to all online accounts of `domain` but those in `except`. Each shard finds its own recipients.
+    /// Like [`RouterCore::broadcast`], to all online accounts of `domain` but those in `except`. Each shard finds its
+    /// own recipients.
     pub fn broadcast_to_domain(
         self: &Arc<Self>,
         stanza: &Envelope,
@@ -126,7 +129,8 @@ impl RouterCore {
         self.send_to_shards(&stanza, (0..).map(ShardId).zip(by_shard.into_iter().map(Into::into)), term, guard);
     }
 
-    /// The deduplication key by which the recipient's session recognises a retransmitted frame. A single process needs none.
+    /// The deduplication key by which the recipient's session recognises a retransmitted frame. A single process needs
+    /// none.
     pub fn dedup_key(&self, IngressId { session, sequence, .. }: IngressId) -> Option<DedupKey> {
         let sender = || session.number.wrapping_mul(self.shard_count().into()).wrapping_add(session.shard.0.into());
         (!self.config.is_single_node()).then(|| DedupKey { sender: sender(), sequence: sequence.0, origin: 0 })
@@ -145,8 +149,8 @@ impl RouterCore {
         });
     }
 
-    /// Handles an unconfirmed message whose delivering leadership has ended. The router that sent the message must retransmit it, so it is
-    /// requeued here if this router leads the sender's session.
+    /// Handles an unconfirmed message whose delivering leadership has ended. The router that sent the message must
+    /// retransmit it, so it is requeued here if this router leads the sender's session.
     pub fn requeue_unconfirmed(self: &Arc<Self>, shard: ShardId, stanza: Arc<Envelope>, guard: AckGuard) {
         match guard.session_ingress_id() {
             // A broadcast is not requeued: a client that missed it finds it in the sending room's archive.
@@ -187,7 +191,8 @@ impl RouterCore {
         stanza.from.as_ref().is_some_and(|from| self.engine().routes().kind(from.domain()) == Some(DomainKind::Service))
     }
 
-    /// Counts an accepted stanza that cannot reach its recipients. A room gets an error for each, so it removes them, and they rejoin.
+    /// Counts an accepted stanza that cannot reach its recipients. A room gets an error for each, so it removes them,
+    /// and they rejoin.
     pub(super) fn report_loss(self: &Arc<Self>, stanza: &Envelope, recipients: &[Jid]) {
         self.metrics.count_lost_stanzas(recipients.len());
         tracing::warn!(

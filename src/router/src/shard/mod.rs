@@ -12,9 +12,10 @@
 //!
 //! Each folder uses only those below it. `failover` calls back into the leader through the trait [`failover::Leader`].
 //!
-//! A client's frame enters its session's inbox, gets an ack guard, and becomes an event of its account. The engine processes the
-//! event, and its stanzas go to outboxes here or are routed to other shards, each with a clone of the guard. When the last clone is
-//! done, the frame is accepted. If the leader is lost before that, the manager sends the frame again to the next one.
+//! A client's frame enters its session's inbox, gets an ack guard, and becomes an event of its account. The engine
+//! processes the event, and its stanzas go to outboxes here or are routed to other shards, each with a clone of the
+//! guard. When the last clone is done, the frame is accepted. If the leader is lost before that, the manager sends the
+//! frame again to the next one.
 
 pub mod delivery;
 pub mod failover;

@@ -95,7 +95,8 @@ async fn router_does_not_identify_itself_before_reading_its_disk() {
     assert_eq!(await_with_timeout("an answer", acceptor.identify()).await.membership, None);
 }
 
-/// Raft terms restart in each new cluster, so the database needs a generation number to tell the clusters' leaders apart (D3).
+/// Raft terms restart in each new cluster, so the database needs a generation number to tell the clusters' leaders
+/// apart (D3).
 #[tokio::test(start_paused = true)]
 async fn new_cluster_on_the_same_database_uses_a_higher_generation() {
     let cluster = TestCluster::single_router().await;

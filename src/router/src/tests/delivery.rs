@@ -111,7 +111,8 @@ impl BacklogFixture {
     }
 }
 
-/// P1, P7: the offline messages exceed a session's limit of unacked stanzas. A new message from the same sender arrives after them.
+/// P1, P7: the offline messages exceed a session's limit of unacked stanzas. A new message from the same sender arrives
+/// after them.
 #[tokio::test(start_paused = true)]
 async fn offline_messages_are_flushed_as_fast_as_the_client_reads() {
     let mut it = BacklogFixture::new().await;
@@ -124,8 +125,8 @@ async fn offline_messages_are_flushed_as_fast_as_the_client_reads() {
     it.manager.assert_no_stanzas(receiving).await;
 }
 
-/// P1, P2: the leader is killed after some of the offline messages have arrived. The next leader continues the flush without a new stanza
-/// to trigger it.
+/// P1, P2: the leader is killed after some of the offline messages have arrived. The next leader continues the flush
+/// without a new stanza to trigger it.
 #[tokio::test(start_paused = true)]
 async fn offline_flush_continues_under_the_next_leader() {
     let mut it = BacklogFixture::new().await;
@@ -160,7 +161,8 @@ impl OfflinePhoneFixture {
         Self { manager, session, recipient, message_ids, cluster }
     }
 
-    /// Makes the phone available and kills its shard's leader during the flush. Each message must arrive once, in order.
+    /// Makes the phone available and kills its shard's leader during the flush. Each message must arrive once, in
+    /// order.
     async fn assert_flush_survives_leader_kill(mut self) {
         self.manager.send_xml(self.session, "<presence/>");
         self.manager.process_frames_until_idle(Duration::from_secs(1)).await;
@@ -195,8 +197,8 @@ async fn flushed_but_undelivered_offline_messages_survive_leader_failure() {
     it.assert_flush_survives_leader_kill().await;
 }
 
-/// P1: one offline message is for the desktop only, whose manager has not received it when the leader is killed. The phone has received
-/// the rest.
+/// P1: one offline message is for the desktop only, whose manager has not received it when the leader is killed. The
+/// phone has received the rest.
 #[tokio::test(start_paused = true)]
 async fn offline_message_for_one_device_is_kept_until_that_device_has_it() {
     let cluster = TestCluster::with_modules(vec![offline_module()]).await;

@@ -1,5 +1,5 @@
-//! Tests of messages held by a detached session, whose client may never receive them. Another device gets them, and no device gets them
-//! twice.
+//! Tests of messages held by a detached session, whose client may never receive them. Another device gets them, and no
+//! device gets them twice.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,8 @@ use super::module::offline_module;
 use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
 use crate::shard::state::SESSIONS_PER_ACCOUNT_MAX;
 
-/// Sets up Juliet with offline messages but no archive. Her phone has lost its connection before receiving the messages `ids`.
+/// Sets up Juliet with offline messages but no archive. Her phone has lost its connection before receiving the messages
+/// `ids`.
 async fn setup_unacked_phone(ids: &[&str]) -> (FakeManager, BareJid, SessionId, SessionId) {
     let (cluster, mut manager) = cluster_and_manager_with(vec![offline_module()]).await;
     let (juliet, romeo) = cluster.two_accounts().await;
@@ -58,7 +59,8 @@ async fn messages_held_only_by_an_expired_session_go_to_newer_sessions() {
     manager.assert_only_presence(laptop).await;
 }
 
-/// Juliet's phone and tablet both use stream management. A message for them reaches their managers, but not the clients.
+/// Juliet's phone and tablet both use stream management. A message for them reaches their managers, but not the
+/// clients.
 async fn setup_two_devices() -> (FakeManager, BareJid, [SessionId; 2]) {
     let (mut manager, juliet, sender_session, phone) = setup_unacked_phone(&[]).await;
     let tablet = manager.bind_available(&juliet, "tablet").await;
@@ -97,8 +99,8 @@ async fn message_held_by_two_expired_sessions_reaches_a_newer_session_once() {
     manager.assert_only_presence(laptop).await;
 }
 
-/// A message to a vanished resource goes to all other sessions (RFC 6121 §8.5.3.2.1), and is neither lost nor duplicated when they end (P1,
-/// P2).
+/// A message to a vanished resource goes to all other sessions (RFC 6121 §8.5.3.2.1), and is neither lost nor
+/// duplicated when they end (P1, P2).
 #[tokio::test(start_paused = true)]
 #[ignore = "slow: tests/run --full extended"]
 async fn message_to_a_vanished_resource_reaches_each_other_device_once() {
@@ -137,8 +139,8 @@ async fn message_shared_with_another_device_reaches_the_resumed_session_once() {
     manager.assert_only_presence(phone).await;
 }
 
-/// Offline messages are flushed as fast as the client takes them. The router does not poll for a detached session, which gets the rest
-/// when it resumes.
+/// Offline messages are flushed as fast as the client takes them. The router does not poll for a detached session,
+/// which gets the rest when it resumes.
 #[tokio::test(start_paused = true)]
 async fn offline_flush_continues_when_a_detached_session_resumes() {
     let cluster = TestCluster::with_modules(vec![offline_module()]).await;
@@ -179,8 +181,8 @@ async fn replace_leader(cluster: &TestCluster, manager: &mut FakeManager, accoun
     manager.process_frames_until_idle(Duration::from_secs(1)).await;
 }
 
-/// Juliet's phone is detached with `messages` messages that her desktop was also sent. The new leader does not know that the desktop has
-/// them.
+/// Juliet's phone is detached with `messages` messages that her desktop was also sent. The new leader does not know
+/// that the desktop has them.
 async fn setup_detached_phone_and_desktop(messages: usize) -> (FakeManager, SessionId) {
     let (cluster, mut manager) = cluster_and_manager_with(vec![offline_module(), archive_module()]).await;
     let (sender, recipient) = cluster.two_accounts().await;
@@ -205,7 +207,8 @@ async fn presence_update_does_not_redeliver_messages_of_a_detached_session() {
     manager.assert_only_presence(desktop).await;
 }
 
-/// P2: nothing is redelivered when the other device takes messages again after declining them for a while, however many messages there are.
+/// P2: nothing is redelivered when the other device takes messages again after declining them for a while, however many
+/// messages there are.
 #[tokio::test(start_paused = true)]
 async fn raising_priority_does_not_redeliver_messages_of_a_detached_session() {
     let (mut manager, desktop) = setup_detached_phone_and_desktop(101).await;
@@ -214,7 +217,8 @@ async fn raising_priority_does_not_redeliver_messages_of_a_detached_session() {
     manager.assert_only_presence(desktop).await;
 }
 
-/// Juliet's phone has lost its connection while holding an offline message that is not archived. Her desktop has declined messages so far.
+/// Juliet's phone has lost its connection while holding an offline message that is not archived. Her desktop has
+/// declined messages so far.
 struct DetachedPhoneFixture {
     cluster: TestCluster,
     manager: FakeManager,
@@ -251,7 +255,8 @@ fn is_offline_message(stanza: &Envelope) -> bool {
     stanza.id.as_deref() == Some("waited")
 }
 
-/// P1: the desktop's manager has a carbon that its client never receives. A new leader must not count that as delivery of the message.
+/// P1: the desktop's manager has a carbon that its client never receives. A new leader must not count that as delivery
+/// of the message.
 #[tokio::test(start_paused = true)]
 #[ignore = "slow: tests/run --full extended"]
 async fn message_with_only_an_unacked_carbon_returns_to_offline_storage() {
@@ -266,7 +271,8 @@ async fn message_with_only_an_unacked_carbon_returns_to_offline_storage() {
     it.manager.receive_until(laptop, is_offline_message).await;
 }
 
-/// P1, F11: a new leader cannot query the store for more offline messages. It still delivers the messages that only the phone holds.
+/// P1, F11: a new leader cannot query the store for more offline messages. It still delivers the messages that only the
+/// phone holds.
 #[tokio::test(start_paused = true)]
 async fn messages_of_a_detached_session_are_shared_while_the_store_is_unavailable() {
     let mut it = DetachedPhoneFixture::with_module(archive_module()).await;
@@ -281,7 +287,8 @@ async fn messages_of_a_detached_session_are_shared_while_the_store_is_unavailabl
     assert!(it.manager.take_inbox(it.desktop_session).iter().any(is_offline_message));
 }
 
-/// P1: a new leader must not count the message as delivered just because the desktop has received much newer ones addressed only to it.
+/// P1: a new leader must not count the message as delivered just because the desktop has received much newer ones
+/// addressed only to it.
 #[tokio::test(start_paused = true)]
 async fn undelivered_message_reaches_a_session_that_received_many_newer_ones() {
     let mut it = DetachedPhoneFixture::with_module(archive_module()).await;

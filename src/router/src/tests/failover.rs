@@ -15,8 +15,8 @@ use super::test_cluster::{ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_tim
 use super::user_pair::UserPair;
 use crate::cluster::shards::{change_shard, set_leader_active, transfer_all_leaderships};
 
-/// P1, P2, P3: the manager announces the session to the next leader and retransmits the unaccepted stanzas. The recipient's shard
-/// deduplicates them.
+/// P1, P2, P3: the manager announces the session to the next leader and retransmits the unaccepted stanzas. The
+/// recipient's shard deduplicates them.
 #[tokio::test(start_paused = true)]
 async fn stanzas_arrive_once_and_in_order_when_sender_leader_is_killed() {
     let (mut it, mut second) = UserPair::on_separate_managers(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
@@ -75,7 +75,8 @@ async fn headlines_on_a_slow_link() -> (UserPair, FakeManager, Vec<String>) {
     (it, second, ids)
 }
 
-/// P1: the recipient's manager must not learn of the next leader before it has received the previous leader's deliveries.
+/// P1: the recipient's manager must not learn of the next leader before it has received the previous leader's
+/// deliveries.
 #[tokio::test(start_paused = true)]
 async fn deliveries_arrive_before_leadership_is_transferred() {
     let (it, mut second, ids) = headlines_on_a_slow_link().await;
@@ -117,7 +118,8 @@ async fn graceful_router_shutdown_loses_no_stanzas() {
     it.assert_delivered_once(&ids).await;
 }
 
-/// RFC 6121 §4.5: presence survives the loss of a router, and so does the obligation to send unavailable presence later.
+/// RFC 6121 §4.5: presence survives the loss of a router, and so does the obligation to send unavailable presence
+/// later.
 #[tokio::test(start_paused = true)]
 async fn leader_failure_causes_no_presence_flap_and_unavailable_is_sent_later() {
     let (cluster, mut manager) = cluster_and_manager().await;
@@ -147,8 +149,8 @@ async fn a_bind_that_finds_no_leader_succeeds_with_the_next_one() {
     assert_eq!(manager.jid(session).resource(), "phone");
 }
 
-/// P6: a leader without a quorum does nothing irreversible. Requests are refused for a later retry, and frames stay with their manager
-/// until a quorum is back under any leader.
+/// P6: a leader without a quorum does nothing irreversible. Requests are refused for a later retry, and frames stay
+/// with their manager until a quorum is back under any leader.
 #[tokio::test(start_paused = true)]
 async fn traffic_waits_without_quorum_and_continues_when_it_returns() {
     let mut it = UserPair::on_one_router(ROUTER_NAMES[0]).await;
@@ -179,7 +181,8 @@ async fn traffic_waits_without_quorum_and_continues_when_it_returns() {
     it.manager.bind_as(&it.sender, Some("again")).await;
 }
 
-/// P3: a suspended leader does not fail its stanzas in flight. Otherwise the next leader would process them again, after later stanzas.
+/// P3: a suspended leader does not fail its stanzas in flight. Otherwise the next leader would process them again,
+/// after later stanzas.
 #[tokio::test(start_paused = true)]
 async fn in_flight_stanzas_keep_their_order_across_quorum_loss() {
     let mut it = UserPair::on_one_router(ROUTER_NAMES[0]).await;
@@ -203,8 +206,8 @@ async fn in_flight_stanzas_keep_their_order_across_quorum_loss() {
     it.manager.assert_no_stanzas(it.sender_session).await;
 }
 
-/// No other node can have led in this term, so the manager need not announce its sessions again, no session times out, and no stanza is
-/// lost.
+/// No other node can have led in this term, so the manager need not announce its sessions again, no session times out,
+/// and no stanza is lost.
 #[tokio::test(start_paused = true)]
 async fn leader_regaining_quorum_in_the_same_term_continues_without_loss() {
     let cluster = TestCluster::single_router().await;
@@ -233,11 +236,12 @@ async fn leader_regaining_quorum_in_the_same_term_continues_without_loss() {
     assert_eq!(manager.announcements_sent(), 0);
 }
 
-/// F7: a router behind a one-way or full partition starts no election that it can't win, and deposes no leader when it returns.
+/// F7: a router behind a one-way or full partition starts no election that it can't win, and deposes no leader when it
+/// returns.
 #[tokio::test(start_paused = true)]
 async fn partitioned_router_causes_no_elections() {
-    /// Allows for the rebalancing of leaderships after the partitioned router returns. Repeated elections would have used about twenty
-    /// terms by then.
+    /// Allows for the rebalancing of leaderships after the partitioned router returns. Repeated elections would have
+    /// used about twenty terms by then.
     const EXTRA_TERMS_MAX: u64 = 5;
     let terms = |cluster: &TestCluster| -> Vec<u64> {
         let term = |shard| cluster.active_leaders(ShardId(shard)).first().expect("the shard has a leader").1.0;
@@ -274,7 +278,8 @@ async fn stanza_for_a_shard_without_quorum_eventually_bounces() {
     let (cluster, mut manager) = cluster_and_manager().await;
     let (sender, recipient) = cluster.two_accounts().await;
     let sending = manager.bind_available(&sender, "phone").await;
-    // The recipient's shard has no acting leader, and the sender's leader is not told, as if the shard had other voters.
+    // The recipient's shard has no acting leader, and the sender's leader is not told, as if the shard had other
+    // voters.
     let verona = cluster.router(ROUTER_NAMES[0]);
     let lost = shard_of_account(&recipient);
     let padua = cluster.router(ROUTER_NAMES[1]);
@@ -290,7 +295,8 @@ async fn stanza_for_a_shard_without_quorum_eventually_bounces() {
     assert!(verona.active_shard_leader(shard_of_account(&sender)).is_some());
 }
 
-/// P4: a stored message is accepted once its recipient's manager has it. Here the leader dies before its delivery reaches the manager.
+/// P4: a stored message is accepted once its recipient's manager has it. Here the leader dies before its delivery
+/// reaches the manager.
 #[tokio::test(start_paused = true)]
 async fn a_message_that_only_the_leader_had_is_delivered_by_the_next_one() {
     let (mut it, mut second) = UserPair::on_separate_managers(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
@@ -338,8 +344,8 @@ async fn transfer_leadership(cluster: &TestCluster, shard: ShardId, successor: &
     .await;
 }
 
-/// P1: a refused message is not accepted even if its router leads again by then. In the newer term it no longer holds its earlier
-/// deliveries.
+/// P1: a refused message is not accepted even if its router leads again by then. In the newer term it no longer holds
+/// its earlier deliveries.
 #[tokio::test(start_paused = true)]
 async fn undelivered_message_is_redelivered_when_its_router_regains_leadership() {
     for is_link_lost in [false, true] {
@@ -394,7 +400,8 @@ async fn deposed_partitioned_leader_does_not_duplicate_a_delivered_message() {
     second.assert_no_stanzas(it.recipient_session).await;
 }
 
-/// P1, P4: a message for a session whose manager is disconnected is not accepted yet. The next leader delivers it, in order.
+/// P1, P4: a message for a session whose manager is disconnected is not accepted yet. The next leader delivers it, in
+/// order.
 #[tokio::test(start_paused = true)]
 async fn message_for_a_disconnected_manager_is_accepted_only_after_delivery() {
     let (mut it, mut second) = UserPair::on_separate_managers(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
@@ -411,7 +418,8 @@ async fn message_for_a_disconnected_manager_is_accepted_only_after_delivery() {
     it.assert_delivered_once_by(&mut second, &["log-1", "log-2"]).await;
 }
 
-/// P1: a message that waits for a manager is also not accepted when it is retransmitted after a leader change in the sender's shard.
+/// P1: a message that waits for a manager is also not accepted when it is retransmitted after a leader change in the
+/// sender's shard.
 #[tokio::test(start_paused = true)]
 async fn retransmitted_message_is_not_accepted_while_its_manager_is_disconnected() {
     let (mut it, mut second) = UserPair::on_separate_managers(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
@@ -444,8 +452,8 @@ async fn permanently_lost_manager_does_not_block_senders() {
     it.manager.assert_no_stanzas(session).await;
 }
 
-/// P3: a stored message that is still unacked is retransmitted by its sender, in order. The next leader therefore delivers from the store
-/// only the messages recorded as pending for the session.
+/// P3: a stored message that is still unacked is retransmitted by its sender, in order. The next leader therefore
+/// delivers from the store only the messages recorded as pending for the session.
 #[tokio::test(start_paused = true)]
 async fn next_leader_redelivers_only_stored_messages_pending_for_the_session() {
     let (mut it, mut second) = UserPair::on_separate_managers(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;

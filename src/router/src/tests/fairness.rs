@@ -1,4 +1,5 @@
-//! A busy account or link leaves its thread to other tasks, such as Raft's heartbeats. The clock is not paused, because work must take time.
+//! A busy account or link leaves its thread to other tasks, such as Raft's heartbeats. The clock is not paused, because
+//! work must take time.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -47,7 +48,8 @@ impl Hook<OutboundMessage> for BusyModule {
     }
 }
 
-/// Sends a burst, and checks that this task runs while the router handles it. A slower machine only makes it run more often.
+/// Sends a burst, and checks that this task runs while the router handles it. A slower machine only makes it run more
+/// often.
 async fn check_burst_is_interrupted(first_id: &str) {
     let module = Arc::new(BusyModule::default());
     let cluster = TestCluster::single_router_with(vec![module.clone()]).await;

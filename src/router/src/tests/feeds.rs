@@ -26,7 +26,8 @@ pub(super) fn subscribe_xml(room: &BareJid, nick: &str) -> String {
     )
 }
 
-/// The first router leads Juliet's shard, the second the room's, and the third Romeo's. Romeo also acts as Juliet's push app server.
+/// The first router leads Juliet's shard, the second the room's, and the third Romeo's. Romeo also acts as Juliet's
+/// push app server.
 struct FeedFixture {
     cluster: TestCluster,
     manager: FakeManager,

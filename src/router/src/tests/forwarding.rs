@@ -110,8 +110,8 @@ async fn one_router_and_account() -> (TestCluster, FakeManager, BareJid) {
     (cluster, manager, recipient)
 }
 
-/// The receiving router refuses the first frame, and leads again before it sees the second. The second frame must not overtake the first
-/// (P3).
+/// The receiving router refuses the first frame, and leads again before it sees the second. The second frame must not
+/// overtake the first (P3).
 #[tokio::test(start_paused = true)]
 async fn frames_after_a_refusal_are_refused_until_the_sender_retransmits() {
     let (cluster, mut manager, recipient) = one_router_and_account().await;
@@ -145,8 +145,8 @@ async fn stanza_retransmitted_over_another_link_is_deduplicated() {
     manager.assert_no_stanzas(receiving).await;
 }
 
-/// P1: the router that holds the client's frame must report the account's overload. An error sent by the recipient's leader could be lost
-/// with that leader, after the client was told that the message was handled.
+/// P1: the router that holds the client's frame must report the account's overload. An error sent by the recipient's
+/// leader could be lost with that leader, after the client was told that the message was handled.
 #[tokio::test(start_paused = true)]
 async fn full_account_queue_is_reported_to_the_forwarding_router() {
     let cluster = TestCluster::single_router().await;
@@ -164,8 +164,8 @@ async fn full_account_queue_is_reported_to_the_forwarding_router() {
     );
 }
 
-/// P3: a router that sends a room's presence is the room's leader, even if it has not been announced yet. Presence from the previous
-/// leader is then stale.
+/// P3: a router that sends a room's presence is the room's leader, even if it has not been announced yet. Presence from
+/// the previous leader is then stale.
 #[tokio::test(start_paused = true)]
 async fn presence_from_new_room_leader_makes_old_leader_presence_stale() {
     let (cluster, mut manager, recipient) = one_router_and_account().await;
@@ -176,7 +176,8 @@ async fn presence_from_new_room_leader_makes_old_leader_presence_stale() {
     manager.assert_no_stanzas(receiving).await;
 }
 
-/// P7: if the queues are too full to query the room again, its stale presence is delivered. It is usually still correct.
+/// P7: if the queues are too full to query the room again, its stale presence is delivered. It is usually still
+/// correct.
 #[tokio::test(start_paused = true)]
 async fn stale_room_presence_is_delivered_when_the_room_cannot_be_queried() {
     let (cluster, mut manager, recipient) = one_router_and_account().await;
@@ -196,7 +197,8 @@ async fn stale_room_presence_is_delivered_when_the_room_cannot_be_queried() {
     assert_eq!(manager.next_stanza_ids(receiving, 2).await, ["new", "old"]);
 }
 
-/// A leader that is still applying earlier entries reports no leader. The sender must keep the leader that it knows for that term.
+/// A leader that is still applying earlier entries reports no leader. The sender must keep the leader that it knows for
+/// that term.
 #[tokio::test(start_paused = true)]
 async fn refusal_without_leader_hint_does_not_clear_the_known_leader() {
     let mut it = UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
@@ -213,8 +215,8 @@ async fn refusal_without_leader_hint_does_not_clear_the_known_leader() {
     it.wait_all_accepted().await;
 }
 
-/// A client that is told that a contact was removed may assume that the contact knows. A request is answered only after all its effects
-/// are complete.
+/// A client that is told that a contact was removed may assume that the contact knows. A request is answered only after
+/// all its effects are complete.
 #[tokio::test(start_paused = true)]
 async fn request_is_answered_after_its_effects_reach_other_shards() {
     let (cluster, mut manager) = cluster_and_manager().await;

@@ -1,4 +1,5 @@
-//! Tests that sessions with push notifications stay resumable and in their rooms, despite busy rooms and lost nodes (P4).
+//! Tests that sessions with push notifications stay resumable and in their rooms, despite busy rooms and lost nodes
+//! (P4).
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! A fake connection manager for tests. It exchanges frames by the rules of `vesta_wire::attach`, and checks that the router follows them
-//! too.
+//! A fake connection manager for tests. It exchanges frames by the rules of `vesta_wire::attach`, and checks that the
+//! router follows them too.
 
 mod frames;
 
@@ -355,8 +355,8 @@ impl FakeManager {
         id
     }
 
-    /// Enables resumption for a session, and waits until the router knows. From then on its client acknowledges only through
-    /// [`FakeManager::acknowledge`].
+    /// Enables resumption for a session, and waits until the router knows. From then on its client acknowledges only
+    /// through [`FakeManager::acknowledge`].
     pub(super) async fn enable_resumption(&mut self, id: SessionId, digest: ResumptionDigest) {
         self.enable_resumption_with_timeout(id, digest, 300).await;
     }

@@ -30,8 +30,8 @@ async fn send_with_writes_paused(it: &mut UserPair, ids: &[impl AsRef<str>]) {
     it.manager.assert_no_stanzas(it.recipient_session).await;
 }
 
-/// P1: the frame is accepted only when the message is stored for both the sender and the recipient. Unstored stanzas of other sessions are
-/// delivered meanwhile, while those of the same session stay behind it.
+/// P1: the frame is accepted only when the message is stored for both the sender and the recipient. Unstored stanzas of
+/// other sessions are delivered meanwhile, while those of the same session stay behind it.
 #[tokio::test(start_paused = true)]
 async fn a_message_is_accepted_when_it_is_durable() {
     let (cluster, mut manager) = cluster_and_manager().await;
@@ -68,8 +68,8 @@ async fn message_that_cannot_be_stored_bounces() {
     it.manager.assert_no_stanzas(it.recipient_session).await;
 }
 
-/// P2, P3: the sender's frames are retransmitted to the next leader of its shard. The recipient's leader deduplicates them, although they
-/// are not durable yet.
+/// P2, P3: the sender's frames are retransmitted to the next leader of its shard. The recipient's leader deduplicates
+/// them, although they are not durable yet.
 #[tokio::test(start_paused = true)]
 async fn sender_leader_failure_during_write_stores_and_delivers_once() {
     let mut it = UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
@@ -98,7 +98,8 @@ async fn recipient_leader_failure_during_write_stores_and_delivers_once() {
     assert_eq!(stored_counts(&it), (ids.len(), ids.len()));
 }
 
-/// P3: while the store is slow, the recipient's shard moves its leadership to another router and the sender's shard stays.
+/// P3: while the store is slow, the recipient's shard moves its leadership to another router and the sender's shard
+/// stays.
 #[tokio::test(start_paused = true)]
 async fn pending_writes_are_not_reordered_by_recipient_leadership_transfer() {
     let mut it = UserPair::on_one_router(ROUTER_NAMES[0]).await;

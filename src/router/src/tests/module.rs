@@ -1,5 +1,5 @@
-//! A server module for tests. It records undelivered messages, archives messages with a special id for a day, registers accounts, and has
-//! deliberate bugs.
+//! A server module for tests. It records undelivered messages, archives messages with a special id for a day, registers
+//! accounts, and has deliberate bugs.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! Tests of the parts of the module API that the router provides: per-session state (slots), session activity events, timers and
-//! best-effort delivery.
+//! Tests of the parts of the module API that the router provides: per-session state (slots), session activity events,
+//! timers and best-effort delivery.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,8 @@ use vesta_xmpp::{Envelope, MessageType, StanzaType};
 use super::manager::{SECRET_DIGEST, cluster_and_manager_with};
 use super::test_cluster::ROUTER_NAMES;
 
-/// A module that records each change of a session's activity in the session's state, and sends the list to the account one second later.
+/// A module that records each change of a session's activity in the session's state, and sends the list to the account
+/// one second later.
 struct ActivityRecorder;
 const ACTIVITY_SLOT: Slot = Slot(1);
 

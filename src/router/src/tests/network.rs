@@ -97,8 +97,8 @@ impl Network {
         self.heal(name);
     }
 
-    /// Starts a one-way partition. The node still receives, but its frames wait until their link breaks, and its RPC requests and responses
-    /// are lost.
+    /// Starts a one-way partition. The node still receives, but its frames wait until their link breaks, and its RPC
+    /// requests and responses are lost.
     pub(super) fn drop_outgoing(&self, name: &str) {
         self.nodes_dropping_outgoing.lock().insert(name.to_owned());
     }

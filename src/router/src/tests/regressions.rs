@@ -1,5 +1,6 @@
-//! Scripted versions of failures that the simulation found. A seed stops replaying its failure when unrelated code changes, so each
-//! test here forces the critical order of events. `shard/delivery/tests.rs` has the ones that need no cluster.
+//! Scripted versions of failures that the simulation found. A seed stops replaying its failure when unrelated code
+//! changes, so each test here forces the critical order of events. `shard/delivery/tests.rs` has the ones that need no
+//! cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,7 +82,8 @@ impl RoomFixture {
     }
 }
 
-/// The answer to the first copy may exist only on the room's leader, so a retransmitted join gets a complete answer of its own.
+/// The answer to the first copy may exist only on the room's leader, so a retransmitted join gets a complete answer of
+/// its own.
 #[tokio::test(start_paused = true)]
 async fn retransmitted_join_is_answered_again() {
     let mut fixture = RoomFixture::new().await;

@@ -120,8 +120,8 @@ async fn last_resumption_wins_and_earlier_streams_are_closed() {
     it.second.assert_no_stanzas(it.contact).await;
 }
 
-/// Both streams ask the leader before either has an answer. A client that times out retries elsewhere, and must not lose that stream to
-/// its earlier request.
+/// Both streams ask the leader before either has an answer. A client that times out retries elsewhere, and must not
+/// lose that stream to its earlier request.
 #[tokio::test(start_paused = true)]
 async fn later_of_two_concurrent_resumptions_wins() {
     let mut it = ResumptionFixture::new().await;
@@ -157,7 +157,8 @@ async fn close_during_resumption(leader: &ShardLeader, manager: &mut FakeManager
     manager.process_frames_until_idle(Duration::from_millis(100)).await;
 }
 
-/// A resumption waits until all stanzas from the session's client are handled. Another stream then takes the resource, which ends the wait.
+/// A resumption waits until all stanzas from the session's client are handled. Another stream then takes the resource,
+/// which ends the wait.
 #[tokio::test(start_paused = true)]
 async fn pending_resumption_gets_the_handled_count_when_the_session_ends() {
     let mut it = ResumptionFixture::new().await;
@@ -203,8 +204,8 @@ async fn a_session_that_is_being_resumed_is_not_ended_by_its_old_stream() {
     second.assert_no_stanzas(contact).await;
 }
 
-/// The old stream closes during a resumption that then fails. The shard keeps the session's messages, and their senders do not wait for the
-/// client to return (P1).
+/// The old stream closes during a resumption that then fails. The shard keeps the session's messages, and their senders
+/// do not wait for the client to return (P1).
 #[tokio::test(start_paused = true)]
 async fn failed_resumption_after_old_stream_closes_does_not_block_senders() {
     let ResumptionFixture { cluster, mut first, mut second, juliet, session, contact } = ResumptionFixture::new().await;
@@ -259,7 +260,8 @@ fn refusal_count(cluster: &TestCluster, reason: &str) -> u64 {
     cluster.sum_of_series(&format!("vesta_router_resumptions_refused_total{{reason=\"{reason}\"}}"))
 }
 
-/// P4: the manager dies before it has announced its sessions to the next leader, so only the old leader has their state.
+/// P4: the manager dies before it has announced its sessions to the next leader, so only the old leader has their
+/// state.
 #[tokio::test(start_paused = true)]
 async fn session_resumes_if_its_manager_dies_during_one_or_two_handovers() {
     for handovers in 1..=2 {
@@ -305,8 +307,8 @@ async fn messages_are_kept_after_a_resumption_with_too_high_handled_count() {
     assert_eq!(it.second.next_stanza_ids(it.session, 1).await, ["2"]);
 }
 
-/// After the resumption timeout the session ends like any other: unavailable presence is sent, and unacked stanzas are rerouted per RFC
-/// 6121.
+/// After the resumption timeout the session ends like any other: unavailable presence is sent, and unacked stanzas are
+/// rerouted per RFC 6121.
 #[tokio::test(start_paused = true)]
 async fn unresumed_session_expires_and_its_unacked_stanzas_are_rerouted() {
     let mut it = ResumptionFixture::new().await;
@@ -349,7 +351,8 @@ async fn detached_session_resumes_after_its_leader_is_killed() {
     it.second.assert_no_stanzas(it.contact).await;
 }
 
-/// P4: the shard has committed the resumption, so the old manager has lost the session, but the new manager has no answer yet.
+/// P4: the shard has committed the resumption, so the old manager has lost the session, but the new manager has no
+/// answer yet.
 #[tokio::test(start_paused = true)]
 async fn resumption_succeeds_when_the_leader_is_killed_before_answering() {
     let ResumptionFixture { cluster, mut second, juliet, session, .. } =

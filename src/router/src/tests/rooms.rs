@@ -1,4 +1,5 @@
-//! Tests rooms whose leaders are killed, hand over leadership or lose their links while all occupants send messages (P5).
+//! Tests rooms whose leaders are killed, hand over leadership or lose their links while all occupants send messages
+//! (P5).
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -32,7 +33,8 @@ struct RoomFixture {
 }
 
 impl RoomFixture {
-    /// Sets up a room whose shard the first router, Verona, leads. The occupants' accounts are spread over all three routers.
+    /// Sets up a room whose shard the first router, Verona, leads. The occupants' accounts are spread over all three
+    /// routers.
     async fn new() -> Self {
         let cluster = TestCluster::with_modules(vec![rooms_module()]).await;
         let managers = [FakeManager::attach(&cluster, "cm-1").await, FakeManager::attach(&cluster, "cm-2").await];
@@ -142,8 +144,8 @@ impl RoomFixture {
             .sum()
     }
 
-    /// Asserts that every occupant received every message once, all in the same order and in each sender's order, and that nobody was seen
-    /// to leave.
+    /// Asserts that every occupant received every message once, all in the same order and in each sender's order, and
+    /// that nobody was seen to leave.
     async fn assert_delivered(mut self) {
         self.wait_all_accepted().await;
         self.process_frames_until_idle().await;
@@ -216,7 +218,8 @@ async fn room_traffic_continues_during_leadership_transfer() {
     fixture.assert_delivered().await;
 }
 
-/// P1: a message is not accepted while an occupant's manager refuses it because the manager expects a later leader of the occupant's shard.
+/// P1: a message is not accepted while an occupant's manager refuses it because the manager expects a later leader of
+/// the occupant's shard.
 #[tokio::test(start_paused = true)]
 async fn room_message_refused_by_a_manager_is_delivered_by_the_next_leader() {
     let mut fixture = RoomFixture::new().await;
@@ -231,7 +234,8 @@ async fn room_message_refused_by_a_manager_is_delivered_by_the_next_leader() {
     fixture.assert_delivered().await;
 }
 
-/// P1: a message is not accepted while a manager is briefly unreachable and only the leader of an occupant's shard holds the message.
+/// P1: a message is not accepted while a manager is briefly unreachable and only the leader of an occupant's shard
+/// holds the message.
 #[tokio::test(start_paused = true)]
 async fn room_message_for_an_unreachable_manager_is_delivered_by_the_next_leader() {
     let mut fixture = RoomFixture::new().await;
@@ -243,7 +247,8 @@ async fn room_message_for_an_unreachable_manager_is_delivered_by_the_next_leader
     fixture.assert_delivered().await;
 }
 
-/// P5: a leaderless shard delays the sender by at most ten seconds. Its occupants receive every message once it has a leader.
+/// P5: a leaderless shard delays the sender by at most ten seconds. Its occupants receive every message once it has a
+/// leader.
 #[tokio::test(start_paused = true)]
 async fn room_messages_wait_for_leaderless_occupant_shards() {
     for limits in [QueueLimits::DEFAULT, TINY_QUEUES] {
@@ -301,7 +306,8 @@ async fn burst_longer_than_the_history_survives_the_rooms_leader() {
     fixture.assert_delivered().await;
 }
 
-/// P5: the newest message of a shortened backlog reaches the occupants' new leader before their manager has announced them.
+/// P5: the newest message of a shortened backlog reaches the occupants' new leader before their manager has announced
+/// them.
 #[tokio::test(start_paused = true)]
 async fn gap_is_filled_if_the_manager_reaches_the_new_leader_late() {
     QUEUE_LIMITS.set(TINY_QUEUES);
@@ -354,8 +360,8 @@ async fn undelivered_occupant_presence_survives_a_leader_change() {
 async fn room_message_crosses_each_link_once() {
     let mut fixture = RoomFixture::new().await;
     fixture.process_frames_until_idle().await;
-    // One copy from the room's leader to each other router that leads occupants, and one from each router to each of its occupants'
-    // managers.
+    // One copy from the room's leader to each other router that leads occupants, and one from each router to each of
+    // its occupants' managers.
     let leader = |shard| fixture.cluster.leader(shard).expect("every shard has a leader");
     let links: HashSet<_> =
         fixture.occupants.iter().map(|(manager_index, session, _)| (leader(session.shard), *manager_index)).collect();
@@ -455,7 +461,8 @@ async fn occupied_temporary_room_survives_a_leader_change() {
     fixture.assert_delivered().await;
 }
 
-/// P1: the room's next leader retransmits a message while the first copy is still in flight to a manager, and that copy is lost.
+/// P1: the room's next leader retransmits a message while the first copy is still in flight to a manager, and that copy
+/// is lost.
 #[tokio::test(start_paused = true)]
 async fn retransmitted_room_message_is_not_acked_while_first_copy_is_in_flight() {
     let mut fixture = RoomFixture::new().await;
@@ -476,8 +483,8 @@ async fn retransmitted_room_message_is_not_acked_while_first_copy_is_in_flight()
     assert_eq!(fixture.unaccepted_count(), 1);
 }
 
-/// The session's new manager can tell the next leader which room message the session received last, even with no messages since the
-/// resumption (P2, P5).
+/// The session's new manager can tell the next leader which room message the session received last, even with no
+/// messages since the resumption (P2, P5).
 #[tokio::test(start_paused = true)]
 async fn resumed_occupant_misses_no_messages_when_its_leader_is_killed() {
     let mut fixture = RoomFixture::new().await;

@@ -104,7 +104,8 @@ async fn router_rediscovers_a_leader_without_an_election() {
     assert_eq!(router.leader(remote_shard), leader);
 }
 
-/// D1: a router that loses its disk loses its node id. That includes the bootstrap router, which must not bootstrap a second cluster.
+/// D1: a router that loses its disk loses its node id. That includes the bootstrap router, which must not bootstrap a
+/// second cluster.
 #[tokio::test(start_paused = true)]
 async fn router_that_lost_its_disk_rejoins_under_a_new_node_id() {
     let cluster = TestCluster::three_routers().await;
@@ -157,7 +158,8 @@ async fn shrinking_cluster_removes_the_last_routers_and_admits_no_more() {
 async fn shard_without_quorum_recovers_from_one_surviving_voter() {
     let cluster = cluster_grown_by(&EXTRA_ROUTERS).await;
     let before = meta_state(&cluster);
-    // Both shards must lose their quorum. Otherwise the sender's leader bounces the message that waits for the recovery.
+    // Both shards must lose their quorum. Otherwise the sender's leader bounces the message that waits for the
+    // recovery.
     let voters = |shard| before.placement(ShardId(shard)).expect("a shard").voters.clone();
     let (sender_shard, shared_voters) = (1..SHARD_COUNT)
         .map(|shard| (shard, Vec::from_iter(voters(0).into_iter().filter(|it| voters(shard).contains(it)))))
@@ -198,7 +200,8 @@ async fn shard_without_quorum_recovers_from_one_surviving_voter() {
     assert!(later.number > 1 << 32, "stored deduplication keys still refer to earlier session numbers");
 }
 
-/// RFC 6121 §4.5.2: only the connection managers still know the lost sessions, and none of those may keep appearing online to contacts.
+/// RFC 6121 §4.5.2: only the connection managers still know the lost sessions, and none of those may keep appearing
+/// online to contacts.
 #[tokio::test(start_paused = true)]
 async fn contacts_get_unavailable_presence_when_a_shard_loses_all_voters() {
     let cluster = cluster_grown_by(&EXTRA_ROUTERS[..1]).await;
@@ -214,7 +217,8 @@ async fn contacts_get_unavailable_presence_when_a_shard_loses_all_voters() {
     assert_eq!(manager.wait_closed(balcony).await, StreamCondition::Reset);
 }
 
-/// Delays in milliseconds that span the time from a router persisting a recovery command until shortly after the recovery.
+/// Delays in milliseconds that span the time from a router persisting a recovery command until shortly after the
+/// recovery.
 const FAULT_DELAYS_MS: std::ops::Range<u64> = 0..20;
 
 /// Starts a cluster with disks and two online accounts in its first two shards. Every router knows both sessions.
@@ -230,7 +234,8 @@ async fn cluster_with_disks() -> UserPair {
     UserPair { cluster, manager, sender, sender_session, recipient, recipient_session }
 }
 
-/// P4: the router that recovers a shard from its own replica may restart at any moment. Its disk must still hold the shard's state.
+/// P4: the router that recovers a shard from its own replica may restart at any moment. Its disk must still hold the
+/// shard's state.
 #[tokio::test(start_paused = true)]
 async fn router_restart_during_quorum_recovery_loses_no_sessions() {
     let UserPair { cluster, mut manager, sender_session, recipient, recipient_session, .. } =
@@ -238,7 +243,8 @@ async fn router_restart_during_quorum_recovery_loses_no_sessions() {
     for delay_ms in FAULT_DELAYS_MS.step_by(4) {
         let survivor = ROUTER_NAMES[delay_ms as usize % ROUTER_NAMES.len()];
         recover_shard(&cluster, ShardId(0), cluster.router(survivor).node_id()).await;
-        // The commit index is persisted only with later Raft entries, so append some. The router then sees the commit on restart.
+        // The commit index is persisted only with later Raft entries, so append some. The router then sees the commit
+        // on restart.
         for _ in 0..2 {
             commit_to_meta(&cluster, &MetaCommand::Resize(None)).await;
         }
@@ -275,7 +281,8 @@ async fn two_consecutive_quorum_recoveries_lose_no_sessions() {
     }
 }
 
-/// P4: no session is lost if the disk is so slow that it is unknown whether the new Raft group has committed its initial state.
+/// P4: no session is lost if the disk is so slow that it is unknown whether the new Raft group has committed its
+/// initial state.
 #[tokio::test(start_paused = true)]
 async fn quorum_recovery_on_a_slow_disk_loses_no_sessions() {
     /// Longer than the proposal timeout.

@@ -136,7 +136,8 @@ fn first_frame_guard(leader: &Arc<ShardLeader>, session: SessionId) -> AckGuard 
     AckGuard::for_session(leader, frame, Trace::NONE)
 }
 
-/// P7: a room looks up its occupants just before one of them leaves. The sender must not wait forever for that occupant.
+/// P7: a room looks up its occupants just before one of them leaves. The sender must not wait forever for that
+/// occupant.
 #[tokio::test(start_paused = true)]
 async fn sender_does_not_wait_for_an_ended_recipient_session() {
     let (cluster, mut manager) = cluster_with_accounts().await;
@@ -173,8 +174,8 @@ async fn error_for_a_relayed_message_does_not_go_to_the_original_sender() {
     manager.assert_no_stanzas(sending).await;
 }
 
-/// P1: the error for a recipient's full queue is delivered as part of the sender's frame. Sent separately, the error could be lost after
-/// the frame has been acked.
+/// P1: the error for a recipient's full queue is delivered as part of the sender's frame. Sent separately, the error
+/// could be lost after the frame has been acked.
 #[tokio::test(start_paused = true)]
 async fn full_queue_error_reaches_the_sender_before_its_frame_is_acked() {
     let (cluster, mut manager) = cluster_and_manager().await;
@@ -203,13 +204,15 @@ async fn lost_manager_sessions_end_after_the_grace_period_and_contacts_are_notif
     cluster.network.partition("cm-2");
     wait_for_unavailable(&mut contact_manager, contact, "juliet@example.com/balcony").await;
     cluster.network.heal("cm-2");
-    // Only the manager's links were down. On reconnecting, it learns that its sessions have ended and closes their streams.
+    // Only the manager's links were down. On reconnecting, it learns that its sessions have ended and closes their
+    // streams.
     lost.connect_to_all_routers();
     let session = lost.sessions().remove(0);
     assert_eq!(lost.wait_closed(session).await, StreamCondition::Reset);
 }
 
-/// The periodic sweep for lost sessions reads the replicated state, where a session appears before its manager knows of it.
+/// The periodic sweep for lost sessions reads the replicated state, where a session appears before its manager knows of
+/// it.
 #[tokio::test(start_paused = true)]
 async fn sweep_does_not_end_a_session_that_is_still_binding() {
     let (cluster, mut manager) = cluster_with_accounts().await;
@@ -296,8 +299,8 @@ async fn contacts_get_unavailable_presence_after_an_unannounced_session_end() {
     );
 }
 
-/// P1: two sessions hold a message. The first ends without notification, and the second ends before the leader notices the first end. The
-/// message must not be lost.
+/// P1: two sessions hold a message. The first ends without notification, and the second ends before the leader notices
+/// the first end. The message must not be lost.
 #[tokio::test(start_paused = true)]
 async fn message_held_by_two_sessions_that_end_together_reaches_a_later_session() {
     let (cluster, mut manager) = cluster_with_accounts().await;
@@ -317,7 +320,8 @@ async fn message_held_by_two_sessions_that_end_together_reaches_a_later_session(
     manager.assert_only_presence(laptop).await;
 }
 
-/// P2: when a session ends after its leader's term, that leader forwards to the new leader only the stanzas that no other session has.
+/// P2: when a session ends after its leader's term, that leader forwards to the new leader only the stanzas that no
+/// other session has.
 #[tokio::test(start_paused = true)]
 async fn stanza_held_by_another_session_is_not_forwarded_to_the_new_leader() {
     let (cluster, mut manager) = cluster_with_accounts().await;

@@ -112,7 +112,8 @@ impl TestCluster {
         Self::new(names, Some(modules), true).await
     }
 
-    /// A cluster of any size with disks, on a network that counts its traffic. [`shard_of_account`] does not apply to it.
+    /// A cluster of any size with disks, on a network that counts its traffic. [`shard_of_account`] does not apply to
+    /// it.
     pub(super) async fn metered(names: &[&'static str], shard_count: u32, modules: Vec<Arc<dyn Module>>) -> Self {
         let cluster = Self {
             network: Arc::new(Network::with_meter()),
@@ -207,7 +208,8 @@ impl TestCluster {
         &self.disks.as_ref().expect("the routers have disks")[name]
     }
 
-    /// Starts a router. One that replaces a killed router gets that router's disk, or starts empty if the routers have no disks.
+    /// Starts a router. One that replaces a killed router gets that router's disk, or starts empty if the routers have
+    /// no disks.
     pub(super) async fn start(&self, name: &'static str) -> Result<(), JoinError> {
         if !self.router_names.lock().contains(&name) {
             self.router_names.lock().push(name);

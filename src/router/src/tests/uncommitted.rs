@@ -1,4 +1,5 @@
-//! Tests changes that take effect before their commit: no leader change may lose them (P5), and a nickname stays unknown until then (P6).
+//! Tests changes that take effect before their commit: no leader change may lose them (P5), and a nickname stays
+//! unknown until then (P6).
 
 use std::time::Duration;
 

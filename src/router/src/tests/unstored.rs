@@ -1,5 +1,5 @@
-//! Tests that messages which are not stored are neither lost (P1) nor duplicated (P2): they are acked once two nodes have them, and
-//! deduplicated per receiving session.
+//! Tests that messages which are not stored are neither lost (P1) nor duplicated (P2): they are acked once two nodes
+//! have them, and deduplicated per receiving session.
 
 use std::time::Duration;
 
@@ -86,9 +86,9 @@ async fn message_in_transit_during_resumption_on_another_manager_survives_failov
     it.manager.assert_no_stanzas(session).await;
 }
 
-/// Partitions the leader before the recipient has acked the first message, and optionally kills the recipient's manager. The recipient
-/// then starts another session and gets a second message before the old leader returns. Returns the ids of the errors that the sender
-/// gets.
+/// Partitions the leader before the recipient has acked the first message, and optionally kills the recipient's
+/// manager. The recipient then starts another session and gets a second message before the old leader returns. Returns
+/// the ids of the errors that the sender gets.
 async fn partition_with_unacked_message(manager_dies: bool) -> Vec<String> {
     let (mut it, mut second) = set_up_user_pair().await;
     second.enable_resumption(it.recipient_session, SECRET_DIGEST).await;

@@ -1,4 +1,5 @@
-//! Tests that the planner's guarantees hold from any starting state, for any order of steps, and when routers fail in between.
+//! Tests that the planner's guarantees hold from any starting state, for any order of steps, and when routers fail in
+//! between.
 
 use super::*;
 

@@ -1,4 +1,5 @@
-//! A simulated disk: synced data survives a crash, and unsynced writes do not. Its latency runs on the runtime's timers.
+//! A simulated disk: synced data survives a crash, and unsynced writes do not. Its latency runs on the runtime's
+//! timers.
 
 use std::collections::BTreeMap;
 use std::io;

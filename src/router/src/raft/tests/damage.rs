@@ -1,7 +1,7 @@
 //! Tests of disk corruption: a torn write is discarded, and damage to durable data is always detected.
 //!
-//! No checksum can detect a directory that was rolled back as a whole, or one that was wiped. The node's identity is therefore stored with
-//! its log: a node that has lost both is a new node, and is not a voter in any group.
+//! No checksum can detect a directory that was rolled back as a whole, or one that was wiped. The node's identity is
+//! therefore stored with its log: a node that has lost both is a new node, and is not a voter in any group.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -36,7 +36,8 @@ async fn filled_directory() -> TempDir {
     directory
 }
 
-/// Like [`filled_directory`], but with an identity, and with data flushed from the journal to tables, as after a long uptime.
+/// Like [`filled_directory`], but with an identity, and with data flushed from the journal to tables, as after a long
+/// uptime.
 async fn flushed_directory() -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();

@@ -1,5 +1,5 @@
-//! Replays the logs and snapshots of each version. A router may start with those of the previous version, or receive them from a leader
-//! that is not upgraded yet.
+//! Replays the logs and snapshots of each version. A router may start with those of the previous version, or receive
+//! them from a leader that is not upgraded yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Tests of a Raft group's guarantees: all replicas apply a command once a quorum has it, and a deposed leader knows that it is deposed.
+//! Tests of a Raft group's guarantees: all replicas apply a command once a quorum has it, and a deposed leader knows
+//! that it is deposed.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Tests of Raft groups with several nodes in one process, on in-memory and on-disk stores, over a network that can be partitioned.
+//! Tests of Raft groups with several nodes in one process, on in-memory and on-disk stores, over a network that can be
+//! partitioned.
 
 mod cluster;
 mod damage;

@@ -8,8 +8,8 @@ use super::ShardDelivery;
 use super::inbox::{FrameArrival, Inbox};
 
 impl ShardDelivery {
-    /// Registers an inbound frame, and keeps `frame` for a hand-over. Returns `None` if the session is unknown in this epoch, is not yet
-    /// announced, is being resumed or hibernates.
+    /// Registers an inbound frame, and keeps `frame` for a hand-over. Returns `None` if the session is unknown in this
+    /// epoch, is not yet announced, is being resumed or hibernates.
     pub fn register_frame(
         &self,
         number: u64,
@@ -34,8 +34,8 @@ impl ShardDelivery {
         self.advance_inbox(number, epoch, |inbox| inbox.finish(sequence));
     }
 
-    /// Keeps a frame unaccepted until [`ShardDelivery::mark_committed`]. Returns `false`, and does nothing, unless the session has a manager
-    /// that can hasten the commit.
+    /// Keeps a frame unaccepted until [`ShardDelivery::mark_committed`]. Returns `false`, and does nothing, unless the
+    /// session has a manager that can hasten the commit.
     pub fn await_commit(&self, key: SessionKey, sequence: Sequence) -> bool {
         let outcome = self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| {
             mailbox.link.as_ref().filter(|it| it.protocol_version >= levels::DEFERRED_COMMITS)?;

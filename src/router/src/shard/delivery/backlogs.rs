@@ -1,8 +1,9 @@
 //! The [backlogs](crate::routing::backlog) of one session that is behind, by source.
 //!
-//! They are only in this leader's memory. So the session's replicated record says that they exist, and names the rooms whose messages no
-//! store has ([`Slot::BEHIND`](vesta_engine::Slot::BEHIND)). The next leader finds the positions again from the session's high-water
-//! marks, refreshes presence, and has the session removed from those rooms, so that its client rejoins.
+//! They are only in this leader's memory. So the session's replicated record says that they exist, and names the rooms
+//! whose messages no store has ([`Slot::BEHIND`](vesta_engine::Slot::BEHIND)). The next leader finds the positions
+//! again from the session's high-water marks, refreshes presence, and has the session removed from those rooms, so that
+//! its client rejoins.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -88,7 +89,8 @@ impl SessionBacklogs {
         backlogs
     }
 
-    /// The value for the replicated record, with its version: one line for each joined room that a new leader must leave.
+    /// The value for the replicated record, with its version: one line for each joined room that a new leader must
+    /// leave.
     pub(super) fn record(&self, is_joined: impl Fn(&BareJid) -> bool) -> (Bytes, u32) {
         let mut lines = String::new();
         for (room, loss) in self.losses.iter().filter(|(room, _)| is_joined(room)) {
@@ -187,7 +189,8 @@ impl SessionBacklogs {
         self.raise_loss(room, Loss::IfLeaderFails);
     }
 
-    /// Drops a room's held stanzas, and those that follow until the room has removed the session. Its stored messages are still delivered.
+    /// Drops a room's held stanzas, and those that follow until the room has removed the session. Its stored messages
+    /// are still delivered.
     pub(super) fn drop_room(&mut self, room: &BareJid) {
         self.retain(room, is_removal_from_room);
         self.raise_loss(room, Loss::Dropped);
@@ -208,7 +211,8 @@ impl SessionBacklogs {
         });
     }
 
-    /// Keeps a hibernating session's room traffic within its limit. The room with the most loses its read markers first, and then the rest.
+    /// Keeps a hibernating session's room traffic within its limit. The room with the most loses its read markers
+    /// first, and then the rest.
     pub(super) fn limit_room_traffic(&mut self) {
         let droppable_bytes = |backlog: &Backlog| -> usize {
             let droppable = backlog.stanzas().filter(|it| is_room_traffic(it) && !is_removal_from_room(it));

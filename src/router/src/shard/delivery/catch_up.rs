@@ -1,4 +1,5 @@
-//! Moves a session's backlogs into its outbox as fast as its client takes stanzas. The leader runs the [steps](CatchUpAction::Step).
+//! Moves a session's backlogs into its outbox as fast as its client takes stanzas. The leader runs the
+//! [steps](CatchUpAction::Step).
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -19,7 +20,8 @@ use crate::routing::backlog::is_stored_room_message;
 
 /// How long a client that is behind may confirm nothing while it leaves an ack request unanswered.
 const UNRESPONSIVE_STALL_TIMEOUT: Duration = Duration::from_secs(60);
-/// The same for any other client. Without stream management, only a completed write shows progress, and one write can be large.
+/// The same for any other client. Without stream management, only a completed write shows progress, and one write can
+/// be large.
 const STALL_TIMEOUT: Duration = Duration::from_secs(180);
 /// How long a client must keep up before its replicated record says so. That saves Raft entries while it alternates.
 const CAUGHT_UP_DELAY: Duration = Duration::from_secs(5);
@@ -118,7 +120,8 @@ impl ShardDelivery {
         actions
     }
 
-    /// Whether a connected session must ask its rooms and contacts for what an earlier leader held. Returns `true` only once.
+    /// Whether a connected session must ask its rooms and contacts for what an earlier leader held. Returns `true` only
+    /// once.
     pub fn take_inherited_flag(&self, key: SessionKey) -> bool {
         self.update_mailbox(key.number, |mailbox| {
             let is_connected = mailbox.is_connected();
@@ -135,7 +138,8 @@ impl ShardDelivery {
         });
     }
 
-    /// Fills a session's outbox from its backlogs and `page`. Returns the messages to read next, if the session can take more.
+    /// Fills a session's outbox from its backlogs and `page`. Returns the messages to read next, if the session can
+    /// take more.
     pub fn advance_backlogs(&self, key: SessionKey, mut page: Option<(BareJid, Page)>) -> Option<(BareJid, IdRange)> {
         self.update_mailbox(key.number, |mailbox| {
             let mut to_read = None;

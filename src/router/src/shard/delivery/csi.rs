@@ -1,10 +1,11 @@
 //! XEP-0352: buffers presence and chat states for an inactive client.
 //!
-//! Only each sender's newest presence and newest chat state are kept. The buffer is flushed before any other stanza, or when the client
-//! becomes active. Buffered stanzas have no sequence number yet, so replacing one leaves no gap in the client's count (XEP-0198).
+//! Only each sender's newest presence and newest chat state are kept. The buffer is flushed before any other stanza, or
+//! when the client becomes active. Buffered stanzas have no sequence number yet, so replacing one leaves no gap in the
+//! client's count (XEP-0198).
 //!
-//! The buffer is lost if the leader is killed, so the next leader probes the contacts when the client becomes active. It does not query
-//! rooms, because each waking phone would then fetch every occupant of every room.
+//! The buffer is lost if the leader is killed, so the next leader probes the contacts when the client becomes active.
+//! It does not query rooms, because each waking phone would then fetch every occupant of every room.
 
 use std::mem::discriminant;
 use std::sync::Arc;
@@ -33,8 +34,8 @@ impl CsiBuffer {
         Self { stanzas: Vec::new(), may_have_missed_stanzas }
     }
 
-    /// Buffers a stanza, replacing any older one that it supersedes. Returns `false` if the buffer must be flushed and the stanza sent
-    /// after it.
+    /// Buffers a stanza, replacing any older one that it supersedes. Returns `false` if the buffer must be flushed and
+    /// the stanza sent after it.
     pub fn try_buffer(&mut self, stanza: &Arc<Envelope>) -> bool {
         if !stanza.is_ephemeral() && !wraps_presence(stanza) {
             return false;

@@ -13,7 +13,8 @@ use super::mailbox::Mailbox;
 use super::outbox::SendWindow;
 use crate::routing::backlog::{Backlog, is_room_traffic, is_state, is_stored_room_message};
 
-/// A detached session is behind from this many unconfirmed stanzas on, so that a phone takes few of them into its hibernation.
+/// A detached session is behind from this many unconfirmed stanzas on, so that a phone takes few of them into its
+/// hibernation.
 const DETACHED_WINDOW_STANZAS: usize = 32;
 
 /// What the delivery needs to know about the cluster.
@@ -57,7 +58,8 @@ impl Mailbox {
         self.backlogs.get_or_insert_default()
     }
 
-    /// Puts a stanza into the backlogs if it must wait. Otherwise moves the state that precedes it into the outbox, and returns `false`.
+    /// Puts a stanza into the backlogs if it must wait. Otherwise moves the state that precedes it into the outbox, and
+    /// returns `false`.
     pub(super) fn try_defer(
         &mut self,
         stanza: &Arc<Envelope>,

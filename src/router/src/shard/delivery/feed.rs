@@ -1,4 +1,5 @@
-//! A session's position in the [feeds](vesta_engine::feed) that its account subscribes to, and in the rooms that it has joined.
+//! A session's position in the [feeds](vesta_engine::feed) that its account subscribes to, and in the rooms that it has
+//! joined.
 
 use std::sync::Arc;
 
@@ -12,7 +13,8 @@ use vesta_xmpp::{Envelope, Flags, MessageType};
 use super::ShardDelivery;
 
 impl ShardDelivery {
-    /// The session's newest message from the sender of this `groupchat` message, if the session lacks others between the two.
+    /// The session's newest message from the sender of this `groupchat` message, if the session lacks others between
+    /// the two.
     pub fn gap_before(&self, key: SessionKey, stanza: &Envelope) -> Option<StoredId> {
         let entry = BroadcastEntry::from_envelope(stanza)?;
         let previous = direct_previous_id(stanza)?;
@@ -34,8 +36,8 @@ impl ShardDelivery {
         self.read_mailbox(key, |mailbox| mailbox.inbox.is_some())
     }
 
-    /// Whether a session keeps up, and is known to have every message that precedes a feed message. An announcement passes only if the
-    /// session has the announced message, so that the outbox skips it as a duplicate.
+    /// Whether a session keeps up, and is known to have every message that precedes a feed message. An announcement
+    /// passes only if the session has the announced message, so that the outbox skips it as a duplicate.
     pub fn is_ready_for(&self, key: SessionKey, stanza: &Envelope) -> bool {
         let Some(entry) = BroadcastEntry::from_envelope(stanza) else { return true };
         let needed = if is_announcement(stanza) { entry.stored_id } else { previous_id(stanza).0 };

@@ -27,7 +27,8 @@ pub struct MailboxSnapshot {
 }
 
 impl Mailbox {
-    /// Puts a hibernating session's held stanzas into its outbox, so that its snapshot has them. The next leader finds the positions itself.
+    /// Puts a hibernating session's held stanzas into its outbox, so that its snapshot has them. The next leader finds
+    /// the positions itself.
     fn prepare_snapshot(&mut self) {
         if self.hibernation.is_none() {
             return;
@@ -76,7 +77,8 @@ impl ShardDelivery {
         (all_orphaned, snapshots)
     }
 
-    /// Whether the session's manager has already resupplied all inbound frames and unacked stanzas, so that a snapshot would add nothing.
+    /// Whether the session's manager has already resupplied all inbound frames and unacked stanzas, so that a snapshot
+    /// would add nothing.
     pub fn is_up_to_date(&self, key: SessionKey) -> bool {
         let has_all_frames = |inbox: &Inbox| inbox.received_up_to() == inbox.last_seen_sequence();
         self.read_mailbox(key, |mailbox| {
@@ -84,7 +86,8 @@ impl ShardDelivery {
         })
     }
 
-    /// Restores from a snapshot any state that the session's manager has not supplied. Returns the frames that must be processed again.
+    /// Restores from a snapshot any state that the session's manager has not supplied. Returns the frames that must be
+    /// processed again.
     pub fn restore_snapshot(&self, snapshot: MailboxSnapshot) -> Vec<(Sequence, InboundEvent)> {
         let MailboxSnapshot { key, progress, stanzas, unsent_count, unaccepted_frames } = snapshot;
         let mut guard = self.mailboxes.lock();

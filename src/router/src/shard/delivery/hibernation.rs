@@ -1,4 +1,5 @@
-//! The mailbox of a hibernating session. It has no link, ignores the old stream's frames, and is always [behind](super::deferral).
+//! The mailbox of a hibernating session. It has no link, ignores the old stream's frames, and is always
+//! [behind](super::deferral).
 
 use std::sync::Arc;
 
@@ -15,7 +16,8 @@ use super::outbox::ReleasedGuards;
 use super::{SessionProgress, ShardDelivery, complete_guards};
 use crate::routing::backlog::{Backlog, is_removal_from_room, is_room_traffic, is_state, is_stored_room_message};
 
-/// The size limit for the stanzas in a checkpoint. A session whose unacked messages to its account exceed it does not hibernate.
+/// The size limit for the stanzas in a checkpoint. A session whose unacked messages to its account exceed it does not
+/// hibernate.
 const CHECKPOINT_BYTES_MAX: usize = 256 * 1024;
 /// The most bytes of sent room traffic that stay in the outbox when the hibernation begins.
 const SENT_ROOM_BYTES_MAX: usize = 32 * 1024;
@@ -27,8 +29,8 @@ pub(super) struct Hibernation {
 }
 
 impl ShardDelivery {
-    /// Starts hibernation by unlinking a session from its manager. Returns `false` if the session already hibernates, its XEP-0198 stanza
-    /// counts are unknown, or it has too many unacked stanzas that cannot be dropped.
+    /// Starts hibernation by unlinking a session from its manager. Returns `false` if the session already hibernates,
+    /// its XEP-0198 stanza counts are unknown, or it has too many unacked stanzas that cannot be dropped.
     pub fn hibernate(&self, key: SessionKey) -> bool {
         let released = self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| {
             let is_complete = mailbox.inbox.is_some() && !mailbox.outbox.is_incomplete();
@@ -138,8 +140,8 @@ impl ShardDelivery {
         self.mailboxes.lock().iter().flat_map(|all| all.values()).filter(|it| it.hibernation.is_some()).count()
     }
 
-    /// Whether this leader has a hibernating session's latest state, so that the manager must drop its copy. That is not so if the state
-    /// comes from an earlier leader's checkpoint, because the manager's may be newer.
+    /// Whether this leader has a hibernating session's latest state, so that the manager must drop its copy. That is
+    /// not so if the state comes from an earlier leader's checkpoint, because the manager's may be newer.
     pub fn supersedes_manager_state(&self, key: SessionKey) -> bool {
         let is_exact = |mailbox: &Mailbox| mailbox.checkpoint != CheckpointState::Restored;
         self.read_mailbox(key, |mailbox| mailbox.hibernation.is_some_and(|it| !it.is_inherited) && is_exact(mailbox))
@@ -149,8 +151,8 @@ impl ShardDelivery {
         self.read_mailbox(key, |mailbox| mailbox.checkpoint != CheckpointState::None)
     }
 
-    /// The sequence numbers and unacked stanzas for a hibernating session's checkpoint. `None` while inbound frames are still being
-    /// processed.
+    /// The sequence numbers and unacked stanzas for a hibernating session's checkpoint. `None` while inbound frames are
+    /// still being processed.
     pub fn hibernation_checkpoint(&self, key: SessionKey) -> Option<(SessionProgress, Vec<Arc<Envelope>>)> {
         self.read_mailbox(key, |mailbox| {
             let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.are_all_frames_finished())?;

@@ -29,14 +29,16 @@ pub struct Inbox {
     last_inherited_sequence: u64,
     /// Finished frames after `finished_up_to`, sorted. Bounded by the connection manager's limit on unacked frames.
     finished_out_of_order: Vec<u64>,
-    /// The frame of each uncommitted change to the session. The manager is told the finished prefix only up to the first of them.
+    /// The frame of each uncommitted change to the session. The manager is told the finished prefix only up to the
+    /// first of them.
     uncommitted: Vec<u64>,
     /// Copies of all unaccepted frames, for the next leader in a leadership transfer. Empty in a single process.
     frames: VecDeque<InboundEvent>,
 }
 
 impl Inbox {
-    /// Creates an inbox that continues from an earlier leader, which was sent the frames up to `sent` and accepted those up to `accepted`.
+    /// Creates an inbox that continues from an earlier leader, which was sent the frames up to `sent` and accepted
+    /// those up to `accepted`.
     pub fn for_inherited_session(accepted: Sequence, sent: Sequence) -> Self {
         Self {
             received_up_to: accepted.0,
@@ -66,7 +68,8 @@ impl Inbox {
         arrival
     }
 
-    /// Marks a frame as done. Returns the highest sequence number up to which all frames are done, if that number has risen.
+    /// Marks a frame as done. Returns the highest sequence number up to which all frames are done, if that number has
+    /// risen.
     pub fn finish(&mut self, sequence: Sequence) -> Option<Sequence> {
         self.advance_finished_prefix(sequence).inspect(|_| self.drop_accepted_frames())
     }

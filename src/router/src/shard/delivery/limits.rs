@@ -1,5 +1,5 @@
-//! Per-sender and per-account limits on outbox usage (P7). One sender must not end the session of a slow client, and one account's sessions
-//! must not exhaust the router's memory.
+//! Per-sender and per-account limits on outbox usage (P7). One sender must not end the session of a slow client, and
+//! one account's sessions must not exhaust the router's memory.
 
 use std::sync::Arc;
 
@@ -16,8 +16,8 @@ const ACCOUNT_OUTBOX_BYTES_MAX: usize = 16 << 20;
 /// The queue size from which a session counts as having a backlog. The account limit never ends a session below it.
 const BACKLOG_THRESHOLD_BYTES: usize = 512 << 10;
 
-/// Marks a session whose outbox is beyond its window. Each such session holds a clone, so the reference count shows without a lock whether
-/// a shard has any.
+/// Marks a session whose outbox is beyond its window. Each such session holds a clone, so the reference count shows
+/// without a lock whether a shard has any.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SlowReaderMarker(Arc<()>);
 
@@ -36,7 +36,8 @@ impl Mailbox {
 }
 
 impl ShardDelivery {
-    /// Updates the marker after a change of the outbox. A slow reader is watched, so that its session ends if it stops reading.
+    /// Updates the marker after a change of the outbox. A slow reader is watched, so that its session ends if it stops
+    /// reading.
     pub(super) fn update_slow_reader_marker(&self, number: u64, mailbox: &mut Mailbox) {
         if !mailbox.is_slow_reader(self.window) {
             mailbox.slow_reader_marker = None;
@@ -55,8 +56,8 @@ impl ShardDelivery {
         self.has_slow_readers() && self.read_mailbox(key, |mailbox| mailbox.is_slow_reader(self.window))
     }
 
-    /// Whether a connected session's outbox is nearly full, mostly with stanzas from one sender. `party` is that sender's key from
-    /// [`RouteTable::sender_quota_key`](vesta_engine::RouteTable::sender_quota_key).
+    /// Whether a connected session's outbox is nearly full, mostly with stanzas from one sender. `party` is that
+    /// sender's key from [`RouteTable::sender_quota_key`](vesta_engine::RouteTable::sender_quota_key).
     pub fn is_flooded_by(&self, key: SessionKey, party: &str) -> bool {
         let is_from_party = |stanza: &Envelope| stanza.from.as_ref().is_some_and(|it| matches_quota_key(it, party));
         self.read_mailbox(key, |mailbox| {
@@ -70,8 +71,8 @@ impl ShardDelivery {
             && self.read_mailbox(key, |mailbox| !mailbox.is_detached && mailbox.outbox.is_nearly_full(self.window))
     }
 
-    /// Marks a session as overflowing if the outboxes of its account together exceed [`ACCOUNT_OUTBOX_BYTES_MAX`]. Returns whether it must now
-    /// end.
+    /// Marks a session as overflowing if the outboxes of its account together exceed [`ACCOUNT_OUTBOX_BYTES_MAX`].
+    /// Returns whether it must now end.
     pub fn mark_overflowing_if_account_over_limit(&self, key: SessionKey, account_sessions: &[SessionKey]) -> bool {
         let mut guard = self.mailboxes.lock();
         let Some(sessions) = guard.as_mut() else { return false };

@@ -36,8 +36,8 @@ pub(super) struct Mailbox {
     /// `None` until the connection manager has announced the session's sequence numbers to this leader.
     pub(super) inbox: Option<Inbox>,
     pub(super) outbox: Outbox,
-    /// The link to the session's connection manager. `None` until the manager has announced the session, while the link is down, and after
-    /// the session's stream has ended.
+    /// The link to the session's connection manager. `None` until the manager has announced the session, while the link
+    /// is down, and after the session's stream has ended.
     pub(super) link: Option<Arc<ManagerHandle>>,
     /// Whether the link's writer is draining the outbox. New stanzas then queue behind.
     pub(super) is_lagging: bool,
@@ -60,8 +60,8 @@ pub(super) struct Mailbox {
     pub(super) checkpoint: CheckpointState,
     /// The number of the last granted resumption request, or 0 if there was none.
     pub(super) resume_attempt: u64,
-    /// Set while a resumption fences the old stream. Notified whenever [`ShardDelivery::sequences_if_drained`](super::ShardDelivery::sequences_if_drained) may
-    /// have become available.
+    /// Set while a resumption fences the old stream. Notified whenever
+    /// [`ShardDelivery::sequences_if_drained`](super::ShardDelivery::sequences_if_drained) may have become available.
     pub(super) resumption_fence: Option<Arc<Notify>>,
 }
 
@@ -96,8 +96,8 @@ impl Mailbox {
         }
     }
 
-    /// Returns the stanzas that only this ending leadership holds. Leaves out those that a connected manager already has, and those of a
-    /// hibernating session that are in its snapshot or may be dropped.
+    /// Returns the stanzas that only this ending leadership holds. Leaves out those that a connected manager already
+    /// has, and those of a hibernating session that are in its snapshot or may be dropped.
     pub(super) fn into_orphaned_stanzas(self, number: u64, has_snapshot: bool) -> OrphanedStanzas {
         let (sent_count, mut stanzas) = match (self.link, self.checkpoint, self.hibernation) {
             (None, CheckpointState::None, None) => (self.outbox.sent_stanzas().count(), self.outbox.into_unconfirmed()),
@@ -137,8 +137,8 @@ impl Mailbox {
         self.high_water_marks.as_ref().is_some_and(|high_water_marks| high_water_marks.is_stale(stanza, entry))
     }
 
-    /// Whether the session is known to have received the stanza already. A carbon copy counts only once the client has it, because copies
-    /// are not rerouted if the session ends.
+    /// Whether the session is known to have received the stanza already. A carbon copy counts only once the client has
+    /// it, because copies are not rerouted if the session ends.
     pub(super) fn has_received(&self, stanza: &Envelope, entry: Option<BroadcastEntry>) -> bool {
         self.inbox.is_some()
             && match entry {
@@ -149,7 +149,8 @@ impl Mailbox {
                     let was_announced = if stanza.flags.has(Flags::MAYBE_DELIVERED) {
                         self.messages_received_at_announcement.contains(stanza.stored_id())
                     } else {
-                        // Require this exact id, because an offline message may be older than many that the session has received.
+                        // Require this exact id, because an offline message may be older than many that the session has
+                        // received.
                         self.messages_received_at_announcement.contains_explicitly(stanza.stored_id())
                     };
                     let is_known = was_announced || self.outbox.has_seen_stored_message(stanza.stored_id());
@@ -176,7 +177,8 @@ impl Mailbox {
         }
     }
 
-    /// Flushes and removes the CSI buffer when the client becomes active. Returns whether an earlier leader's buffer may have been lost.
+    /// Flushes and removes the CSI buffer when the client becomes active. Returns whether an earlier leader's buffer
+    /// may have been lost.
     pub(super) fn end_csi_buffering(&mut self) -> bool {
         let Some(mut csi_buffer) = self.csi_buffer.take() else { return false };
         self.enqueue_all(&csi_buffer.take());
@@ -194,7 +196,8 @@ impl Mailbox {
         }
     }
 
-    /// The newest message id that the client has from each room, given that it has received all stanzas up to `delivered`.
+    /// The newest message id that the client has from each room, given that it has received all stanzas up to
+    /// `delivered`.
     pub(super) fn high_water_marks_up_to(&self, delivered: Sequence) -> HighWaterMarks {
         let mut high_water_marks = self.high_water_marks.as_deref().cloned().unwrap_or_default();
         let undelivered = self.outbox.stanzas_after(delivered).filter_map(|it| BroadcastEntry::from_envelope(it));
@@ -204,7 +207,8 @@ impl Mailbox {
         high_water_marks
     }
 
-    /// Discards the checkpoint, and any state restored from it. Called when the manager returns, because the checkpoint may then be stale.
+    /// Discards the checkpoint, and any state restored from it. Called when the manager returns, because the checkpoint
+    /// may then be stale.
     pub(super) fn discard_checkpoint(&mut self) {
         if std::mem::replace(&mut self.checkpoint, CheckpointState::None) == CheckpointState::Restored {
             self.inbox = None;
@@ -216,8 +220,8 @@ impl Mailbox {
         self.link.as_ref().is_some_and(|it| Arc::ptr_eq(it, link))
     }
 
-    /// Adds a stanza to the outbox. `others` is the number of other sessions that also get it. Returns `false` if the outbox overflowed and
-    /// the session must end. Further stanzas are kept for rerouting, up to a hard limit.
+    /// Adds a stanza to the outbox. `others` is the number of other sessions that also get it. Returns `false` if the
+    /// outbox overflowed and the session must end. Further stanzas are kept for rerouting, up to a hard limit.
     pub(super) fn enqueue(&mut self, stanza: &Arc<Envelope>, others: usize) -> bool {
         if !self.is_overflowing && self.outbox.push(stanza.clone(), others).is_ok() {
             return true;

@@ -1,15 +1,16 @@
-//! The in-memory queues that a shard's leader keeps for each session, and the delivery of stanzas to connection managers.
+//! The in-memory queues that a shard's leader keeps for each session, and the delivery of stanzas to connection
+//! managers.
 //!
-//! | file | subject |
-//! |---|---|
-//! | `inbox`, `outbox`, `csi` | one session's queues; `mailbox` combines them |
-//! | `deferral`, `backlogs`, `catch_up` | which stanzas wait while a session is behind, where they wait, and their delivery |
-//! | `acceptance` | frames from managers, and their acknowledgement |
-//! | `limits` | limits on one sender's share of an outbox, and on one account's share of memory |
-//! | `feed` | a session's position in the feeds that its account subscribes to |
-//! | `sending`, `receipts` | frames to managers, and their confirmation |
-//! | `resumption`, `hand_over`, `hibernation` | mailbox handling for stream resumption, leadership transfer and hibernation |
-//! | `withdrawal` | the removal of deleted and erased stanzas |
+//! - `inbox`, `outbox`, `csi`: one session's queues; `mailbox` combines them
+//! - `deferral`, `backlogs`, `catch_up`: which stanzas wait while a session is behind, where they wait, and their
+//!   delivery
+//! - `acceptance`: frames from managers, and their acknowledgement
+//! - `limits`: limits on one sender's share of an outbox, and on one account's share of memory
+//! - `feed`: a session's position in the feeds that its account subscribes to
+//! - `sending`, `receipts`: frames to managers, and their confirmation
+//! - `resumption`, `hand_over`, `hibernation`: mailbox handling for stream resumption, leadership transfer and
+//!   hibernation
+//! - `withdrawal`: the removal of deleted and erased stanzas
 
 mod acceptance;
 mod backlogs;
@@ -204,7 +205,8 @@ impl ShardDelivery {
         });
     }
 
-    /// Records that the client has become active or inactive. Returns whether it may have missed presence that an earlier leader buffered.
+    /// Records that the client has become active or inactive. Returns whether it may have missed presence that an
+    /// earlier leader buffered.
     pub fn set_client_state(&self, number: u64, epoch: Epoch, state: ClientState, was_inactive_before: bool) -> bool {
         let mut missed = false;
         self.update_mailbox_in_epoch(number, epoch, |mailbox| match state {
@@ -226,7 +228,8 @@ impl ShardDelivery {
         link: Option<Arc<ManagerHandle>>,
         progress: SessionProgress,
     ) -> ReleasedGuards {
-        // Record only the first announcement. This leader tracks later messages itself, and they may not have arrived in id order.
+        // Record only the first announcement. This leader tracks later messages itself, and they may not have arrived
+        // in id order.
         if mailbox.inbox.is_none() {
             mailbox.messages_received_at_announcement = progress.received_messages.clone();
         }
@@ -309,8 +312,8 @@ impl ShardDelivery {
         .unwrap_or(false)
     }
 
-    /// Handles a lost link: the ack guards of the `in_flight` stanzas go back into their outboxes. Returns `false` if the leadership has
-    /// ended.
+    /// Handles a lost link: the ack guards of the `in_flight` stanzas go back into their outboxes. Returns `false` if
+    /// the leadership has ended.
     pub fn on_link_lost(&self, link: &Arc<ManagerHandle>, in_flight: &[InFlightStanza]) -> bool {
         let mut guard = self.mailboxes.lock();
         let Some(sessions) = guard.as_mut() else { return false };
@@ -330,8 +333,8 @@ impl ShardDelivery {
         true
     }
 
-    /// Puts the ack guard of a stanza that a manager refused back into the outbox, until the session is announced again or ends. Returns
-    /// `false` if the leadership that sent it has ended.
+    /// Puts the ack guard of a stanza that a manager refused back into the outbox, until the session is announced again
+    /// or ends. Returns `false` if the leadership that sent it has ended.
     pub fn on_delivery_refused(&self, refused: &InFlightStanza) -> bool {
         self.was_sent_in_this_term(refused)
             && self.mailboxes.lock().as_mut().map(|sessions| restore_guard(sessions, refused)).is_some()
@@ -355,14 +358,14 @@ impl ShardDelivery {
         });
     }
 
-    /// Marks a session as detached, and releases the senders of its stanzas. Senders of messages with a deduplication id keep waiting,
-    /// because those messages can be replicated.
+    /// Marks a session as detached, and releases the senders of its stanzas. Senders of messages with a deduplication
+    /// id keep waiting, because those messages can be replicated.
     pub fn on_detached(&self, key: SessionKey) {
         complete_guards(self.update_mailbox(key.number, Mailbox::detach));
     }
 
-    /// Returns the messages that only these detached sessions hold, without duplicates, so that another session can get them too. Counts
-    /// that session as a further holder of each message.
+    /// Returns the messages that only these detached sessions hold, without duplicates, so that another session can get
+    /// them too. Counts that session as a further holder of each message.
     pub fn copy_messages_for_other_session(&self, keys: &[SessionKey]) -> Vec<Arc<Envelope>> {
         let mut guard = self.mailboxes.lock();
         let Some(sessions) = guard.as_mut() else { return Vec::new() };
@@ -381,7 +384,8 @@ impl ShardDelivery {
         shared
     }
 
-    /// Removes an ended session. `others` lists the account's other sessions. Messages that they also hold are left for them to deliver.
+    /// Removes an ended session. `others` lists the account's other sessions. Messages that they also hold are left for
+    /// them to deliver.
     pub fn remove_session(&self, key: SessionKey, others: &[SessionKey]) -> EndedSession {
         let mut guard = self.mailboxes.lock();
         let Some(sessions) = guard.as_mut() else { return EndedSession::default() };
@@ -394,7 +398,8 @@ impl ShardDelivery {
         EndedSession { accepted_up_to: mailbox.inbox.map(|inbox| inbox.accepted_up_to()), link, undelivered }
     }
 
-    /// Drops the stanzas that were delivered to a session after its mailbox had been removed, and completes their guards.
+    /// Drops the stanzas that were delivered to a session after its mailbox had been removed, and completes their
+    /// guards.
     pub fn discard_late_stanzas(&self, key: SessionKey) {
         self.remove_session(key, &[]).undelivered.into_iter().for_each(|it| it.guard.mark_done());
     }
@@ -432,8 +437,8 @@ impl ShardDelivery {
 
 /// Puts a sent stanza's ack guard back into its sessions' outboxes, because the stanza may not have arrived.
 fn restore_guard(sessions: &mut HashMap<u64, Mailbox>, sent: &InFlightStanza) {
-    // Skip a stored message if its session has been resumed since. The resumption replicated the message's id and sent it again. The new
-    // manager may have confirmed it already, and then no receipt would release a restored guard.
+    // Skip a stored message if its session has been resumed since. The resumption replicated the message's id and sent
+    // it again. The new manager may have confirmed it already, and then no receipt would release a restored guard.
     let is_settled = |mailbox: &Mailbox, target: &DeliveryTarget| {
         mailbox.epoch > target.epoch && sent.stanza.account_stored_id() > 0
     };

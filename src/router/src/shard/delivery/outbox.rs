@@ -20,11 +20,13 @@ use vesta_xmpp::{DedupKey, Envelope, Flags, MessageType, StanzaType};
 pub(super) use self::placeholders::is_placeholder;
 use crate::routing::{AckGuard, MessageId};
 
-/// The most stanzas in an outbox (P7). Only those that can be neither deferred nor refused get this far, and the session then ends.
+/// The most stanzas in an outbox (P7). Only those that can be neither deferred nor refused get this far, and the
+/// session then ends.
 pub const OUTBOX_STANZAS_MAX: usize = 10_000;
 /// The most bytes in an outbox, as measured by [`Envelope::estimated_size`].
 pub const OUTBOX_BYTES_MAX: usize = 8 << 20;
-/// The bytes from which a session is behind. The limits for refusals stay below the 4 MiB that a manager buffers for a client.
+/// The bytes from which a session is behind. The limits for refusals stay below the 4 MiB that a manager buffers for a
+/// client.
 const WINDOW_BYTES: usize = 2 << 20;
 
 /// The number of unconfirmed stanzas from which a session is behind.
@@ -40,7 +42,8 @@ pub struct UnconfirmedStanza {
     pub stanza: Arc<Envelope>,
     /// Holds back the ack to the sender until a connection manager has the stanza.
     pub guard: AckGuard,
-    /// How many of the account's other sessions also have the stanza. If none has, it is rerouted when this session ends.
+    /// How many of the account's other sessions also have the stanza. If none has, it is rerouted when this session
+    /// ends.
     pub other_recipient_count: usize,
 }
 
@@ -158,8 +161,8 @@ impl Outbox {
         self.stanza_count() >= window.0 || self.size_bytes() >= WINDOW_BYTES
     }
 
-    /// Whether the outbox is far beyond its window, and the selected stanzas are at least half of its load. The remaining capacity is
-    /// reserved for other senders.
+    /// Whether the outbox is far beyond its window, and the selected stanzas are at least half of its load. The
+    /// remaining capacity is reserved for other senders.
     pub fn is_nearly_filled_by(&self, window: SendWindow, is_selected: impl Fn(&Envelope) -> bool) -> bool {
         let selected = || self.stanzas.iter().map(|it| &it.stanza).filter(|it| is_selected(it));
         if self.stanza_count() >= 3 * window.0 && 2 * selected().count() >= self.stanza_count() {
@@ -194,7 +197,8 @@ impl Outbox {
         self.stanzas.push_back(UnconfirmedStanza { stanza, guard: AckGuard::none(), other_recipient_count });
     }
 
-    /// Makes this session solely responsible for a message, after a duplicate was dropped because this outbox holds the message.
+    /// Makes this session solely responsible for a message, after a duplicate was dropped because this outbox holds the
+    /// message.
     pub fn mark_sole_recipient(&mut self, message: MessageId) {
         let same = self.stanzas.iter_mut().filter(|it| message.matches(&it.stanza));
         same.for_each(|it| it.other_recipient_count = 0);
@@ -210,8 +214,8 @@ impl Outbox {
         }
     }
 
-    /// Returns the messages that only a given group of sessions holds, and counts one more recipient for each. `holders` says how many
-    /// sessions of that group hold each message.
+    /// Returns the messages that only a given group of sessions holds, and counts one more recipient for each.
+    /// `holders` says how many sessions of that group hold each message.
     pub fn copy_messages_for_other_session(&mut self, holders: &MapByMessagePointer<usize>) -> Vec<Arc<Envelope>> {
         let mut shared = Vec::new();
         for it in &mut self.stanzas {
@@ -249,7 +253,8 @@ impl Outbox {
         }
     }
 
-    /// Attaches an ack guard to a sent stanza that may not have arrived. Does nothing if the client has confirmed the stanza.
+    /// Attaches an ack guard to a sent stanza that may not have arrived. Does nothing if the client has confirmed the
+    /// stanza.
     pub fn set_sent_guard(&mut self, sequence: Sequence, stanza: &Arc<Envelope>, guard: &AckGuard) {
         let at = self.first_sequence.and_then(|first| usize::try_from(sequence.0.checked_sub(first)?).ok());
         if let Some(sent) = at.and_then(|at| self.stanzas.get_mut(at)).filter(|it| Arc::ptr_eq(&it.stanza, stanza)) {
@@ -262,13 +267,15 @@ impl Outbox {
         self.release_guards(|stanza| MessageId::from_account_message(stanza).is_none())
     }
 
-    /// Takes the ack guard of the stanza from the last [`Outbox::next_unsent`], so that the link can hold it until the receipt arrives.
+    /// Takes the ack guard of the stanza from the last [`Outbox::next_unsent`], so that the link can hold it until the
+    /// receipt arrives.
     pub fn take_guard(&mut self) -> AckGuard {
         let last = self.sent_count.checked_sub(1).and_then(|last| self.stanzas.get_mut(last));
         last.map(|last| std::mem::take(&mut last.guard)).unwrap_or_default()
     }
 
-    /// The next stanza to send, with its sequence number. `None` if all are sent, or if the sequence numbers are still unknown.
+    /// The next stanza to send, with its sequence number. `None` if all are sent, or if the sequence numbers are still
+    /// unknown.
     pub fn next_unsent(&mut self) -> Option<(Sequence, Arc<Envelope>)> {
         let number = self.first_sequence? + self.sent_count as u64;
         let stanza = self.stanzas.get(self.sent_count)?.stanza.clone();
@@ -303,8 +310,8 @@ impl Outbox {
         released
     }
 
-    /// Aligns the sequence numbers with the manager, which has all stanzas up to `received`. Its client has those up to `delivered`. Later
-    /// stanzas are sent again.
+    /// Aligns the sequence numbers with the manager, which has all stanzas up to `received`. Its client has those up to
+    /// `delivered`. Later stanzas are sent again.
     pub fn resynchronise(&mut self, received: Sequence, delivered: Sequence) -> ReleasedGuards {
         let mut released = self.confirm_up_to(delivered);
         let first = *self.first_sequence.get_or_insert(received.0.saturating_add(1));
@@ -362,7 +369,8 @@ impl Outbox {
         self.seen_messages.unstored_dedup_keys().contains(dedup_key)
     }
 
-    /// Whether the outbox holds a stored message only as a carbon copy (XEP-0280). A carbon copy is not rerouted if the session ends.
+    /// Whether the outbox holds a stored message only as a carbon copy (XEP-0280). A carbon copy is not rerouted if the
+    /// session ends.
     pub fn has_only_carbon_copy(&self, entry: u64) -> bool {
         let mut matching = self.stanzas.iter().filter(|it| it.stanza.account_stored_id() == entry).peekable();
         matching.peek().is_some() && matching.all(|it| it.stanza.flags.has(Flags::SESSION_COPY))
@@ -399,8 +407,8 @@ impl Outbox {
         self.drop_unsent_copies_of(&stanzas);
         self.sent_count += stanzas.len();
         stanzas.iter().for_each(|stanza| self.usage.add(stanza));
-        // It is unknown which other sessions got the restored stanzas, so each session counts as their only recipient. Duplicates are
-        // skipped later.
+        // It is unknown which other sessions got the restored stanzas, so each session counts as their only recipient.
+        // Duplicates are skipped later.
         let restored = stanzas.into_iter().map(|stanza| UnconfirmedStanza {
             stanza,
             guard: AckGuard::none(),
@@ -430,8 +438,8 @@ impl Outbox {
         self.restore(Sequence(first - 1), stanzas);
     }
 
-    /// The sequence numbers of the last stanza sent and the last one confirmed. `None` if they are unknown, or if unacked stanzas are
-    /// missing.
+    /// The sequence numbers of the last stanza sent and the last one confirmed. `None` if they are unknown, or if
+    /// unacked stanzas are missing.
     pub fn last_sent_and_confirmed(&self) -> Option<(Sequence, Sequence)> {
         if self.is_incomplete() {
             return None;

@@ -10,8 +10,8 @@ use super::{ShardDelivery, is_rerouted_on_session_end};
 use crate::routing::managers::ManagerHandle;
 
 impl ShardDelivery {
-    /// Whether each message has reached the manager of at least one of its `recipients`. If all those sessions are detached and have no
-    /// manager, one of the `eligible` sessions must be connected instead.
+    /// Whether each message has reached the manager of at least one of its `recipients`. If all those sessions are
+    /// detached and have no manager, one of the `eligible` sessions must be connected instead.
     pub async fn confirm_all_received(&self, eligible: &[SessionKey], recipients: &[Vec<SessionKey>]) -> bool {
         let mut pending: Vec<_> =
             recipients.iter().map(|sessions| self.reachable_sessions_or_fallback(sessions, eligible)).collect();
@@ -42,7 +42,8 @@ impl ShardDelivery {
     /// Waits until a session's manager has all its stanzas. Returns `false` if some exist only on this leader.
     pub async fn confirm_received(&self, key: SessionKey) -> (SessionKey, bool) {
         let is_received = match self.link_if_all_sent(key) {
-            // Check the link again after the wait: a manager reports a session's end before it refuses the session's stanzas.
+            // Check the link again after the wait: a manager reports a session's end before it refuses the session's
+            // stanzas.
             Some(link) => link.wait_for_receipts().await && self.link_if_all_sent(key).is_some(),
             None => false,
         };

@@ -1,6 +1,7 @@
 //! The mailbox operations that XEP-0198 resumption needs.
 //!
-//! A session is *fenced* while it is resumed: its old stream is ignored, so that the stanza count reported to the new stream is final.
+//! A session is *fenced* while it is resumed: its old stream is ignored, so that the stanza count reported to the new
+//! stream is final.
 
 use std::sync::Arc;
 
@@ -29,8 +30,9 @@ pub struct DrainedSequences {
 }
 
 impl ShardDelivery {
-    /// Makes the session ignore its old stream. Returns a notifier that fires whenever [`ShardDelivery::sequences_if_drained`] may have become
-    /// available, or `None` if the leadership has ended or the session has a newer epoch.
+    /// Makes the session ignore its old stream. Returns a notifier that fires whenever
+    /// [`ShardDelivery::sequences_if_drained`] may have become available, or `None` if the leadership has ended or the
+    /// session has a newer epoch.
     pub fn fence_old_stream(&self, key: SessionKey) -> Option<Arc<Notify>> {
         let mut sessions = self.mailboxes.lock();
         let mailbox = sessions.as_mut()?.entry(key.number).or_insert_with(|| Mailbox::for_inherited_session(key));
@@ -72,7 +74,8 @@ impl ShardDelivery {
         })
     }
 
-    /// The session's final stanza counts. `None` while frames are in progress, or if no manager has announced the session to this leader.
+    /// The session's final stanza counts. `None` while frames are in progress, or if no manager has announced the
+    /// session to this leader.
     pub fn sequences_if_drained(&self, key: SessionKey) -> Option<DrainedSequences> {
         let sessions = self.mailboxes.lock();
         let mailbox = sessions.as_ref()?.get(&key.number)?;
@@ -86,8 +89,8 @@ impl ShardDelivery {
         self.read_mailbox(key, |mailbox| mailbox.outbox.delivered_messages(delivered))
     }
 
-    /// The newest message id that a session's client has from each room or other broadcast source, given that it has received all stanzas
-    /// up to `delivered`.
+    /// The newest message id that a session's client has from each room or other broadcast source, given that it has
+    /// received all stanzas up to `delivered`.
     pub fn high_water_marks(&self, key: SessionKey, delivered: Sequence) -> HighWaterMarks {
         self.read_mailbox(key, |mailbox| mailbox.high_water_marks_up_to(delivered))
     }
@@ -110,8 +113,8 @@ impl ShardDelivery {
         self.read_mailbox(key, |mailbox| mailbox.resume_attempt > attempt)
     }
 
-    /// Attaches a resumed session to `link`, and retransmits the stanzas after `delivered`. Returns whether the session may have missed
-    /// presence.
+    /// Attaches a resumed session to `link`, and retransmits the stanzas after `delivered`. Returns whether the session
+    /// may have missed presence.
     pub fn attach_resumed(&self, key: SessionKey, link: Arc<ManagerHandle>, attempt: u64, delivered: Sequence) -> bool {
         let mut sessions = self.mailboxes.lock();
         let Some(mailbox) = sessions.as_mut().and_then(|mailbox| mailbox.get_mut(&key.number)) else { return false };
@@ -146,8 +149,8 @@ impl ShardDelivery {
         missed
     }
 
-    /// The progress and unacked stanzas of a session without a manager. `None` if the session has a manager, has frames in progress, or is
-    /// unknown.
+    /// The progress and unacked stanzas of a session without a manager. `None` if the session has a manager, has frames
+    /// in progress, or is unknown.
     pub fn checkpoint_data(&self, key: SessionKey) -> Option<(SessionProgress, Vec<Arc<Envelope>>)> {
         let sessions = self.mailboxes.lock();
         let mailbox = sessions
@@ -159,7 +162,8 @@ impl ShardDelivery {
         Some((mailbox.progress(inbox, sent, confirmed), mailbox.outbox.sent_stanzas().cloned().collect()))
     }
 
-    /// Marks the session's checkpoint as saved. Returns `false` if the manager is back, which makes the checkpoint stale.
+    /// Marks the session's checkpoint as saved. Returns `false` if the manager is back, which makes the checkpoint
+    /// stale.
     pub fn mark_checkpoint_saved(&self, key: SessionKey) -> bool {
         let mut sessions = self.mailboxes.lock();
         let Some(mailbox) = sessions.as_mut().and_then(|mailbox| mailbox.get_mut(&key.number)) else { return true };

@@ -31,8 +31,8 @@ struct OutgoingStanza<'a> {
 type TargetsByManager = SmallVec<[(Arc<ManagerHandle>, Vec<DeliveryTarget>); 2]>;
 
 impl ShardDelivery {
-    /// Puts a stanza into the sessions' outboxes and sends it. `guard` stays pending until a manager has the stanza. Returns `None` if the
-    /// leadership has ended.
+    /// Puts a stanza into the sessions' outboxes and sends it. `guard` stays pending until a manager has the stanza.
+    /// Returns `None` if the leadership has ended.
     pub fn deliver(
         &self,
         targets: &[SessionKey],
@@ -167,8 +167,8 @@ impl ShardDelivery {
         true
     }
 
-    /// Makes a skipped duplicate wait for the first copy to reach the manager. Otherwise later stanzas could overtake it at the next
-    /// leader. `searched_links` lists the links that were already searched for the first copy.
+    /// Makes a skipped duplicate wait for the first copy to reach the manager. Otherwise later stanzas could overtake
+    /// it at the next leader. `searched_links` lists the links that were already searched for the first copy.
     fn defer_ack_until_first_copy_arrives(
         &self,
         mailbox: &mut Mailbox,
@@ -241,7 +241,8 @@ impl ShardDelivery {
         });
     }
 
-    /// Sends a lagging session's next stanza and returns its guard. Returns `None` if the session has no more unsent stanzas.
+    /// Sends a lagging session's next stanza and returns its guard. Returns `None` if the session has no more unsent
+    /// stanzas.
     pub fn send_next(
         &self,
         session_number: u64,
@@ -276,8 +277,8 @@ impl ShardDelivery {
     }
 }
 
-/// The link and sequence number for the outbox's new stanza. `None` if the stanza cannot be sent now, and stays in the outbox with its
-/// guard.
+/// The link and sequence number for the outbox's new stanza. `None` if the stanza cannot be sent now, and stays in the
+/// outbox with its guard.
 fn assign_target<'a>(
     session_number: u64,
     mailbox: &'a mut Mailbox,

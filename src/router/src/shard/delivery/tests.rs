@@ -138,8 +138,8 @@ fn old_epoch_is_ignored_and_its_stanzas_go_to_the_new_epoch() {
     assert_eq!(take_deliveries(&mut receiver), [(1, 1, "a".into())]);
 }
 
-/// P6: of two concurrent resumptions, the earlier one may still be pending briefly after the later one has won. It must not fence the new
-/// epoch.
+/// P6: of two concurrent resumptions, the earlier one may still be pending briefly after the later one has won. It must
+/// not fence the new epoch.
 #[test]
 fn pending_resumption_of_stale_epoch_does_not_fence_the_new_epoch() {
     let (delivery, link, _receiver) = bound_session(8);
@@ -207,7 +207,8 @@ fn stanzas_for_a_session_that_left_its_manager_stay_in_the_outbox() {
     assert_eq!(delivery.stored_ids_awaiting_ack(SESSION_KEY), [StoredId(10), StoredId(20)]);
 }
 
-/// P1: an offline message stays in the message store until the manager of one of its recipient sessions has received it.
+/// P1: an offline message stays in the message store until the manager of one of its recipient sessions has received
+/// it.
 #[test]
 fn message_is_unconfirmed_while_all_recipients_are_lagging_or_disconnected() {
     let delivery = new_delivery(1);
@@ -293,8 +294,8 @@ fn stanzas_in_a_full_outbox_do_not_count_as_held_by_other_sessions() {
     assert!(delivery.remove_session(SESSION_KEY, &[]).undelivered.iter().all(|it| it.other_recipient_count == 0));
 }
 
-/// P1: a message for a vanished resource went to all other sessions (RFC 6121 §8.5.3.2.1). Each session that ends leaves the
-/// responsibility to the remaining ones.
+/// P1: a message for a vanished resource went to all other sessions (RFC 6121 §8.5.3.2.1). Each session that ends
+/// leaves the responsibility to the remaining ones.
 #[test]
 fn last_session_holding_a_rerouted_message_is_responsible_for_it() {
     let delivery = new_delivery(1);
@@ -364,7 +365,8 @@ fn repeated_session_announcements_do_not_grow_the_lagging_list() {
     assert_eq!(link.lagging_session_count(), 1);
 }
 
-/// P4: senders retransmit the messages that earlier leaders stored, in any order, and the session may be announced again in between.
+/// P4: senders retransmit the messages that earlier leaders stored, in any order, and the session may be announced
+/// again in between.
 #[test]
 fn older_stored_message_is_delivered_after_a_newer_one() {
     let delivery = new_delivery(2);
@@ -419,8 +421,8 @@ fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
     assert!(next_delivery(&delivery, &second).is_none());
 }
 
-/// XEP-0280 §7: the session received carbons while it declined messages. An offline message is flushed to it only if the carbon might not
-/// arrive.
+/// XEP-0280 §7: the session received carbons while it declined messages. An offline message is flushed to it only if
+/// the carbon might not arrive.
 #[test]
 fn offline_message_is_not_flushed_to_a_session_that_has_its_carbon() {
     let (delivery, _link, mut receiver) = bound_session(8);
@@ -436,8 +438,8 @@ fn offline_message_is_not_flushed_to_a_session_that_has_its_carbon() {
     assert_eq!(received_ids, ["first copy", "second copy", "second", "third"]);
 }
 
-/// P1: an earlier leader sent the session two carbons, and its client acked one. The session that had the originals has ended, so they are
-/// redelivered.
+/// P1: an earlier leader sent the session two carbons, and its client acked one. The session that had the originals has
+/// ended, so they are redelivered.
 #[test]
 fn message_is_redelivered_to_a_session_whose_carbon_is_unacked() {
     let delivery = new_delivery(2);
@@ -515,8 +517,8 @@ fn received_from_room(id: &str, stored_id: u64) -> SessionProgress {
     SessionProgress { outbound_received_up_to: Sequence(4), high_water_marks, ..SessionProgress::default() }
 }
 
-/// P2: a room's new leader has already retransmitted the newest messages when the old leader's originals arrive, which are not flagged as
-/// retransmissions.
+/// P2: a room's new leader has already retransmitted the newest messages when the old leader's originals arrive, which
+/// are not flagged as retransmissions.
 #[test]
 fn late_messages_from_old_room_leader_are_deduplicated() {
     let (delivery, _link, mut receiver) = bound_session(8);
@@ -537,8 +539,8 @@ fn late_messages_from_old_room_leader_are_deduplicated() {
     assert_eq!(received_ids, ["join", "a", "b", "again", "recreated", "c"]);
 }
 
-/// P2: the room's messages are also deduplicated if the session's shard has a new leader too, to which the manager has not yet announced
-/// the session.
+/// P2: the room's messages are also deduplicated if the session's shard has a new leader too, to which the manager has
+/// not yet announced the session.
 #[test]
 fn room_messages_are_deduplicated_before_the_session_is_announced() {
     let delivery = new_delivery(2);

@@ -1,8 +1,9 @@
 //! Tracks the pending redelivery of stored messages that no connection manager has received.
 //!
-//! Senders wait until a manager has their message, but cannot wait as long as a session may be detached. So the shard replicates the
-//! messages' ids and releases the senders, and the next leader reads the messages from the store. The ids are listed one by one, because
-//! the senders of other stored messages may still be waiting, and will retransmit those.
+//! Senders wait until a manager has their message, but cannot wait as long as a session may be detached. So the shard
+//! replicates the messages' ids and releases the senders, and the next leader reads the messages from the store. The
+//! ids are listed one by one, because the senders of other stored messages may still be waiting, and will retransmit
+//! those.
 
 use std::sync::Arc;
 
@@ -31,8 +32,8 @@ fn first_batch(redeliveries: impl Iterator<Item = Redelivery>) -> Vec<Redelivery
 }
 
 impl Failover {
-    /// Replicates these sessions' unacked messages or their ids, then releases their senders. Messages that fail to replicate or do not fit
-    /// into one proposal are left for the next call.
+    /// Replicates these sessions' unacked messages or their ids, then releases their senders. Messages that fail to
+    /// replicate or do not fit into one proposal are left for the next call.
     pub async fn replicate_and_release_senders(&self, sessions: &[SessionKey]) {
         self.replicate_unacked(sessions, Sequence(0)).await;
         let redelivery = |key: &SessionKey| Redelivery {
@@ -52,8 +53,8 @@ impl Failover {
         }
     }
 
-    /// The ids of the stored messages that a resumed session must get again: those after `delivered`. Only this leader holds them until the
-    /// new manager has them.
+    /// The ids of the stored messages that a resumed session must get again: those after `delivered`. Only this leader
+    /// holds them until the new manager has them.
     pub fn stored_ids_to_redeliver(&self, key: SessionKey, delivered: Sequence) -> Vec<StoredId> {
         let delivered_entries = self.delivery.delivered_messages(key, delivered);
         let mut pending_entries = self.delivery.undelivered_ids(key, delivered);

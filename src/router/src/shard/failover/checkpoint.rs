@@ -1,8 +1,8 @@
 //! Saves and restores checkpoints: replicated copies of a session's stream management (XEP-0198) state.
 //!
-//! A session's stanza counts are known to its connection manager and to the shard's leader, so either can supply them if the other is lost.
-//! When the manager is lost, the leader replicates the frames in which the manager would announce its sessions. The next leader replays
-//! them when a client resumes, unless the manager is back.
+//! A session's stanza counts are known to its connection manager and to the shard's leader, so either can supply them
+//! if the other is lost. When the manager is lost, the leader replicates the frames in which the manager would announce
+//! its sessions. The next leader replays them when a client resumes, unless the manager is back.
 //!
 //! Each resumption also replicates a checkpoint, in case the leader is lost before the new manager gets the answer.
 
@@ -32,7 +32,8 @@ impl Failover {
                 return;
             }
             for Checkpoint { key, .. } in checkpoints {
-                // If the session's manager reconnected during the proposal, the checkpoint is stale. `FailoverEvent::Attach` discards it.
+                // If the session's manager reconnected during the proposal, the checkpoint is stale.
+                // `FailoverEvent::Attach` discards it.
                 if !self.delivery.mark_checkpoint_saved(*key)
                     && let Some(account) = self.state.account_of(*key)
                 {
@@ -53,8 +54,8 @@ impl Failover {
                 _ => state.all_records().filter(|it| absent.contains(&&it.manager)).map(|it| it.session.key).collect(),
             }
         });
-        // A session's presence frame stays in progress until its echo is delivered, so release the echo's ack guard. The next leader
-        // refreshes presence.
+        // A session's presence frame stays in progress until its echo is delivered, so release the echo's ack guard.
+        // The next leader refreshes presence.
         absent.iter().for_each(|key| self.delivery.release_guards(*key, |stanza| stanza.is_ephemeral()));
         self.save_checkpoints(&absent).await;
     }
@@ -145,8 +146,8 @@ impl Failover {
         )
     }
 
-    /// Restores the resumption checkpoint if the same stream asks again because it got no answer. Returns `false` for another stream, or if
-    /// this leader has newer state.
+    /// Restores the resumption checkpoint if the same stream asks again because it got no answer. Returns `false` for
+    /// another stream, or if this leader has newer state.
     pub fn restore_resumption_checkpoint(&self, key: SessionKey, manager: &ManagerName, stream: StreamId) -> bool {
         let checkpoint = self.state.read(|state| {
             let record = state.record(key).filter(|it| it.manager == *manager && it.stream == stream)?;
@@ -155,7 +156,8 @@ impl Failover {
         self.replay_checkpoint(key, checkpoint)
     }
 
-    /// Restores the checkpoint of a session without a manager. Returns `false` if there is none, or if it was restored already.
+    /// Restores the checkpoint of a session without a manager. Returns `false` if there is none, or if it was restored
+    /// already.
     pub fn restore_checkpoint(&self, key: SessionKey) -> bool {
         let Some(ReplicatedSession { manager, resumption: Some(resumption), .. }) =
             self.state.read(|state| state.record(key).cloned())
@@ -168,7 +170,8 @@ impl Failover {
         is_dropped && self.replay_checkpoint(key, resumption.checkpoint)
     }
 
-    /// Prepares a session's end. Returns `false` while its manager may still supply unacked stanzas that this leader lacks.
+    /// Prepares a session's end. Returns `false` while its manager may still supply unacked stanzas that this leader
+    /// lacks.
     pub fn gather_unacked(&self, key: SessionKey) -> bool {
         if self.delivery.has_complete_state(key) {
             return true;

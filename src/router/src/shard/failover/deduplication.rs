@@ -1,8 +1,9 @@
 //! The deduplication window that a new leader reloads (P2), independent of clock skew.
 //!
-//! Stored messages' ids come from their leader's clock, which may be hours off. So the shard replicates two readings of its leaders'
-//! clocks, at least [`ROTATION_INTERVAL`] apart. No message stored since the older one has an id before [`DedupWindowStart::earliest_timestamp`]. If a
-//! leader's clock jumps back, its ids keep their last timestamp until the new time is replicated.
+//! Stored messages' ids come from their leader's clock, which may be hours off. So the shard replicates two readings of
+//! its leaders' clocks, at least [`ROTATION_INTERVAL`] apart. No message stored since the older one has an id before
+//! [`DedupWindowStart::earliest_timestamp`]. If a leader's clock jumps back, its ids keep their last timestamp until
+//! the new time is replicated.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,8 +18,8 @@ use super::Failover;
 use crate::clock;
 use crate::shard::state::{Command, DedupWindowStart};
 
-/// How many shards advance their windows in one second, if their leaderships began together. Each advance is a Raft entry, and a burst of
-/// hundreds would delay stanzas. The other shards' first interval is longer.
+/// How many shards advance their windows in one second, if their leaderships began together. Each advance is a Raft
+/// entry, and a burst of hundreds would delay stanzas. The other shards' first interval is longer.
 const ADVANCES_PER_SECOND: u32 = 16;
 
 /// A leader's in-memory state of the deduplication window.
@@ -58,7 +59,8 @@ impl DedupWindow {
 }
 
 impl Failover {
-    /// Drops expired deduplication keys and replicates the window's new start, if it is time to advance. Called about once a second.
+    /// Drops expired deduplication keys and replicates the window's new start, if it is time to advance. Called about
+    /// once a second.
     pub fn advance_dedup_window(self: &Arc<Self>, now: Instant) {
         let is_due = self.dedup_window.is_advance_due(now);
         if is_due {

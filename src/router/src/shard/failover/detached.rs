@@ -128,8 +128,8 @@ impl Failover {
         }
     }
 
-    /// The action for a session that has lost its manager or has expired, or else `None`. Call this from an event in the account's queue,
-    /// because elsewhere a session that is being bound looks as if it had no manager.
+    /// The action for a session that has lost its manager or has expired, or else `None`. Call this from an event in
+    /// the account's queue, because elsewhere a session that is being bound looks as if it had no manager.
     pub fn expiry_action(&self, key: SessionKey) -> Option<ExpiryAction> {
         let now = clock::monotonic_now();
         self.state.read(|state| {
@@ -210,8 +210,8 @@ impl Failover {
         true
     }
 
-    /// Marks a session as attached again, because its manager, which was presumed lost, has announced it. If the client has disconnected,
-    /// the manager reports that next.
+    /// Marks a session as attached again, because its manager, which was presumed lost, has announced it. If the client
+    /// has disconnected, the manager reports that next.
     pub async fn attach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
         let lost = self
             .state

@@ -1,8 +1,9 @@
 //! Gives the resumable sessions to the next leader after a transfer.
 //!
-//! A session's counts and unacked stanzas are at its manager and at the shard's leader. A new leader learns them from the manager, so
-//! a manager that dies during a transfer would take the only copy with it (P4). The old leader therefore sends its copy, in the frames
-//! that the manager would send. The new leader keeps it for a few seconds, and uses it only for sessions that no manager announces.
+//! A session's counts and unacked stanzas are at its manager and at the shard's leader. A new leader learns them from
+//! the manager, so a manager that dies during a transfer would take the only copy with it (P4). The old leader
+//! therefore sends its copy, in the frames that the manager would send. The new leader keeps it for a few seconds, and
+//! uses it only for sessions that no manager announces.
 //!
 //! The copy goes straight to the next leader, because the Raft log would write it three times and almost never need it.
 
@@ -149,7 +150,8 @@ fn decode_snapshot(
 
 /// Receiving sessions, on the new leader.
 impl Failover {
-    /// Accepts sessions from the previous leader. Returns `false` if an intermediate leader has made their stanza counts obsolete.
+    /// Accepts sessions from the previous leader. Returns `false` if an intermediate leader has made their stanza
+    /// counts obsolete.
     pub fn accept_hand_over(&self, hand_over: SessionHandOver) -> bool {
         let follows = self.state.directly_follows_term(hand_over.term);
         if follows {
@@ -187,7 +189,8 @@ impl Failover {
         }
     }
 
-    /// Restores the sessions that no manager has announced, from the previous leader's copies or else from their checkpoints.
+    /// Restores the sessions that no manager has announced, from the previous leader's copies or else from their
+    /// checkpoints.
     pub fn restore_inherited_sessions(&self) {
         let numbers: Vec<_> = self.handed_over_sessions.0.lock().keys().copied().collect();
         for number in numbers {

@@ -1,12 +1,12 @@
 //! Sessions that stay resumable for days, because a module has set [`Slot::WAKEABLE_BY_PUSH`].
 //!
-//! Such a session hibernates when an ordinary one would end: when its resumption time is over, or when its client stops reading. The shard
-//! then replicates its [checkpoint](super::checkpoint), and its manager drops it. So it costs no periodic work, and outlives any
-//! number of managers and leaders. New stanzas queue at the leader, and messages to the account are
-//! [replicated](super::archived) as they come.
+//! Such a session hibernates when an ordinary one would end: when its resumption time is over, or when its client stops
+//! reading. The shard then replicates its [checkpoint](super::checkpoint), and its manager drops it. So it costs no
+//! periodic work, and outlives any number of managers and leaders. New stanzas queue at the leader, and messages to the
+//! account are [replicated](super::archived) as they come.
 //!
-//! Room traffic is not replicated, because that would take a Raft round per sleeping occupant. The session holds its position
-//! in each room, and reads the messages from the rooms' stores when it resumes.
+//! Room traffic is not replicated, because that would take a Raft round per sleeping occupant. The session holds its
+//! position in each room, and reads the messages from the rooms' stores when it resumes.
 //!
 //! The wall clock ends hibernation, because a timer that restarts with each leader might never reach three days.
 
@@ -81,8 +81,8 @@ impl Failover {
         }
     }
 
-    /// Replicates a hibernating session's messages and checkpoint. Returns `false` if a proposal failed, or if the old stream's frames are
-    /// still in progress.
+    /// Replicates a hibernating session's messages and checkpoint. Returns `false` if a proposal failed, or if the old
+    /// stream's frames are still in progress.
     async fn replicate_hibernating_session(self: &Arc<Self>, account: &BareJid, record: &ReplicatedSession) -> bool {
         let key = record.session.key;
         if record.resumption_if_detached().is_none() && !self.try_detach(account, key).await {
@@ -106,8 +106,8 @@ impl Failover {
             && self.delivery.mark_checkpoint_saved(key)
     }
 
-    /// Tells a manager to drop a hibernating session, if the leader's checkpoint supersedes the manager's copy. Returns whether the manager
-    /// was told.
+    /// Tells a manager to drop a hibernating session, if the leader's checkpoint supersedes the manager's copy. Returns
+    /// whether the manager was told.
     pub fn drop_from_manager(&self, key: SessionKey, link: &ManagerHandle) -> bool {
         let is_replaced = self.delivery.supersedes_manager_state(key);
         if is_replaced {
@@ -154,7 +154,8 @@ impl Failover {
             {
                 this.replicate_and_release_senders(&keys).await;
                 keys.retain(|key| this.delivery.is_hibernating(*key) && this.delivery.has_waiting_sender(*key));
-                // A session that is already in the set has a newer message. For the others the proposal failed, so pause before the retry.
+                // A session that is already in the set has a newer message. For the others the proposal failed, so
+                // pause before the retry.
                 keys.retain(|key| this.hibernating_sessions.unreplicated.lock().get_or_insert_default().insert(*key));
                 if !keys.is_empty() {
                     tokio::time::sleep(RETRY_DELAY).await;

@@ -1,17 +1,15 @@
 //! Keeps sessions and their stanzas intact when a connection, a connection manager or the shard's leader is lost.
 //!
-//! | file | subject |
-//! |---|---|
-//! | `detached` | sessions that have lost their connection or their manager, and their expiry |
-//! | `resumption` | XEP-0198 resumption, also after a leader change |
-//! | `checkpoint` | stream management counts, replicated while no manager knows them |
-//! | `hand_over` | the session state sent to the next leader in a transfer |
-//! | `hibernation` | sessions that stay resumable for days |
-//! | `archived`, `unarchived` | messages that only the leader holds (P1): it replicates their ids, or else the stanzas |
-//! | `reordered` | messages left on a leader that was cut off, whose senders get an error |
-//! | `deduplication` | how far back a new leader recognises retransmitted stanzas |
-//! | [`quorum_recovery`] | a shard that has lost its majority permanently |
-//! | `rollback` | sessions that are older than a rollback of the database |
+//! - `detached`: sessions that have lost their connection or their manager, and their expiry
+//! - `resumption`: XEP-0198 resumption, also after a leader change
+//! - `checkpoint`: stream management counts, replicated while no manager knows them
+//! - `hand_over`: the session state sent to the next leader in a transfer
+//! - `hibernation`: sessions that stay resumable for days
+//! - `archived`, `unarchived`: messages that only the leader holds (P1): it replicates their ids, or else the stanzas
+//! - `reordered`: messages left on a leader that was cut off, whose senders get an error
+//! - `deduplication`: how far back a new leader recognises retransmitted stanzas
+//! - [`quorum_recovery`]: a shard that has lost its majority permanently
+//! - `rollback`: sessions that are older than a rollback of the database
 
 mod archived;
 mod checkpoint;
@@ -74,8 +72,8 @@ pub trait Leader: Send + Sync {
     fn enqueue_later(self: Arc<Self>, account: &BareJid, event: FailoverEvent);
     /// Runs a task, and keeps the leader alive until it ends.
     fn spawn_task(self: Arc<Self>, task: BoxFuture<'static, ()>);
-    /// Ends a session with `error`. Without an error, the session is ended as lost, but only if it still has no manager or is still expired
-    /// when the event runs.
+    /// Ends a session with `error`. Without an error, the session is ended as lost, but only if it still has no manager
+    /// or is still expired when the event runs.
     fn end_session(self: Arc<Self>, account: &BareJid, key: SessionKey, error: Option<StreamError>);
     /// Puts a stanza into a session's outbox.
     fn redeliver(self: Arc<Self>, key: SessionKey, stanza: &Arc<Envelope>);
@@ -83,7 +81,8 @@ pub trait Leader: Send + Sync {
     fn replay_frame(self: Arc<Self>, key: SessionKey, sequence: Sequence, frame: InboundEvent);
     /// Notifies the leader that one of the account's sessions is no longer detached.
     fn on_session_reattached(self: Arc<Self>, account: &BareJid);
-    /// Whether a stream may resume a session, given the version (generation) of the account's credentials with which it authenticated.
+    /// Whether a stream may resume a session, given the version (generation) of the account's credentials with which it
+    /// authenticated.
     fn check_access(
         self: Arc<Self>,
         account: BareJid,
@@ -166,7 +165,8 @@ impl Failover {
         }
     }
 
-    /// Calls `action` with the leader, if it still exists. The leader is dropped only after its last task ends, so skipping is safe.
+    /// Calls `action` with the leader, if it still exists. The leader is dropped only after its last task ends, so
+    /// skipping is safe.
     fn with_leader(&self, action: impl FnOnce(Arc<dyn Leader>)) {
         if let Some(leader) = self.leader.upgrade() {
             action(leader);

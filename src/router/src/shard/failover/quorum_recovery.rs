@@ -1,11 +1,13 @@
 //! Recovers a shard that has lost the majority of its voters permanently.
 //!
-//! The shard starts a new Raft group in a newer generation, on a surviving voter if there is one. The group starts with that replica's
-//! sessions and service entities, such as rooms. Managers announce their sessions as to any new leader, and a session that none announces
-//! ends. If the router restarts before the new group has the state, it starts again from its disk.
+//! The shard starts a new Raft group in a newer generation, on a surviving voter if there is one. The group starts with
+//! that replica's sessions and service entities, such as rooms. Managers announce their sessions as to any new leader,
+//! and a session that none announces ends. If the router restarts before the new group has the state, it starts again
+//! from its disk.
 //!
-//! A session that the surviving replica lacks is closed, and its client logs in again. Managers know a session's stanza counts, but not its
-//! presence or the state that modules keep for it. Its contacts are told that it is offline ([`Failover::lost_session_placeholder`]).
+//! A session that the surviving replica lacks is closed, and its client logs in again. Managers know a session's stanza
+//! counts, but not its presence or the state that modules keep for it. Its contacts are told that it is offline
+//! ([`Failover::lost_session_placeholder`]).
 
 use std::sync::Arc;
 
@@ -24,8 +26,8 @@ use crate::shard::state::{Command, DedupWindowStart, ReplicatedSession, ShardMac
 /// The most sessions in one Raft proposal, which must fit into one message between nodes.
 const SESSIONS_PER_PROPOSAL: usize = 64;
 
-/// A stopped replica's state. It includes the entries not known to be committed, because the lost leader may have committed and answered
-/// them. `None` if the replica's group had not started.
+/// A stopped replica's state. It includes the entries not known to be committed, because the lost leader may have
+/// committed and answered them. `None` if the replica's group had not started.
 pub fn state_from_replica(replica: &Group<ShardMachine>) -> Option<ShardState> {
     let state = replica.read(|machine| machine.0.clone());
     Some(apply_commands(state, replica.uncommitted_commands(), replica.id())).filter(is_initialised)
@@ -57,13 +59,14 @@ fn apply_commands(mut state: ShardState, commands: Vec<Bytes>, group: GroupId) -
     state
 }
 
-/// Whether a group has its initial state. Recovery sets the session counter last, and every leader soon sets the deduplication window.
+/// Whether a group has its initial state. Recovery sets the session counter last, and every leader soon sets the
+/// deduplication window.
 fn is_initialised(state: &ShardState) -> bool {
     state.last_session_number() > 0 || state.dedup_window_start() != DedupWindowStart::default()
 }
 
-/// Proposes the recovered state to a new group, before the shard has a leader. Returns `false` if a proposal failed; the caller then
-/// retries.
+/// Proposes the recovered state to a new group, before the shard has a leader. Returns `false` if a proposal failed;
+/// the caller then retries.
 pub async fn restore_state(shard: ShardId, group: &Group<ShardMachine>, surviving: &ShardState) -> bool {
     if group.read(|machine| is_initialised(&machine.0)) {
         return true;
@@ -122,8 +125,8 @@ pub fn record_commands(state: &ShardState) -> impl Iterator<Item = Command> {
 }
 
 impl Failover {
-    /// Builds a placeholder for a session that a manager has announced but quorum recovery has lost, so that its contacts can get
-    /// unavailable presence. `None` after a new bootstrap, because the contacts then log in again too.
+    /// Builds a placeholder for a session that a manager has announced but quorum recovery has lost, so that its
+    /// contacts can get unavailable presence. `None` after a new bootstrap, because the contacts then log in again too.
     pub fn lost_session_placeholder(&self, key: SessionKey, jid: &FullJid) -> Option<Arc<Session>> {
         let has_survived =
             |state: &ShardState| state.record_by_number(key.number).is_some() || state.departed_session(key).is_some();

@@ -1,7 +1,7 @@
 //! Bounces unarchived messages that were left on a partitioned leader while their manager was also lost.
 //!
-//! The messages were acked to their senders (P1), but the next leader has continued without them. Delivering them later would break the
-//! order (P3), so those not known to have arrived are bounced (XEP-0198 §4).
+//! The messages were acked to their senders (P1), but the next leader has continued without them. Delivering them later
+//! would break the order (P3), so those not known to have arrived are bounced (XEP-0198 §4).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,8 +26,8 @@ fn is_only_copy(UnconfirmedStanza { stanza, guard, .. }: &UnconfirmedStanza, acc
 }
 
 impl Failover {
-    /// Removes the messages that exist nowhere else from `orphaned`, and sends them to the next leader to bounce. Messages already sent to
-    /// a live manager are not bounced.
+    /// Removes the messages that exist nowhere else from `orphaned`, and sends them to the next leader to bounce.
+    /// Messages already sent to a live manager are not bounced.
     pub fn extract_reordered_messages(&self, orphaned: &mut OrphanedStanzas) {
         let record = self.state.read(|state| state.record(orphaned.key).cloned());
         let Some(record) = record else { return };

@@ -4,14 +4,15 @@
 //! verify ─► fence the old stream ─► finish its frames ─► Raft: next epoch ─► answer, then retransmit
 //! ```
 //!
-//! Finishing the old stream's frames makes both stanza counts final. The wait for them runs outside the account's queue, because the frames
-//! are in that queue.
+//! Finishing the old stream's frames makes both stanza counts final. The wait for them runs outside the account's
+//! queue, because the frames are in that queue.
 //!
 //! The newest request wins: an earlier stream is closed with `conflict`, and a delayed earlier request is refused. If
 //! the old manager and the leader are lost together without a [checkpoint](super::checkpoint) or a
 //! [hand-over](super::hand_over), the session ends and its client binds again.
 //!
-//! Detached sessions expire on the leader's monotonic clock, which restarts with each new leader, so a clock jump cannot expire them.
+//! Detached sessions expire on the leader's monotonic clock, which restarts with each new leader, so a clock jump
+//! cannot expire them.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -123,7 +124,8 @@ impl ResumeRequest {
     }
 }
 
-/// The handled-stanza counts of ended resumable sessions, which are reported to clients that resume too late (XEP-0198 §5).
+/// The handled-stanza counts of ended resumable sessions, which are reported to clients that resume too late
+/// (XEP-0198 §5).
 #[derive(Debug, Default)]
 struct EndedSessionHandledCounts(VecDeque<(ResumptionDigest, u32)>);
 
@@ -236,10 +238,12 @@ impl Failover {
         })
     }
 
-    /// Fences the session's old stream and waits for its frames to finish. Returns `false` if no node knows its inbound count any more.
+    /// Fences the session's old stream and waits for its frames to finish. Returns `false` if no node knows its inbound
+    /// count any more.
     async fn fence_and_wait_until_drained(self: &Arc<Self>, key: SessionKey) -> bool {
         loop {
-            // Stop if the leadership or the session has ended, or if the session was resumed. The `Resume` event handles each case.
+            // Stop if the leadership or the session has ended, or if the session was resumed. The `Resume` event
+            // handles each case.
             let Some(notifier) = self.state.session(key).and_then(|_| self.delivery.fence_old_stream(key)) else {
                 return true;
             };
@@ -253,8 +257,8 @@ impl Failover {
             // Releases senders now, or two sessions that are being resumed could wait for each other.
             self.replicate_and_release_senders(&[key]).await;
             if !self.delivery.has_complete_state(key) {
-                // Delay restoring a hibernating session's checkpoint while the previous leader may still hand the session over, because
-                // that leader also has the stanzas that came later.
+                // Delay restoring a hibernating session's checkpoint while the previous leader may still hand the
+                // session over, because that leader also has the stanzas that came later.
                 let is_early = self.expects_hand_over(clock::monotonic_now());
                 if !(is_early && self.delivery.is_hibernating(key)) && self.restore_checkpoint(key) {
                     continue;
@@ -268,7 +272,8 @@ impl Failover {
         }
     }
 
-    /// Moves a session to the new stream once the old stream's frames have finished, and answers the resumption request.
+    /// Moves a session to the new stream once the old stream's frames have finished, and answers the resumption
+    /// request.
     pub async fn resume(self: &Arc<Self>, account: &BareJid, key: SessionKey, resume: ResumeRequest) {
         if !self.router.managers.is_newest_link(&resume.manager) {
             return; // The manager has repeated the request over a newer link, and may already be using that one.

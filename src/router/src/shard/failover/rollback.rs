@@ -1,6 +1,7 @@
 //! Ends the sessions that are older than a rollback of the database, because their accounts may be gone.
 //!
-//! Such a session can neither send nor be resumed. It ends once this leader has its unacked messages, which then become offline messages.
+//! Such a session can neither send nor be resumed. It ends once this leader has its unacked messages, which then become
+//! offline messages.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -17,7 +18,8 @@ use crate::shard::state::max_session_before;
 pub(super) struct InvalidatedSessions(AtomicU64);
 
 impl Failover {
-    /// Invalidates the sessions that were bound before this generation. Call it before the leader processes their frames.
+    /// Invalidates the sessions that were bound before this generation. Call it before the leader processes their
+    /// frames.
     pub fn invalidate_sessions_before(&self, generation: u64) {
         self.invalidated_sessions.0.store(max_session_before(generation), Ordering::Relaxed);
     }

@@ -1,7 +1,7 @@
 //! Replicates unarchived messages while no connection manager has them (P1).
 //!
-//! A session's messages are at no manager after its manager is lost, and briefly during a resumption. Archived messages in the same outbox
-//! are replicated too, so that the next leader knows their order (P3).
+//! A session's messages are at no manager after its manager is lost, and briefly during a resumption. Archived messages
+//! in the same outbox are replicated too, so that the next leader knows their order (P3).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,8 +27,8 @@ const SESSIONS_PER_PROPOSAL: usize = 32;
 /// How long one sweep waits for a manager's receipt.
 const RECEIPT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Whether a message may be missing from the store: it was never stored, or it is an offline message, which is deleted on delivery unless
-/// it is archived.
+/// Whether a message may be missing from the store: it was never stored, or it is an offline message, which is deleted
+/// on delivery unless it is archived.
 fn may_be_only_copy(message: &Envelope) -> bool {
     message.stored_id() == 0 || message.flags.has(Flags::DELAY)
 }
@@ -47,8 +47,8 @@ fn replicated_messages(record: &ReplicatedSession) -> &[Bytes] {
     record.resumption.as_ref().map_or(&[], |resumption| &resumption.unacked_messages)
 }
 
-/// Whether the shard holds unacked messages or a resumption checkpoint for the session. Both are obsolete once its manager has received all
-/// stanzas.
+/// Whether the shard holds unacked messages or a resumption checkpoint for the session. Both are obsolete once its
+/// manager has received all stanzas.
 fn has_replicated_data(record: &ReplicatedSession) -> bool {
     record
         .resumption
@@ -67,7 +67,8 @@ impl UnackedSessions {
 }
 
 impl Failover {
-    /// Replicates these sessions' messages after `delivered`, then releases their senders. Returns `false` if a proposal failed.
+    /// Replicates these sessions' messages after `delivered`, then releases their senders. Returns `false` if a
+    /// proposal failed.
     pub async fn replicate_unacked(&self, sessions: &[SessionKey], delivered: Sequence) -> bool {
         let undelivered = |key: &SessionKey| (*key, self.delivery.undelivered_messages(*key, delivered));
         let mut to_replicate = sessions

@@ -72,8 +72,8 @@ impl ShardLeader {
                 return false;
             }
             Err(SubmitError::QueueFull(work)) => self.refuse_event(match *work {
-                // Send the error under the guard of the client's frame, so that the frame is never acked while its error is lost with this
-                // router.
+                // Send the error under the guard of the client's frame, so that the frame is never acked while its
+                // error is lost with this router.
                 AccountEvent::Inbound(routed) => {
                     AccountEvent::Inbound(RoutedStanza { guard: routed.guard.remove_from_lane(), ..routed })
                 }

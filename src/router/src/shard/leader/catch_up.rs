@@ -34,7 +34,8 @@ fn has_joined(session: &Session, room: &BareJid) -> bool {
 }
 
 impl ShardLeader {
-    /// Takes over the sessions that were behind under an earlier leader, and starts the task that serves all such sessions.
+    /// Takes over the sessions that were behind under an earlier leader, and starts the task that serves all such
+    /// sessions.
     pub(super) fn start_catching_up(self: &Arc<Self>) {
         let inherited: Vec<_> = self.state.read(|state| {
             let sessions = state.all_records().map(|record| &record.session);

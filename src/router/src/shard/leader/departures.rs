@@ -23,7 +23,8 @@ use crate::shard::state::{Command, DepartedSession};
 /// How long the removal of a departed session waits for another command to share an entry with.
 const FORGET_DELAY: Duration = Duration::from_secs(2);
 
-/// The departed sessions being processed, and whether their contacts have been notified. Bounded by the replicated state.
+/// The departed sessions being processed, and whether their contacts have been notified. Bounded by the replicated
+/// state.
 #[derive(Debug, Default)]
 pub(super) struct DepartedSessionTracker(Mutex<HashMap<SessionKey, bool>>);
 
@@ -47,13 +48,14 @@ impl ShardLeader {
         self.delivery.feed_marks(key).or_else(|| self.final_marks.0.lock().get(&key.number).cloned())
     }
 
-    /// Closes a departed session's stream with `error`, or with `conflict` if it was replaced, and queues the notification of its contacts.
-    /// Idempotent.
+    /// Closes a departed session's stream with `error`, or with `conflict` if it was replaced, and queues the
+    /// notification of its contacts. Idempotent.
     pub fn handle_departed_session(self: &Arc<Self>, key: SessionKey, error: Option<StreamError>) {
         let departed = self.state.read(|state| state.departed_session(key).cloned());
         let Some(DepartedSession { mut record, was_replaced }) = departed else { return };
         if !self.departures.start(key) {
-            // The sweep can find the session between the commit of its end and this call, and has no error to close the stream with.
+            // The sweep can find the session between the commit of its end and this call, and has no error to close the
+            // stream with.
             if let (Some(link), Some(error)) = (self.router.managers.link(&record.manager, self.shard), error) {
                 link.close_session(self.shard, key, error);
             }
@@ -67,7 +69,8 @@ impl ShardLeader {
         let conflict =
             || StreamError::new(StreamCondition::Conflict).with_text("Another stream has bound this resource.");
         let error = if was_replaced { Some(conflict()) } else { error };
-        // No manager has announced the session, and the previous leader may have broadcast a presence without committing it.
+        // No manager has announced the session, and the previous leader may have broadcast a presence without
+        // committing it.
         if accepted_up_to.is_none() && error.is_some() {
             record.session = as_available(Arc::unwrap_or_clone(record.session));
         }
@@ -77,8 +80,9 @@ impl ShardLeader {
         self.submit_or_refuse(&account, AccountEvent::SessionDeparted { session: record.session, undelivered });
     }
 
-    /// Ends the account's session that has been detached for longest. A hibernating one is chosen last, because its device is expected
-    /// back. If none is detached and `may_be_connected`, ends the oldest session. Returns whether it has ended one.
+    /// Ends the account's session that has been detached for longest. A hibernating one is chosen last, because its
+    /// device is expected back. If none is detached and `may_be_connected`, ends the oldest session. Returns whether it
+    /// has ended one.
     pub(super) async fn evict_session(
         self: &Arc<Self>,
         account: &BareJid,
@@ -138,7 +142,8 @@ impl ShardLeader {
     /// Takes the link, the undelivered stanzas and the accepted count out of a departed session's mailbox.
     pub fn take_mailbox_contents(&self, account: &BareJid, key: SessionKey) -> EndedSession {
         let others: Vec<_> = self.state.read(|state| {
-            // Include the account's other ended sessions, because they are still responsible for rerouting the messages that they hold.
+            // Include the account's other ended sessions, because they are still responsible for rerouting the messages
+            // that they hold.
             let departed = state.departed_by_account(account).map(|departed| &departed.record);
             state.records_of_account(account).chain(departed).map(|other| other.session.key).collect()
         });
@@ -154,8 +159,8 @@ impl ShardLeader {
         self.final_marks.0.lock().remove(&key.number);
     }
 
-    /// Handles the ended sessions that an earlier leader left behind or whose `End` command committed late. Removes those whose contacts
-    /// have been notified from the replicated state.
+    /// Handles the ended sessions that an earlier leader left behind or whose `End` command committed late. Removes
+    /// those whose contacts have been notified from the replicated state.
     pub fn clean_up_ended_sessions(self: &Arc<Self>) {
         let departed: Vec<_> = self
             .state

@@ -1,8 +1,8 @@
 //! Ends all sessions of a shard that resharding replaces.
 //!
-//! Unlike at an ordinary end, a session's unacked messages are stored *before* it ends. If the leader dies meanwhile, the session's
-//! manager still has them, and the next leader starts again (P1). If the database fails, the leader retries without a time limit,
-//! because the senders have no session in which they could get an error.
+//! Unlike at an ordinary end, a session's unacked messages are stored *before* it ends. If the leader dies meanwhile,
+//! the session's manager still has them, and the next leader starts again (P1). If the database fails, the leader
+//! retries without a time limit, because the senders have no session in which they could get an error.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
@@ -35,7 +35,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const STORE_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How many of a shard's accounts are drained at a time.
 const CONCURRENT_ACCOUNTS: usize = 256;
-/// The most stanzas, and roughly the most bytes, that an account stores at a time. The engine limits an account's pending writes.
+/// The most stanzas, and roughly the most bytes, that an account stores at a time. The engine limits an account's
+/// pending writes.
 const BATCH_STANZAS: usize = 128;
 const BATCH_BYTES: usize = 128 * 1024;
 /// Roughly how many bytes of records one reply carries.
@@ -51,8 +52,8 @@ pub(super) struct Drain {
 }
 
 impl Drain {
-    /// Whether draining has stored this message already. A session outlives its mailbox here, so its manager, a checkpoint or the previous
-    /// leader's copy can supply the same messages again.
+    /// Whether draining has stored this message already. A session outlives its mailbox here, so its manager, a
+    /// checkpoint or the previous leader's copy can supply the same messages again.
     pub(super) fn has_stored(&self, stanza: &Envelope) -> bool {
         self.message_key(stanza).is_some_and(|key| self.stored_messages.lock().contains(&key))
     }
@@ -84,7 +85,8 @@ impl ShardLeader {
         self.state.read(ShardState::is_draining)
     }
 
-    /// Whether a session's stanzas are left unacked. A client that cannot resume may not send them again, so it is paused last.
+    /// Whether a session's stanzas are left unacked. A client that cannot resume may not send them again, so it is
+    /// paused last.
     pub(super) fn is_paused(&self, key: SessionKey) -> bool {
         self.drain.hides_sessions()
             || self
@@ -181,7 +183,8 @@ impl ShardLeader {
         }
     }
 
-    /// Repeats a write while its `outcome` is that the database is unavailable. The messages keep their ids, and so their order.
+    /// Repeats a write while its `outcome` is that the database is unavailable. The messages keep their ids, and so
+    /// their order.
     pub(super) async fn retry_write(
         &self,
         account: &BareJid,

@@ -36,8 +36,8 @@ impl ShardLeader {
         resumption.map(|it| it.stanzas()).unwrap_or_default()
     }
 
-    /// Erases some of the [queued stanzas](Self::queued_stanzas). Returns `false` if the caller must repeat the erasure at the shard's
-    /// current leader.
+    /// Erases some of the [queued stanzas](Self::queued_stanzas). Returns `false` if the caller must repeat the erasure
+    /// at the shard's current leader.
     pub async fn erase_queued(&self, sessions: &[(SessionKey, ErasedStanzas)]) -> bool {
         for sessions in sessions.chunks(CONCURRENT_PROPOSALS) {
             let mut proposals = Vec::new();

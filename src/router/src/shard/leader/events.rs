@@ -38,9 +38,11 @@ const CREDIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 const CONGESTED_CREDIT_DIVISOR: usize = 12;
 
 impl ShardLeader {
-    /// Adds an event to an account's queue, and runs it at once on this thread if the account is idle. `account` may be a full JID.
+    /// Adds an event to an account's queue, and runs it at once on this thread if the account is idle. `account` may be
+    /// a full JID.
     pub fn submit(self: &Arc<Self>, account: &Jid, mut work: AccountEvent) -> Result<(), SubmitError> {
-        // The bounce of an entity's own message holds one of its credits, and must not keep that while the entity waits.
+        // The bounce of an entity's own message holds one of its credits, and must not keep that while the entity
+        // waits.
         if let AccountEvent::Inbound(RoutedStanza { stanza, ingress: None, guard }) = &mut work
             && stanza.kind == StanzaType::Message(MessageType::Error)
             && self.is_entity(account)
@@ -59,7 +61,8 @@ impl ShardLeader {
         Ok(())
     }
 
-    /// Like [`ShardLeader::submit`], but forwards the event if the leadership has ended, and refuses it if the queue is full.
+    /// Like [`ShardLeader::submit`], but forwards the event if the leadership has ended, and refuses it if the queue is
+    /// full.
     pub fn submit_or_refuse(self: &Arc<Self>, account: &Jid, work: AccountEvent) {
         match self.submit(account, work) {
             Ok(()) => {}
@@ -72,7 +75,8 @@ impl ShardLeader {
         jid.local().is_some() && self.router.engine().routes().kind(jid.domain()) == Some(DomainKind::Service)
     }
 
-    /// Gives an event the [credit](crate::routing::credits) that it needs, if any. Returns `false` if the event must wait.
+    /// Gives an event the [credit](crate::routing::credits) that it needs, if any. Returns `false` if the event must
+    /// wait.
     fn try_take_credit(&self, jid: &BareJid, work: &mut AccountEvent) -> bool {
         let AccountEvent::Inbound(RoutedStanza { guard, .. }) = work else { return true };
         if !self.is_entity(jid) {
@@ -124,7 +128,8 @@ impl ShardLeader {
         });
     }
 
-    /// Delivers a stanza, and closes the sessions that overflow and cannot hibernate. Returns `false` if the leadership has ended.
+    /// Delivers a stanza, and closes the sessions that overflow and cannot hibernate. Returns `false` if the leadership
+    /// has ended.
     pub fn deliver(self: &Arc<Self>, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> bool {
         let Some(backlogged) = self.delivery.deliver(targets, stanza, guard) else { return false };
         if self.router.inspection.stanza_tracer.is_active() {
@@ -204,8 +209,8 @@ impl FrameOwner for ShardLeader {
         let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
         if let Some(mut answer) = answer {
             let must_wait = !self.delivery.can_deliver_now(key) && self.state.session(key).is_some();
-            // A deduplication key lets the shard replicate the answer. If the error for an acked message were lost, the message would
-            // vanish without notice (P1).
+            // A deduplication key lets the shard replicate the answer. If the error for an acked message were lost, the
+            // message would vanish without notice (P1).
             let is_kept = must_wait || matches!(answer.kind, StanzaType::Message(_));
             if let Some(dedup_key) = self.router.dedup_key(ingress)
                 && is_kept

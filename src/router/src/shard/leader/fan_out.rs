@@ -1,14 +1,15 @@
 //! Fan-out: one stanza to many sessions.
 //!
-//! A broadcast goes once to each router, and from each shard once to each connection manager. A session gets it directly if its account is idle
-//! and its filters allow that. Otherwise the stanza goes through the account's event queue.
+//! A broadcast goes once to each router, and from each shard once to each connection manager. A session gets it
+//! directly if its account is idle and its filters allow that. Otherwise the stanza goes through the account's event
+//! queue.
 //!
-//! While a broadcast waits for a leaderless shard, the sending room's shard may get a new leader. Such delayed messages are recognised by
-//! their ids. Delayed presence may be out of date, so the room is probed instead. The response to a join is delivered anyway, because the
-//! client waits for it.
+//! While a broadcast waits for a leaderless shard, the sending room's shard may get a new leader. Such delayed messages
+//! are recognised by their ids. Delayed presence may be out of date, so the room is probed instead. The response to a
+//! join is delivered anyway, because the client waits for it.
 //!
-//! A room's router cannot send directly to the managers, because a session's stanzas get their sequence numbers and their second copy in
-//! the outbox at that session's own leader.
+//! A room's router cannot send directly to the managers, because a session's stanzas get their sequence numbers and
+//! their second copy in the outbox at that session's own leader.
 
 use std::sync::Arc;
 
@@ -63,14 +64,15 @@ impl ShardLeader {
         let Some(sender) = self.stale_sender(stanza, *term) else {
             return self.deliver_broadcast(stanza, recipients, guard);
         };
-        // If there is no capacity to probe the sender, deliver its possibly stale presence, which is usually still correct.
+        // If there is no capacity to probe the sender, deliver its possibly stale presence, which is usually still
+        // correct.
         let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
         let should_probe = is_presence && self.router.lanes.has_capacity_for_probes(recipients.len());
         if stanza.flags.has(Flags::JOIN_RESPONSE) {
             self.deliver_broadcast(&with_duplicate_flag(stanza.clone()), recipients, guard)?;
         } else if should_probe {
-            // Hold this stanza's ack until the sessions' earlier stanzas have arrived. Otherwise a join could be retransmitted without the
-            // leave that followed it.
+            // Hold this stanza's ack until the sessions' earlier stanzas have arrived. Otherwise a join could be
+            // retransmitted without the leave that followed it.
             let sessions = self.sessions_of(recipients).into_iter().flatten();
             sessions.for_each(|key| self.delivery.join_guard_to_last_stanza(key.number, guard));
         } else {
@@ -146,7 +148,8 @@ impl ShardLeader {
         Ok(())
     }
 
-    /// Whether a stanza is a stored message of a service that fills gaps itself, because its messages cannot be replayed.
+    /// Whether a stanza is a stored message of a service that fills gaps itself, because its messages cannot be
+    /// replayed.
     pub(super) fn needs_gap_check(&self, stanza: &Envelope) -> bool {
         direct_previous_id(stanza).is_some()
             && stanza.from.as_ref().is_some_and(|from| !self.router.engine().replays_messages(from.domain()))
@@ -183,8 +186,8 @@ impl ShardLeader {
         self.state.read(|state| recipients.iter().map(|recipient| targets(state, recipient)).collect())
     }
 
-    /// Whether a stanza may skip the account's queue and go straight to its sessions: no earlier stanza is queued, and no module has to see
-    /// it.
+    /// Whether a stanza may skip the account's queue and go straight to its sessions: no earlier stanza is queued, and
+    /// no module has to see it.
     fn may_bypass_queue(&self, recipient: &Jid, sessions: &[SessionKey], stanza: &Envelope) -> bool {
         // The outbox skips a duplicate, whereas a watcher would send a push notification for it.
         if matches!(sessions, [key] if self.delivery.is_known_duplicate(*key, stanza)) {
@@ -217,8 +220,8 @@ impl ShardLeader {
         self.state.read(|state| recipients.iter().map(|jid| key(state, jid)).collect())
     }
 
-    /// Returns the sender of a presence or join response if an earlier leader of the sender's shard sent it, so that it may be out of date
-    /// (P3).
+    /// Returns the sender of a presence or join response if an earlier leader of the sender's shard sent it, so that it
+    /// may be out of date (P3).
     fn stale_sender<'a>(&self, stanza: &'a Envelope, term: Term) -> Option<&'a Jid> {
         let is_presence = matches!(stanza.kind, StanzaType::Presence(kind) if kind != PresenceType::Probe);
         let may_be_stale = is_presence || stanza.flags.has(Flags::JOIN_RESPONSE);

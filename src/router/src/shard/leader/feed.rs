@@ -1,10 +1,11 @@
 //! Delivers a [feed message](vesta_engine::feed) to the subscribers in this shard.
 //!
-//! A session that has the feed's previous message gets the new one directly. For any other session the message goes through the account's
-//! queue, where a module fills the gap. A subscriber with neither a session nor a watcher costs only lookups in memory.
+//! A session that has the feed's previous message gets the new one directly. For any other session the message goes
+//! through the account's queue, where a module fills the gap. A subscriber with neither a session nor a watcher costs
+//! only lookups in memory.
 //!
-//! Inside the cluster, a feed message has the type, sender and content flags of the groupchat message that it wraps. So blocking, CSI and
-//! hibernation treat both alike.
+//! Inside the cluster, a feed message has the type, sender and content flags of the groupchat message that it wraps. So
+//! blocking, CSI and hibernation treat both alike.
 
 use std::sync::Arc;
 
@@ -18,7 +19,8 @@ use vesta_xmpp::{Envelope, Jid};
 use super::{AccountEvent, NotLeading, ShardLeader};
 use crate::routing::{AckGuard, Broadcast, RoutedStanza};
 
-/// The most feed messages that wait for watchers in one shard (P7). No sender waits for them, but senders wait for further ones.
+/// The most feed messages that wait for watchers in one shard (P7). No sender waits for them, but senders wait for
+/// further ones.
 const PENDING_WATCHER_EVENTS_MAX: usize = 32_768;
 
 /// One permit for each feed message that waits for an account's watchers.

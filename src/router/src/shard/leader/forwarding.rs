@@ -1,9 +1,9 @@
-//! Forwards the accounts' queued events and unsent stanzas to the next leader when a leadership ends. Also refuses events when an account's
-//! queue is full.
+//! Forwards the accounts' queued events and unsent stanzas to the next leader when a leadership ends. Also refuses
+//! events when an account's queue is full.
 //!
-//! A router that was cut off discards its queued presence, because the next leader has already sent it, and perhaps a newer state. So a
-//! router whose leadership is in doubt listens briefly before it uses a new link. A message that it has held is not delivered to a client
-//! that has since read its archive.
+//! A router that was cut off discards its queued presence, because the next leader has already sent it, and perhaps a
+//! newer state. So a router whose leadership is in doubt listens briefly before it uses a new link. A message that it
+//! has held is not delivered to a client that has since read its archive.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -54,8 +54,8 @@ impl ShardLeader {
             | AccountEvent::Register { manager, request, .. } => {
                 self.router.redirect_to_leader(self.shard, &manager, request);
             }
-            // The next leader finds the ended session in the replicated state and notifies its contacts. Messages that other sessions also
-            // hold are not forwarded.
+            // The next leader finds the ended session in the replicated state and notifies its contacts. Messages that
+            // other sessions also hold are not forwarded.
             AccountEvent::SessionDeparted { undelivered, .. } => {
                 let is_message = |it: &UnconfirmedStanza| matches!(it.stanza.kind, StanzaType::Message(_));
                 for UnconfirmedStanza { stanza, guard, other_recipient_count } in
@@ -141,10 +141,11 @@ impl ShardLeader {
                 StanzaType::Presence(_) => continue,
             }
             let stanza = Arc::new(Arc::unwrap_or_clone(stanza).with_to(session.jid.clone()));
-            // Keep the ack guard only if this router leads the sender's session. Any other guard is dropped, so that the sending router
-            // retransmits.
+            // Keep the ack guard only if this router leads the sender's session. Any other guard is dropped, so that
+            // the sending router retransmits.
             let guard = if guard.session_ingress_id().is_some() { guard } else { AckGuard::none() };
-            // Flag the stanza as a possible duplicate, because it may have reached the manager before the link was lost.
+            // Flag the stanza as a possible duplicate, because it may have reached the manager before the link was
+            // lost.
             self.router
                 .lanes
                 .push_returned(self.shard, RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: None, guard });
@@ -153,8 +154,8 @@ impl ShardLeader {
         to_probe.into_iter().for_each(|sender| self.router.send_presence_probe(session.jid.clone(), sender));
     }
 
-    /// Discards a partitioned leader's unsent presence, which the next leader may have superseded. Dropping the guards makes senders
-    /// retransmit the presence that is still needed.
+    /// Discards a partitioned leader's unsent presence, which the next leader may have superseded. Dropping the guards
+    /// makes senders retransmit the presence that is still needed.
     pub(super) fn discard_stale_presence(&self) {
         let shards = self.router.shard_count();
         self.router.lanes.discard_if(|RoutedStanza { stanza, guard, .. }| {

@@ -17,8 +17,8 @@ use crate::routing::RouterCore;
 use crate::routing::managers::ManagerHandle;
 
 impl ShardLeader {
-    /// Processes a frame that the session's inbox has registered. `is_repeated` means that an earlier leader may have processed part of it.
-    /// `manager` is `None` if that leader handed the frame over.
+    /// Processes a frame that the session's inbox has registered. `is_repeated` means that an earlier leader may have
+    /// processed part of it. `manager` is `None` if that leader handed the frame over.
     pub fn process_frame(
         self: &Arc<Self>,
         sender: &Session,

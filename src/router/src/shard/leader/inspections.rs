@@ -1,8 +1,8 @@
 //! Holds stanzas outside their account's queue while a plug-in inspects them.
 //!
-//! A held stanza keeps its ack guard, so its sender retransmits it if the leadership ends. The sender's later stanzas to the same bare JID
-//! wait behind it (P3), and so does the end of its session. The connection managers' limit on unacked frames bounds the number of held
-//! stanzas.
+//! A held stanza keeps its ack guard, so its sender retransmits it if the leadership ends. The sender's later stanzas
+//! to the same bare JID wait behind it (P3), and so does the end of its session. The connection managers' limit on
+//! unacked frames bounds the number of held stanzas.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -26,7 +26,8 @@ pub(super) struct PendingInspections {
 }
 
 impl PendingInspections {
-    /// The release tokens of the earlier stanzas that `stanza` must wait for. With `None`, returns all of the sender's tokens.
+    /// The release tokens of the earlier stanzas that `stanza` must wait for. With `None`, returns all of the sender's
+    /// tokens.
     fn predecessors(&self, sender: &Jid, stanza: Option<&Envelope>) -> Vec<Arc<CancellationToken>> {
         if self.sender_count.load(Ordering::Acquire) == 0 {
             return Vec::new();
@@ -66,8 +67,8 @@ impl PendingInspections {
 }
 
 impl ShardLeader {
-    /// Calls `proceed` with the plug-ins' decision on a stanza that enters the cluster. The call is immediate, unless a plug-in inspects
-    /// the stanza or is still inspecting an earlier one.
+    /// Calls `proceed` with the plug-ins' decision on a stanza that enters the cluster. The call is immediate, unless a
+    /// plug-in inspects the stanza or is still inspecting an earlier one.
     pub fn inspect_stanza(
         self: &Arc<Self>,
         sender: &Jid,

@@ -1,7 +1,8 @@
-//! The leader of one shard for one Raft term, from when this node has applied the term's first entry until another term begins.
+//! The leader of one shard for one Raft term, from when this node has applied the term's first entry until another term
+//! begins.
 //!
-//! While the leader has no quorum it is *suspended* and events wait. No other node can lead in this term, so the leader's in-memory state
-//! is still valid if the quorum returns.
+//! While the leader has no quorum it is *suspended* and events wait. No other node can lead in this term, so the
+//! leader's in-memory state is still valid if the quorum returns.
 //!
 //! | file | subject |
 //! |---|---|
@@ -190,8 +191,8 @@ impl ShardLeader {
         });
     }
 
-    /// Suspends the accounts' event queues, because the quorum is lost. After `SUSPENSION_TIMEOUT`, inbound stanzas go back to the routers'
-    /// forwarding queues.
+    /// Suspends the accounts' event queues, because the quorum is lost. After `SUSPENSION_TIMEOUT`, inbound stanzas go
+    /// back to the routers' forwarding queues.
     pub fn suspend(self: &Arc<Self>) {
         self.queues.set_phase(LeadershipPhase::Suspended);
         let leader = self.clone();
@@ -219,8 +220,8 @@ impl ShardLeader {
         self.set_phase(LeadershipPhase::Active);
     }
 
-    /// Ends the leadership and forwards the queued events. Tasks that outlast the timeout are harmless: they cannot propose, and their
-    /// writes are fenced.
+    /// Ends the leadership and forwards the queued events. Tasks that outlast the timeout are harmless: they cannot
+    /// propose, and their writes are fenced.
     pub async fn end_leadership(self: &Arc<Self>) {
         let may_be_deposed = self.may_be_deposed();
         let is_transfer = self.lifecycle.is_transferring.load(Ordering::Relaxed);

@@ -20,7 +20,8 @@ const _: () = assert!(OFFLINE_FLUSH_MESSAGES_MAX as usize <= OFFLINE_IDS_MAX);
 /// The most accounts in one query for offline messages.
 const ACCOUNTS_PER_QUERY: usize = 1_024;
 
-/// The accounts whose flush of offline messages waits for the database or for a resumption. Both sets are bounded by the replicated state.
+/// The accounts whose flush of offline messages waits for the database or for a resumption. Both sets are bounded by
+/// the replicated state.
 #[derive(Debug, Default)]
 pub(super) struct DeferredFlushes {
     awaiting_store: Mutex<BTreeSet<BareJid>>,
@@ -33,7 +34,8 @@ impl ShardLeader {
         self.deferred_flushes.awaiting_resumption.lock().contains(account)
     }
 
-    /// Flushes the offline messages of all available accounts when a leadership begins, in case the previous leader did not finish.
+    /// Flushes the offline messages of all available accounts when a leadership begins, in case the previous leader did
+    /// not finish.
     pub fn flush_all_offline_messages(self: &Arc<Self>) {
         let mut recipients: Vec<BareJid> = self.state.read(|state| {
             let recipients = state.all_records().filter(|record| record.session.accepts_messages());
@@ -77,8 +79,8 @@ impl ShardLeader {
         }
     }
 
-    /// Defers the flush until [`ShardLeader::resume_offline_flush`] if all sessions that accept messages are detached. Returns whether it
-    /// was deferred.
+    /// Defers the flush until [`ShardLeader::resume_offline_flush`] if all sessions that accept messages are detached.
+    /// Returns whether it was deferred.
     pub fn defer_flush_while_detached(&self, account: &BareJid) -> bool {
         let are_detached = || {
             self.state.read(|state| {

@@ -1,8 +1,8 @@
-//! Keeps the caches of accounts that have neither sessions nor queued work. A login reads the roster and the last PEP items of every
-//! contact, and most contacts are offline.
+//! Keeps the caches of accounts that have neither sessions nor queued work. A login reads the roster and the last PEP
+//! items of every contact, and most contacts are offline.
 //!
-//! The cache is bounded in bytes, and evicts the least recently used account. Cached module state of unknown size, such as an empty room,
-//! stays only for the last [`ACCOUNTS_WITH_UNKNOWN_SIZE_MAX`] accounts that have any.
+//! The cache is bounded in bytes, and evicts the least recently used account. Cached module state of unknown size, such
+//! as an empty room, stays only for the last [`ACCOUNTS_WITH_UNKNOWN_SIZE_MAX`] accounts that have any.
 
 use hashlink::{LinkedHashMap, LinkedHashSet};
 use vesta_engine::Account;

@@ -1,4 +1,5 @@
-//! Slows and refuses the senders of stanzas that fill a session's outbox, and limits an account's outboxes together (P7).
+//! Slows and refuses the senders of stanzas that fill a session's outbox, and limits an account's outboxes together
+//! (P7).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +16,8 @@ use super::{AccountEvent, ShardLeader};
 use crate::routing::AckGuard;
 use crate::routing::backlog::{is_room_traffic, is_state};
 
-/// How long a sender's ack waits for a recipient that is behind. The limit keeps two such clients from waiting for each other.
+/// How long a sender's ack waits for a recipient that is behind. The limit keeps two such clients from waiting for each
+/// other.
 const ACK_DELAY_MAX: Duration = Duration::from_secs(5);
 const ACK_DELAY_STEP: Duration = Duration::from_millis(100);
 
@@ -81,7 +83,8 @@ impl ShardLeader {
         Ok(())
     }
 
-    /// Keeps a frame unacknowledged while these sessions are behind. Its sender's window then fills, and its manager reads more slowly.
+    /// Keeps a frame unacknowledged while these sessions are behind. Its sender's window then fills, and its manager
+    /// reads more slowly.
     fn delay_ack(self: &Arc<Self>, sessions: Vec<SessionKey>, guard: AckGuard) {
         let leader = self.clone();
         self.spawn(async move {
@@ -104,7 +107,8 @@ impl ShardLeader {
         sessions.len() > 1 && self.delivery.mark_overflowing_if_account_over_limit(key, &sessions)
     }
 
-    /// Ends the stream of a client that does not take its stanzas. Its session hibernates if it can, and otherwise ends.
+    /// Ends the stream of a client that does not take its stanzas. Its session hibernates if it can, and otherwise
+    /// ends.
     pub(super) fn give_up_on(self: &Arc<Self>, key: SessionKey) {
         if self.failover.begin_hibernation(key) {
             return;

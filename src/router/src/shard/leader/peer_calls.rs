@@ -1,4 +1,5 @@
-//! Connects a shard's leader to its [queues for other servers and components](crate::federation), and routes those peers' stanzas.
+//! Connects a shard's leader to its [queues for other servers and components](crate::federation), and routes those
+//! peers' stanzas.
 
 use std::sync::Arc;
 use std::time::Instant;

@@ -1,4 +1,5 @@
-//! Implements the engine's port traits (clock, sessions, routing, store) on a shard's leader, for the duration of one event.
+//! Implements the engine's port traits (clock, sessions, routing, store) on a shard's leader, for the duration of one
+//! event.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -44,8 +45,8 @@ const RECEIPT_TIMEOUT: Duration = Duration::from_millis(250);
 pub struct ShardPorts<'a> {
     leader: &'a Arc<ShardLeader>,
     guard: AckGuard,
-    /// The id of the client's frame that is being processed, if any. Each stanza routed for that frame gets this id with an index of its
-    /// own.
+    /// The id of the client's frame that is being processed, if any. Each stanza routed for that frame gets this id
+    /// with an index of its own.
     client_frame_id: Option<IngressId>,
     routed_stanza_count: AtomicU32,
     /// The id of the frame with which the event's stanza entered the cluster.
@@ -69,8 +70,9 @@ impl<'a> ShardPorts<'a> {
         Self::from_parts(leader, guard.clone(), Some(ingress), Some(ingress))
     }
 
-    /// Creates the ports for announcing a session's end, which counts as its last frame. Recipients then drop a retransmitted unavailable
-    /// presence, which would otherwise replace the presence of a newer session with the same JID.
+    /// Creates the ports for announcing a session's end, which counts as its last frame. Recipients then drop a
+    /// retransmitted unavailable presence, which would otherwise replace the presence of a newer session with the same
+    /// JID.
     pub fn for_session_end(leader: &'a Arc<ShardLeader>, key: SessionKey) -> Self {
         let session = SessionId { shard: leader.shard, number: key.number };
         let last_frame =
@@ -132,7 +134,8 @@ impl<'a> ShardPorts<'a> {
         sessions.iter().filter(|session| session.accepts_messages()).map(|session| session.key).collect()
     }
 
-    /// The ingress id of the next stanza that the frame causes. A retransmitted frame gets the same ids under another leader.
+    /// The ingress id of the next stanza that the frame causes. A retransmitted frame gets the same ids under another
+    /// leader.
     fn next_ingress_id(&self) -> Option<IngressId> {
         let stanza_index = self.routed_stanza_count.fetch_add(1, Ordering::Relaxed);
         self.client_frame_id.map(|ingress| IngressId { stanza_index, ..ingress })
@@ -255,7 +258,8 @@ impl RoutingPorts for ShardPorts<'_> {
             _ if self.has_newer_leader.load(Ordering::Relaxed) => {}
             _ if self.guard.capture_bounce(&stanza, stanza.to.as_slice()) => {}
             DeliveryClass::BestEffort => router.route_best_effort(stanza),
-            // The sender retransmits until the guard is done. The recipient's shard derives the delivery class from the stanza.
+            // The sender retransmits until the guard is done. The recipient's shard derives the delivery class from the
+            // stanza.
             DeliveryClass::Durable | DeliveryClass::StateUpdate | DeliveryClass::OrderedBroadcast => {
                 self.guard.record_if_error(&stanza);
                 let sender = self.leader.sender_awaiting_commit(&stanza);

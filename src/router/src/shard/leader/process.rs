@@ -1,8 +1,8 @@
 //! The shard leader's handlers for account events.
 //!
-//! A room responds to every copy of a presence stanza, because it keeps no record of its responses for a duplicate to wait on. An outdated
-//! copy is skipped, and a later one does not complete before it. Otherwise a repeated join without its departure would leave an occupant
-//! that has no session.
+//! A room responds to every copy of a presence stanza, because it keeps no record of its responses for a duplicate to
+//! wait on. An outdated copy is skipped, and a later one does not complete before it. Otherwise a repeated join without
+//! its departure would leave an occupant that has no session.
 
 use std::sync::Arc;
 
@@ -37,7 +37,8 @@ pub async fn process_event(leader: &Arc<ShardLeader>, account: &mut Account, wor
         }
         AccountEvent::Inbound(routed) => process_inbound(leader, account, routed).await,
         AccountEvent::WriteCompleted(write) => writes::process_completed_write(leader, account, *write).await,
-        // Box the rare events: otherwise this future would be as large as the largest handler's, and it is moved for every message.
+        // Box the rare events: otherwise this future would be as large as the largest handler's, and it is moved for
+        // every message.
         other => Box::pin(process_control_event(leader, account, other)).await,
     }
 }
@@ -112,7 +113,8 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
             }
         }
         AccountEvent::LostSessionAnnounced { session, manager } => {
-            // Notify the contacts first: until the manager gets an answer, it announces the session to every new leader.
+            // Notify the contacts first: until the manager gets an answer, it announces the session to every new
+            // leader.
             if notify_contacts_of_session_end(leader, account, &session).await {
                 let SessionKey { number, epoch } = session.key;
                 let session = SessionId { shard: leader.shard, number };
@@ -262,7 +264,8 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
         is_duplicate_or_superseded(leader, &account.jid, &stanza, dedup_key, sequence)
     }) {
         leader.router.metrics.duplicates_dropped.inc();
-        // The first copy's ack guard may be lost by now, so make this duplicate wait until the managers have the first copy.
+        // The first copy's ack guard may be lost by now, so make this duplicate wait until the managers have the first
+        // copy.
         match stanza.unstored_dedup_key() {
             Some(key) => ports.await_unlogged(&account.jid, key),
             None => ports
@@ -290,7 +293,8 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
     if !ports.finish() {
         return leader.forward_to_next_leader(AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard }));
     }
-    // The engine deduplicates the stanzas that it has stored or queued. A command that repeats a bounced message must see it bounce again.
+    // The engine deduplicates the stanzas that it has stored or queued. A command that repeats a bounced message must
+    // see it bounce again.
     if let Some((dedup_key, sequence)) = dedup_id
         && !is_stored
         && !guard.has_captured_bounce()
@@ -313,14 +317,15 @@ fn is_duplicate_or_superseded(
     newest > sequence || (newest == sequence && !is_presence_to_entity(leader, account, stanza))
 }
 
-/// Whether a stanza is presence to a service entity, such as a room. Such presence is never stored, even if its effects wait behind stored
-/// messages.
+/// Whether a stanza is presence to a service entity, such as a room. Such presence is never stored, even if its effects
+/// wait behind stored messages.
 fn is_presence_to_entity(leader: &ShardLeader, account: &BareJid, stanza: &Envelope) -> bool {
     let is_presence = matches!(stanza.kind, StanzaType::Presence(_)) && stanza.is_ephemeral();
     is_presence && leader.router.engine().routes().kind(account.domain()) == Some(DomainKind::Service)
 }
 
-/// A stanza's deduplication key. It omits the session's epoch, because a resumed session continues its sequence numbers.
+/// A stanza's deduplication key. It omits the session's epoch, because a resumed session continues its sequence
+/// numbers.
 fn dedup_key_of(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, ingress: IngressId) -> KeyHash {
     let IngressId { session, sequence, stanza_index, .. } = ingress;
     match stanza.kind {
@@ -333,8 +338,8 @@ fn dedup_key_of(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, ingr
     }
 }
 
-/// Binds the requested resource or a random one (RFC 6120 §7.6, §7.7). The newest stream wins a conflict. Returns `None` if the proposal
-/// failed.
+/// Binds the requested resource or a random one (RFC 6120 §7.6, §7.7). The newest stream wins a conflict. Returns
+/// `None` if the proposal failed.
 async fn process_bind(
     leader: &Arc<ShardLeader>,
     account: &mut Account,
@@ -390,8 +395,8 @@ async fn process_bind(
     }
 }
 
-/// Proposes a `Bind` command. At the account's limit, a detached session makes room, so that a client that keeps crashing is not locked
-/// out by its own sessions.
+/// Proposes a `Bind` command. At the account's limit, a detached session makes room, so that a client that keeps
+/// crashing is not locked out by its own sessions.
 async fn propose_bind(
     leader: &Arc<ShardLeader>,
     account: &BareJid,
@@ -416,8 +421,8 @@ async fn process_stream_ended(
     reported_by: Option<(Arc<ManagerHandle>, Sequence)>,
 ) {
     let command = Command::End { key };
-    // The client is gone, so a busy router can defer the `End` command and batch it into the shard's next Raft entry. The account's queue
-    // keeps running meanwhile.
+    // The client is gone, so a busy router can defer the `End` command and batch it into the shard's next Raft entry.
+    // The account's queue keeps running meanwhile.
     if reported_by.is_none() || !leader.state.group.is_busy() {
         let outcome = leader.state.propose(command).await;
         return finish_stream(leader, account, key, reason, reported_by, outcome);
@@ -468,8 +473,8 @@ async fn process_close(leader: &Arc<ShardLeader>, account: &BareJid, key: Sessio
     }
 }
 
-/// Sends a departed session's unavailable presence to its contacts. Returns `false` if the leadership has ended; the next leader then sends
-/// it.
+/// Sends a departed session's unavailable presence to its contacts. Returns `false` if the leadership has ended; the
+/// next leader then sends it.
 async fn notify_contacts_of_session_end(
     leader: &Arc<ShardLeader>,
     account: &mut Account,

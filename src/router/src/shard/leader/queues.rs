@@ -3,9 +3,9 @@
 //! An event for an idle account runs inline on the submitter's thread, so a message between online users needs no task
 //! or wake-up. The queue moves to a task only when a handler waits for the database or Raft.
 //!
-//! Without a quorum the queues are *suspended*, and their events wait. If that lasts too long, inbound stanzas go back to the routers'
-//! forwarding queues. When the leadership has *ended*, all events are forwarded to the next leader. The task that runs an account's events
-//! also forwards them, to keep the order (P3).
+//! Without a quorum the queues are *suspended*, and their events wait. If that lasts too long, inbound stanzas go back
+//! to the routers' forwarding queues. When the leadership has *ended*, all events are forwarded to the next leader. The
+//! task that runs an account's events also forwards them, to keep the order (P3).
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -25,8 +25,8 @@ use super::AccountEvent;
 use super::offline_cache::OfflineAccountCache;
 use crate::metrics::cache::CACHE_METRICS;
 
-/// The most events that [may be refused](AccountEvent::may_be_refused) which one sender can have in an account's queue (P7). All senders together
-/// can have twice as many.
+/// The most events that [may be refused](AccountEvent::may_be_refused) which one sender can have in an account's queue
+/// (P7). All senders together can have twice as many.
 pub const QUEUED_EVENTS_PER_SENDER_MAX: usize = 4_096;
 
 /// The maximum nesting depth when one account's event handler runs another account's directly, on the same stack.
@@ -101,8 +101,8 @@ impl AccountQueues {
         self.push_from_sender(jid, work, |sender| sender.bare_str().to_owned())
     }
 
-    /// Adds an event to an account's queue. `jid` may be a full JID. `party` maps a stanza's sender to the key of the queue quota that the
-    /// stanza counts against.
+    /// Adds an event to an account's queue. `jid` may be a full JID. `party` maps a stanza's sender to the key of the
+    /// queue quota that the stanza counts against.
     pub fn push_from_sender(&self, jid: &Jid, work: AccountEvent, party: impl FnOnce(&Jid) -> String) -> PushOutcome {
         let mut inner = self.inner.lock();
         let Inner { phase, queues_by_account, offline_cache } = &mut *inner;
@@ -119,7 +119,8 @@ impl AccountQueues {
             }
         };
         if !slot.is_running && !phase.is_suspended() {
-            // No earlier event is waiting here: the task that runs a queue drains it, and `set_phase` restarts suspended queues.
+            // No earlier event is waiting here: the task that runs a queue drains it, and `set_phase` restarts
+            // suspended queues.
             return PushOutcome::Run(slot.start_processing(jid), work);
         }
         if slot.queued_events.len() >= QUEUED_EVENTS_PER_SENDER_MAX
@@ -138,8 +139,8 @@ impl AccountQueues {
         PushOutcome::Queued
     }
 
-    /// The next event for the task that runs the account's events. After `None` that task is done, and the account's caches move to the
-    /// offline cache unless they are in use or `keep` returns `true`.
+    /// The next event for the task that runs the account's events. After `None` that task is done, and the account's
+    /// caches move to the offline cache unless they are in use or `keep` returns `true`.
     pub fn next_step(
         &self,
         jid: &BareJid,
@@ -299,8 +300,8 @@ impl AccountQueue {
             && !self.account.as_ref().is_some_and(|it| it.has_pending_writes())
     }
 
-    /// Whether the sender with the quota key `party` may queue another event. It may use half of the capacity that other senders leave
-    /// free. The account's own events (`None`) count as one sender.
+    /// Whether the sender with the quota key `party` may queue another event. It may use half of the capacity that
+    /// other senders leave free. The account's own events (`None`) count as one sender.
     fn has_capacity_for(&self, party: Option<String>) -> bool {
         let is_own = |work: &&AccountEvent| match (work.sender(), &party) {
             (Some(sender), Some(party)) => matches_quota_key(sender, party),
@@ -352,7 +353,8 @@ impl Drop for NestingGuard {
     }
 }
 
-/// Catches a panic in one event's handler, so that it does not end a link's task. Not an `async fn`, which would hold the future twice.
+/// Catches a panic in one event's handler, so that it does not end a link's task. Not an `async fn`, which would hold
+/// the future twice.
 pub fn catch_panic<T>(what: &'static str, event: impl Future<Output = T>) -> impl Future<Output = Option<T>> {
     AssertUnwindSafe(event).catch_unwind().map(move |outcome| match outcome {
         Ok(value) => Some(value),

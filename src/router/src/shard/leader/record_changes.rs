@@ -1,8 +1,8 @@
 //! Pipelines the commits of a service entity, so that a room's joins and departures share Raft entries.
 //!
-//! The entity takes its next event while its records are being committed. Its stanzas wait for those commits, in order, so nobody hears of
-//! an uncommitted occupant (P6). If the leadership ends, the waiting ack guards are dropped, and their frames are retransmitted. The guards
-//! hold the entity's credits, which bounds the pipeline.
+//! The entity takes its next event while its records are being committed. Its stanzas wait for those commits, in order,
+//! so nobody hears of an uncommitted occupant (P6). If the leadership ends, the waiting ack guards are dropped, and
+//! their frames are retransmitted. The guards hold the entity's credits, which bounds the pipeline.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::pin::Pin;
@@ -51,8 +51,8 @@ impl ShardLeader {
         records.into_iter().collect()
     }
 
-    /// Waits for the commit only if nobody would retransmit the event, or if the entity may have no committed record. Its cache and its
-    /// removal depend on that.
+    /// Waits for the commit only if nobody would retransmit the event, or if the entity may have no committed record.
+    /// Its cache and its removal depend on that.
     pub(super) async fn change_records(
         self: &Arc<Self>,
         entity: &BareJid,

@@ -1,13 +1,14 @@
 //! Applies a client's changes to its session at once, and commits them with the shard's next entry.
 //!
-//! The client gets its answers without waiting for Raft. Its frames stay unaccepted until the commit, so the manager retransmits them to a
-//! new leader. That leader holds the account's other events for them, or it would route by an outdated presence or carbons setting.
+//! The client gets its answers without waiting for Raft. Its frames stay unaccepted until the commit, so the manager
+//! retransmits them to a new leader. That leader holds the account's other events for them, or it would route by an
+//! outdated presence or carbons setting.
 //!
-//! A client's `<r/>` or message, a lost manager and a hand-over hasten the commit. A write or a kick waits for it, because the
-//! retransmission would otherwise undo later changes.
+//! A client's `<r/>` or message, a lost manager and a hand-over hasten the commit. A write or a kick waits for it,
+//! because the retransmission would otherwise undo later changes.
 //!
-//! On a busy router, a session's end also waits for the next entry, and the manager retransmits it until it is committed. Stanzas that
-//! arrive meanwhile are rerouted like any undelivered ones.
+//! On a busy router, a session's end also waits for the next entry, and the manager retransmits it until it is
+//! committed. Stanzas that arrive meanwhile are rerouted like any undelivered ones.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -26,7 +27,8 @@ use crate::shard::state::{COMMIT_DELAY, Command};
 const RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl ShardLeader {
-    /// Returns the changed session, if it exists. Waits for the commit, unless the session's own `frame` would repeat the change.
+    /// Returns the changed session, if it exists. Waits for the commit, unless the session's own `frame` would repeat
+    /// the change.
     pub(super) async fn change_session(
         self: &Arc<Self>,
         key: SessionKey,
@@ -60,8 +62,8 @@ impl ShardLeader {
         Ok(changed)
     }
 
-    /// Whether a client's stanza must wait for the commit, because a new leader would repeat its write over a newer one. Messages are
-    /// deduplicated.
+    /// Whether a client's stanza must wait for the commit, because a new leader would repeat its write over a newer
+    /// one. Messages are deduplicated.
     pub(super) fn is_write_behind_change(&self, key: SessionKey, stanza: &Envelope) -> bool {
         let is_write = match stanza.kind {
             StanzaType::Iq(IqType::Set) => !self.router.engine().stores_nothing(stanza),
@@ -71,8 +73,8 @@ impl ShardLeader {
         is_write && self.state.read(|state| state.has_uncommitted(key))
     }
 
-    /// Whether a stanza for a session must wait for the commit, because it ends a directed presence that a new leader would repeat. That
-    /// would undo a kick from a room.
+    /// Whether a stanza for a session must wait for the commit, because it ends a directed presence that a new leader
+    /// would repeat. That would undo a kick from a room.
     pub(super) fn ends_uncommitted_presence(&self, to: &Jid, stanza: &Envelope) -> bool {
         if stanza.kind != StanzaType::Presence(PresenceType::Unavailable) {
             return false;
@@ -114,7 +116,8 @@ impl ShardLeader {
         self.may_lack_changes(&account.to_bare())
     }
 
-    /// Whether a stanza is a probe that must be answered later. A wrong answer would stay, because contacts drop a retransmitted presence.
+    /// Whether a stanza is a probe that must be answered later. A wrong answer would stay, because contacts drop a
+    /// retransmitted presence.
     pub(super) fn is_early_probe(&self, account: &BareJid, stanza: &Envelope) -> bool {
         stanza.kind == StanzaType::Presence(PresenceType::Probe)
             && !self.router.config.is_single_node()

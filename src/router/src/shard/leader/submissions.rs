@@ -1,4 +1,5 @@
-//! Runs the steps of a message that a command has [submitted](vesta_engine::submission), under an ack guard like a client's frame.
+//! Runs the steps of a message that a command has [submitted](vesta_engine::submission), under an ack guard like a
+//! client's frame.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,8 @@ use crate::routing::{AckGuard, AdminReply, BounceSlot, RoutedStanza};
 /// Longer than the default `storage.retry_timeout`, and shorter than a router waits for another one's answer.
 const STEP_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// Starts a step, and replies when its work is complete. Returns the stanza that the caller must process as an inbound one.
+/// Starts a step, and replies when its work is complete. Returns the stanza that the caller must process as an inbound
+/// one.
 pub(super) async fn start_step(
     leader: &Arc<ShardLeader>,
     account: &mut Account,

@@ -85,7 +85,8 @@ pub enum AccountEvent {
         session_number: u64,
         epoch: Epoch,
         reason: EndReason,
-        /// The manager that reported the end, and the sequence number of the frame to accept. `None` if the manager is lost.
+        /// The manager that reported the end, and the sequence number of the frame to accept. `None` if the manager is
+        /// lost.
         reported_by: Option<(Arc<ManagerHandle>, Sequence)>,
     },
     /// A session must end with an error.
@@ -112,8 +113,8 @@ pub enum AccountEvent {
 }
 
 impl AccountEvent {
-    /// Whether a full queue may refuse this event. A session's own frames need no limit here, because its connection manager limits unacked
-    /// frames. Follow-up events are bounded by the events that cause them.
+    /// Whether a full queue may refuse this event. A session's own frames need no limit here, because its connection
+    /// manager limits unacked frames. Follow-up events are bounded by the events that cause them.
     pub fn may_be_refused(&self) -> bool {
         match self {
             AccountEvent::Inbound(routed) if routed.is_retransmitted_message() => false,
@@ -158,7 +159,8 @@ impl AccountEvent {
         }
     }
 
-    /// Whether this event is queued ahead of all others, because a session's undelivered stanzas are older than the queue (P3).
+    /// Whether this event is queued ahead of all others, because a session's undelivered stanzas are older than the
+    /// queue (P3).
     pub fn has_top_priority(&self) -> bool {
         matches!(self, AccountEvent::Close { .. } | AccountEvent::SessionDeparted { .. })
     }

@@ -3,7 +3,8 @@
 //! If the leadership ends first, an inbound stanza is forwarded to the next leader, which finds it in the store if it
 //! was written. A client's frame is retransmitted.
 //!
-//! The channel needs no bound of its own: the store's queue and `vesta_engine::writes::PENDING_WRITES_PER_SENDER_MAX` limit its contents.
+//! The channel needs no bound of its own: the store's queue and `vesta_engine::writes::PENDING_WRITES_PER_SENDER_MAX`
+//! limit its contents.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -54,7 +55,8 @@ pub(super) struct StoreWrites {
 }
 
 impl ShardLeader {
-    /// Waits until no write of an earlier leader can still arrive. A distributed store also needs a fence for each account's messages.
+    /// Waits until no write of an earlier leader can still arrive. A distributed store also needs a fence for each
+    /// account's messages.
     pub async fn fence_earlier_leaders(&self) -> Result<(), StoreError> {
         if !self.router.config.is_single_node() && !self.store_writes.has_fenced_earlier_leaders.load(Ordering::Acquire)
         {
@@ -136,7 +138,8 @@ pub async fn process_completed_write(leader: &Arc<ShardLeader>, account: &mut Ac
     if ports.finish() && !is_fenced {
         return guard.mark_done();
     }
-    // The stanza needs a newer leader. Retry it here if it was routed within this process, because no sender would retransmit it.
+    // The stanza needs a newer leader. Retry it here if it was routed within this process, because no sender would
+    // retransmit it.
     if let Some(stanza) = stanza
         && !guard.will_be_retransmitted()
     {

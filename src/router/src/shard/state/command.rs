@@ -110,7 +110,8 @@ pub enum Outcome {
     Resumed {
         session: SessionKey,
     },
-    /// The account has [`SESSIONS_PER_ACCOUNT_MAX`](super::SESSIONS_PER_ACCOUNT_MAX) sessions, or as many as its own limit allows.
+    /// The account has [`SESSIONS_PER_ACCOUNT_MAX`](super::SESSIONS_PER_ACCOUNT_MAX) sessions, or as many as its own
+    /// limit allows.
     TooManySessions,
     Ended,
     Changed,

@@ -1,5 +1,5 @@
-//! The replicated records of a shard's service entities ([`vesta_engine::service`]), such as the occupants of rooms. Their content is
-//! opaque to the shard.
+//! The replicated records of a shard's service entities ([`vesta_engine::service`]), such as the occupants of rooms.
+//! Their content is opaque to the shard.
 
 use std::collections::BTreeMap;
 
@@ -29,8 +29,8 @@ pub fn split_into_chunks(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
     chunks
 }
 
-/// Replicated records (such as occupants), keyed by service entity (such as a room) and then by name. An entity without records has no
-/// entry.
+/// Replicated records (such as occupants), keyed by service entity (such as a room) and then by name. An entity without
+/// records has no entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EntityRecords(BTreeMap<BareJid, BTreeMap<String, Bytes>>);
 

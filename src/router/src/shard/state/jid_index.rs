@@ -1,4 +1,5 @@
-//! Orders and counts a shard's sessions by domain, for administrators' lists. The index is derived from the sessions, and not replicated.
+//! Orders and counts a shard's sessions by domain, for administrators' lists. The index is derived from the sessions,
+//! and not replicated.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};

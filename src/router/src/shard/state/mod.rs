@@ -1,4 +1,5 @@
-//! The replicated state of a shard: its sessions, their managers and their presence, and services' records, such as room occupants.
+//! The replicated state of a shard: its sessions, their managers and their presence, and services' records, such as
+//! room occupants.
 //!
 //! Every replica applies the same [`Command`]s in the same order. A command may be applied twice, because a proposal
 //! that timed out may have been committed.
@@ -37,8 +38,8 @@ pub use replicated::{
 };
 pub use window::DedupWindowStart;
 
-/// The only item of per-session module state (slot) that version 5 of the inter-node protocol knows. It has no value, and is still encoded
-/// as a flag so that routers of that version can read it.
+/// The only item of per-session module state (slot) that version 5 of the inter-node protocol knows. It has no value,
+/// and is still encoded as a flag so that routers of that version can read it.
 pub const LEGACY_FLAG_SLOT: vesta_engine::Slot = vesta_engine::Slot(280);
 /// The most sessions per account. A further one is refused with `resource-constraint` (RFC 6120 §7.6.2.1).
 pub const SESSIONS_PER_ACCOUNT_MAX: usize = 64;
@@ -63,12 +64,13 @@ pub struct Resumption {
     pub inbound_sequence_base: u64,
     /// The last frame to the client before stanza counting starts.
     pub outbound_sequence_base: u64,
-    /// When the session was detached, by the wall clock. `None` while it is attached. The hibernation timeout counts from this time,
-    /// whereas each leader times the resumption timeout with its own monotonic clock.
+    /// When the session was detached, by the wall clock. `None` while it is attached. The hibernation timeout counts
+    /// from this time, whereas each leader times the resumption timeout with its own monotonic clock.
     pub detached_at: Option<Timestamp>,
     /// The ids of the stored messages that a new leader must redeliver, in case no manager has them. Oldest first.
     pub pending_redelivery_ids: Vec<StoredId>,
-    /// Unacked messages that are not in the message store, encoded, oldest first. A new leader redelivers them if no manager has a copy.
+    /// Unacked messages that are not in the message store, encoded, oldest first. A new leader redelivers them if no
+    /// manager has a copy.
     pub unacked_messages: Vec<Bytes>,
     /// The stream management checkpoint. Empty while the manager is linked.
     pub checkpoint: Vec<Bytes>,

@@ -15,8 +15,8 @@ use vesta_xmpp::BareJid;
 use super::{Command, Outcome, ShardState};
 use crate::raft::{Group, Machine, ProposeError, RestoreError};
 
-/// How many session numbers are reserved for each generation of a shard (quorum recovery starts a new one). Far more than a shard ever
-/// binds.
+/// How many session numbers are reserved for each generation of a shard (quorum recovery starts a new one). Far more
+/// than a shard ever binds.
 const SESSIONS_PER_GENERATION: u64 = 1 << 32;
 
 /// How long a command that no client waits for may be deferred.
@@ -138,8 +138,8 @@ impl ReplicatedState {
     }
 }
 
-/// The term reported to connection managers and other routers. Raft terms restart with each generation, so this value includes the
-/// generation and is greater than that of every earlier leadership.
+/// The term reported to connection managers and other routers. Raft terms restart with each generation, so this value
+/// includes the generation and is greater than that of every earlier leadership.
 pub fn term_in_generation(generation: u64, term: u64) -> Term {
     /// Enough for 100 elections per second for 300 years.
     const TERM_BITS: u32 = 40;
@@ -151,9 +151,9 @@ pub fn max_session_before(generation: u64) -> u64 {
     generation.saturating_sub(1) * SESSIONS_PER_GENERATION
 }
 
-/// Keeps session numbers from repeating when a restored database repeats a generation. Generated pubsub ids and the ids by which other
-/// servers deduplicate are derived from them. The cluster's id is random for each bootstrap, and the time covers Raft logs that were
-/// restored too. At least a quarter of the generation's numbers remain.
+/// Keeps session numbers from repeating when a restored database repeats a generation. Generated pubsub ids and the ids
+/// by which other servers deduplicate are derived from them. The cluster's id is random for each bootstrap, and the
+/// time covers Raft logs that were restored too. At least a quarter of the generation's numbers remain.
 pub fn session_number_offset(cluster: ClusterId, now: Timestamp) -> u64 {
     cluster.0 % (SESSIONS_PER_GENERATION / 4) + now.0 / 1_000 % (SESSIONS_PER_GENERATION / 2)
 }

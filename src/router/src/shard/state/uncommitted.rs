@@ -1,5 +1,5 @@
-//! Shows a leader its own changes to a session before they are committed. Commands and snapshots use the committed version meanwhile, so
-//! the replicas stay equal.
+//! Shows a leader its own changes to a session before they are committed. Commands and snapshots use the committed
+//! version meanwhile, so the replicas stay equal.
 
 use std::sync::Arc;
 
@@ -8,7 +8,8 @@ use vesta_engine::{Session, SessionChange, SessionKey};
 use super::{Outcome, ReplicatedSession, ShardState};
 
 impl ShardState {
-    /// Returns the changed session. Pass it to [`ShardState::settle`] once the change is committed or the leadership has ended.
+    /// Returns the changed session. Pass it to [`ShardState::settle`] once the change is committed or the leadership
+    /// has ended.
     pub fn apply_uncommitted(&mut self, key: SessionKey, change: SessionChange) -> Option<Arc<Session>> {
         let session = &mut self.sessions.get_mut(&key.number).filter(|it| it.session.key == key)?.session;
         self.committed_sessions.entry(key.number).or_insert_with(|| session.clone());

@@ -10,8 +10,8 @@ pub struct DedupWindowStart {
 }
 
 impl DedupWindowStart {
-    /// Advances the deduplication window to `at`. A time before `latest_advance_at` means that the clock jumped back, and replaces
-    /// `latest_advance_at`.
+    /// Advances the deduplication window to `at`. A time before `latest_advance_at` means that the clock jumped back,
+    /// and replaces `latest_advance_at`.
     pub fn advance(&mut self, at: Timestamp) {
         match self.latest_advance_at {
             Timestamp(0) => *self = Self { previous_advance_at: at, latest_advance_at: at },
@@ -23,7 +23,8 @@ impl DedupWindowStart {
         }
     }
 
-    /// The start of the window: no recently stored message has an id with an earlier timestamp. `None` if it is unknown.
+    /// The start of the window: no recently stored message has an id with an earlier timestamp. `None` if it is
+    /// unknown.
     pub fn earliest_timestamp(&self) -> Option<Timestamp> {
         (self.latest_advance_at > Timestamp(0)).then_some(self.previous_advance_at.min(self.latest_advance_at))
     }

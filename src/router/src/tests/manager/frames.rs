@@ -129,8 +129,8 @@ impl FakeManager {
         }
     }
 
-    /// Announces a session whose bind or resume response arrived after the manager had learned of the next leader. All other sessions were
-    /// announced to that leader already.
+    /// Announces a session whose bind or resume response arrived after the manager had learned of the next leader. All
+    /// other sessions were announced to that leader already.
     pub(super) fn announce_if_leader_changed(&mut self, id: SessionId) {
         if self.sessions[&id].bound_session.term < self.term(id.shard) {
             self.announce_where(|it| it == id);

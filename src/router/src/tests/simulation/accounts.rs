@@ -1,5 +1,5 @@
-//! A seeded simulation of message delivery between accounts (P1 to P4). They send messages to each other and to offline accounts while
-//! faults hit routers, connection managers and client connections.
+//! A seeded simulation of message delivery between accounts (P1 to P4). They send messages to each other and to offline
+//! accounts while faults hit routers, connection managers and client connections.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -54,7 +54,8 @@ async fn start_cluster(seed: u64, archives: ArchiveMode) -> TestCluster {
     cluster
 }
 
-/// Runs the clients' traffic while the seed's faults are injected. Returns the violated invariants and the clients' history.
+/// Runs the clients' traffic while the seed's faults are injected. Returns the violated invariants and the clients'
+/// history.
 async fn run_with_faults(
     harness: &mut Harness<ChatUser>,
     seed: u64,

@@ -1,5 +1,5 @@
-//! Bugs that are planted deliberately, to check that the simulation can find them (`VESTA_SIMULATION_BUG=NoFence` with any seeds). Product
-//! code is unchanged: the simulated environment misbehaves as if that code had the bug.
+//! Bugs that are planted deliberately, to check that the simulation can find them (`VESTA_SIMULATION_BUG=NoFence` with
+//! any seeds). Product code is unchanged: the simulated environment misbehaves as if that code had the bug.
 
 use vesta_engine::testing::Bug as StoreBug;
 

@@ -1,5 +1,5 @@
-//! A simulated client that logs in, counts stanzas and resumes its session (XEP-0198). It has no task and never blocks: it acts when it is
-//! called, and reads when it is polled for events.
+//! A simulated client that logs in, counts stanzas and resumes its session (XEP-0198). It has no task and never blocks:
+//! it acts when it is called, and reads when it is polled for events.
 
 use std::collections::VecDeque;
 
@@ -130,7 +130,8 @@ impl Client {
         self.negotiate(Event::Connected);
     }
 
-    /// Sends a stanza and, unless acks are passive, requests one. Without a session, queues the stanza for the next one.
+    /// Sends a stanza and, unless acks are passive, requests one. Without a session, queues the stanza for the next
+    /// one.
     pub(super) fn send(&mut self, stanza: Envelope) {
         if self.is_ready() {
             let mut xml = Vec::new();
@@ -172,7 +173,8 @@ impl Client {
         self.close_abandoned_connection();
     }
 
-    /// Abandons the connection, as on a network change. The manager does not notice until [`Client::close_abandoned_connection`].
+    /// Abandons the connection, as on a network change. The manager does not notice until
+    /// [`Client::close_abandoned_connection`].
     pub(super) fn abandon_connection(&mut self) {
         self.abandoned_connection = self.connection.take();
         self.events.push_back(ClientEvent::Disconnected);
@@ -254,7 +256,8 @@ impl Client {
             }
             ServerElement::Answer { handled } if self.is_ready() => self.ack_up_to(handled),
             ServerElement::Request if self.acks_passively => self.send_ack(),
-            // Other clients ack only when the test tells them to. A closing stream reports its count, even before `<enabled/>`.
+            // Other clients ack only when the test tells them to. A closing stream reports its count, even before
+            // `<enabled/>`.
             ServerElement::Request | ServerElement::Answer { .. } => {}
             notice => panic!("{} received an unexpected notice: {notice:?}", self.account),
         }

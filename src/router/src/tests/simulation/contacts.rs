@@ -1,8 +1,8 @@
-//! A seeded simulation of subscriptions, presence and IQs (P5). Clients subscribe and unsubscribe, change presence, send IQs, and log out
-//! and in, while routers fail or hand over leadership one at a time.
+//! A seeded simulation of subscriptions, presence and IQs (P5). Clients subscribe and unsubscribe, change presence,
+//! send IQs, and log out and in, while routers fail or hand over leadership one at a time.
 //!
-//! At the end, each request must have its answer, and each client must have the expected roster and show the last presence of exactly
-//! those contacts that it may see.
+//! At the end, each request must have its answer, and each client must have the expected roster and show the last
+//! presence of exactly those contacts that it may see.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;

@@ -1,5 +1,5 @@
-//! A planted bug: routers that do not check epochs. Every session frame from a connection manager is rewritten to carry the session's
-//! newest epoch.
+//! A planted bug: routers that do not check epochs. Every session frame from a connection manager is rewritten to carry
+//! the session's newest epoch.
 
 use std::collections::HashMap;
 use std::sync::Arc;

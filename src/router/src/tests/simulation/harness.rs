@@ -40,8 +40,8 @@ pub(super) fn account_number_of(name: &str) -> Option<u32> {
     name.strip_prefix("talker-")?.split('@').next()?.parse().ok()
 }
 
-/// Starts three routers, or five for every third seed. With five, each router holds only some shards and must be told who leads the others.
-/// Odd seeds get tiny queues.
+/// Starts three routers, or five for every third seed. With five, each router holds only some shards and must be told
+/// who leads the others. Odd seeds get tiny queues.
 pub(super) async fn start_routers(seed: u64, modules: Vec<Arc<dyn Module>>) -> TestCluster {
     if seed % 2 == 1 {
         QUEUE_LIMITS.set(TINY_QUEUES);
@@ -167,7 +167,8 @@ impl<P: SimulatedUser> Harness<P> {
         }
     }
 
-    /// Waits until all stanzas are acked, stanzas in flight have had time to arrive, and every shard has a stable leader.
+    /// Waits until all stanzas are acked, stanzas in flight have had time to arrive, and every shard has a stable
+    /// leader.
     pub(super) async fn wait_until_quiescent(&mut self) {
         self.wait_until_acked().await;
         self.advance(Duration::from_secs(10)).await;

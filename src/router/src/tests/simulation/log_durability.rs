@@ -1,5 +1,6 @@
-//! Checks Raft log durability (P6): a router keeps every entry that it has acked for as long as it has the same Raft id.
-//! Quorums depend on that. The check watches the network traffic of `meta` only, because a shard's replica may be dropped and recreated.
+//! Checks Raft log durability (P6): a router keeps every entry that it has acked for as long as it has the same Raft
+//! id. Quorums depend on that. The check watches the network traffic of `meta` only, because a shard's replica may be
+//! dropped and recreated.
 
 use std::collections::BTreeMap;
 

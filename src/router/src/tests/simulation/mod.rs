@@ -1,33 +1,33 @@
 //! A deterministic simulation of a cluster, driven by a seed.
 //!
-//! Three or five routers with their Raft groups and disks, two connection managers and chatting accounts run in one thread, on a clock that
-//! advances only when all tasks are idle. Routers crash, restart, stop and are partitioned. Links break, frames are delayed, the store
-//! stalls, and connections and managers are lost. Afterwards the cluster must recover, and the clients' histories are checked against the
-//! delivery rules in `vesta_tests::ledger`, which the tests with real processes also use. The same seed gives the same run.
+//! Three or five routers with their Raft groups and disks, two connection managers and chatting accounts run in one
+//! thread, on a clock that advances only when all tasks are idle. Routers crash, restart, stop and are partitioned.
+//! Links break, frames are delayed, the store stalls, and connections and managers are lost. Afterwards the cluster
+//! must recover, and the clients' histories are checked against the delivery rules in `vesta_tests::ledger`, which the
+//! tests with real processes also use. The same seed gives the same run.
 //!
-//! | file | subject |
-//! |---|---|
-//! | [`runs`] | one process per run, and the run's outcome |
-//! | [`rng`], [`os_random`] | seeded randomness, for our code and for libraries |
-//! | [`harness`], [`managers`], [`client`], [`pipe`] | the setup of all scenarios: the real connection managers, and XMPP clients |
-//! | [`accounts`], [`rooms`], [`chat_user`] | two scenarios with messages, and their simulated user |
-//! | [`contacts`], [`roster_user`] | a scenario with subscriptions, presence and IQs, and its simulated user |
-//! | [`phones`] | a scenario with sessions that hibernate, and managers that die during hand-overs |
-//! | [`subscribers`] | a scenario with rooms' subscribers, who log in and out (`subscriber_invariants`) |
-//! | [`contract`] | the table of recipients, sources and disturbances, with other servers and components |
-//! | [`costs`] | commits, syncs, batches and frames per operation, without faults |
-//! | [`nemesis`] | fault injection into routers, links, the database and the clock |
-//! | [`leaders`], [`log_durability`] | checks of leadership and of followers' logs |
-//! | [`message_order`], [`occupants`], [`join_state`] | checks of rooms: message order, occupancy, and joins and leaves |
-//! | [`bugs`], [`epochs`] | planted bugs that the simulation must find |
+//! - [`runs`]: one process per run, and the run's outcome
+//! - [`rng`], [`os_random`]: seeded randomness, for our code and for libraries
+//! - [`harness`], [`managers`], [`client`], [`pipe`]: the setup of all scenarios: the real connection managers, and
+//!   XMPP clients
+//! - [`accounts`], [`rooms`], [`chat_user`]: two scenarios with messages, and their simulated user
+//! - [`contacts`], [`roster_user`]: a scenario with subscriptions, presence and IQs, and its simulated user
+//! - [`phones`]: a scenario with sessions that hibernate, and managers that die during hand-overs
+//! - [`subscribers`]: a scenario with rooms' subscribers, who log in and out (`subscriber_invariants`)
+//! - [`contract`]: the table of recipients, sources and disturbances, with other servers and components
+//! - [`costs`]: commits, syncs, batches and frames per operation, without faults
+//! - [`nemesis`]: fault injection into routers, links, the database and the clock
+//! - [`leaders`], [`log_durability`]: checks of leadership and of followers' logs
+//! - [`message_order`], [`occupants`], [`join_state`]: checks of rooms: message order, occupancy, and joins and leaves
+//! - [`bugs`], [`epochs`]: planted bugs that the simulation must find
 //!
-//! `VESTA_SIMULATION_SEEDS=300..400 tests/run account_invariants --no-capture` runs other seeds. With `VESTA_SIMULATION_BUG=NoFence`, it
-//! runs them until one finds that bug. `VESTA_SIMULATION_LOG=vesta_router=debug` shows the routers' logs. To run another scenario, replace
-//! `account_invariants` with `room_invariants` (rooms), `presence_invariants` (contacts), `phones_keep` (phones) or `delivery_invariants`
-//! (accounts without archives).
+//! `VESTA_SIMULATION_SEEDS=300..400 tests/run account_invariants --no-capture` runs other seeds. With
+//! `VESTA_SIMULATION_BUG=NoFence`, it runs them until one finds that bug. `VESTA_SIMULATION_LOG=vesta_router=debug`
+//! shows the routers' logs. To run another scenario, replace `account_invariants` with `room_invariants` (rooms),
+//! `presence_invariants` (contacts), `phones_keep` (phones) or `delivery_invariants` (accounts without archives).
 //!
-//! A hash map's seed depends on how many maps were created before it. Adding a map to code that every run executes therefore changes the
-//! run of every seed, and the seeds that find the planted bugs must be searched for again.
+//! A hash map's seed depends on how many maps were created before it. Adding a map to code that every run executes
+//! therefore changes the run of every seed, and the seeds that find the planted bugs must be searched for again.
 
 mod accounts;
 mod bugs;
@@ -203,8 +203,8 @@ fn phones_keep_their_sessions_across_seeds() {
     assert_invariants(PHONES_TEST);
 }
 
-/// Asserts that seeds which once failed break no rule. A code change can alter a seed's run, so they may no longer reproduce their bugs.
-/// `tests::regressions` reproduces those deterministically.
+/// Asserts that seeds which once failed break no rule. A code change can alter a seed's run, so they may no longer
+/// reproduce their bugs. `tests::regressions` reproduces those deterministically.
 fn assert_invariants_for(scenario: &str, regression_seeds: &[u64]) {
     for seed in regression_seeds {
         let run = run_in_subprocess(scenario, *seed, None);
@@ -219,8 +219,8 @@ fn presence_invariants_hold_for_regression_seeds() {
     assert_invariants_for(CONTACTS_TEST, &[107, 171]);
 }
 
-/// Covers a join response lost with a second leader, a retransmitted join with and without a preceding leave, and messages sent after a
-/// session has ended.
+/// Covers a join response lost with a second leader, a retransmitted join with and without a preceding leave, and
+/// messages sent after a session has ended.
 #[test]
 #[ignore = "slow: tests/run --full simulation"]
 fn room_invariants_hold_for_regression_seeds() {

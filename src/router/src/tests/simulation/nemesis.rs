@@ -1,5 +1,5 @@
-//! Injects faults into the routers, their links, the database and the clock. Two sequences of faults run concurrently, one for routers and
-//! one for their environment. Each fault heals by itself.
+//! Injects faults into the routers, their links, the database and the clock. Two sequences of faults run concurrently,
+//! one for routers and one for their environment. Each fault heals by itself.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -25,8 +25,8 @@ pub(super) enum Fault {
     Crash,
     /// A router is stopped gracefully and started again.
     Restart,
-    /// A leader crashes, its successor is partitioned, and the third router crashes too. The first and the third then continue without the
-    /// second.
+    /// A leader crashes, its successor is partitioned, and the third router crashes too. The first and the third then
+    /// continue without the second.
     DoubleFailover,
     /// A router crashes and comes back with an empty disk, under another Raft id.
     ReplaceDisk,
@@ -62,9 +62,9 @@ pub(super) const ALL_FAULTS: FaultSets = [
     ],
 ];
 
-/// Faults under which no connected occupant misses a room's message. A room's senders wait ten seconds for a shard's leader. Only one
-/// router holds the stanzas after that (`routing/stalled`). So no second router is partitioned while one is unavailable, and no router's responses are
-/// withheld for long.
+/// Faults under which no connected occupant misses a room's message. A room's senders wait ten seconds for a shard's
+/// leader. Only one router holds the stanzas after that (`routing/stalled`). So no second router is partitioned while
+/// one is unavailable, and no router's responses are withheld for long.
 pub(super) const ROOM_FAULTS: FaultSets = [
     &[
         Fault::Crash,
@@ -78,8 +78,8 @@ pub(super) const ROOM_FAULTS: FaultSets = [
     &[Fault::BreakLinks, Fault::StallStore, Fault::DelayStoreReplies, Fault::ClockJump],
 ];
 
-/// Faults that hit one node at a time, under which presence and IQs must be delivered too. Those stanzas are not stored, so they survive
-/// the loss of one node, but not of two.
+/// Faults that hit one node at a time, under which presence and IQs must be delivered too. Those stanzas are not
+/// stored, so they survive the loss of one node, but not of two.
 pub(super) const SINGLE_NODE_FAULTS: FaultSets = [
     &[
         Fault::Crash,
@@ -97,7 +97,8 @@ pub(super) const SINGLE_NODE_FAULTS: FaultSets = [
 const FAULTS_MIN: usize = 4;
 /// After this time, `ACKED_STANZAS_MIN` sent stanzas are enough to end the faults.
 const SOFT_TIME_LIMIT: Duration = Duration::from_secs(60);
-/// After this time, the faults end however few stanzas were sent, because much later retransmissions are no longer deduplicated (P2).
+/// After this time, the faults end however few stanzas were sent, because much later retransmissions are no longer
+/// deduplicated (P2).
 const HARD_TIME_LIMIT: Duration = Duration::from_secs(200);
 /// Timeout for all faults together. They usually take a minute and a half.
 const FAULTS_TIMEOUT: Duration = Duration::from_secs(600);
@@ -106,8 +107,8 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many stanzas should be sent during the faults.
 const SENT_STANZAS_TARGET: usize = 200;
 
-/// Runs both fault sequences concurrently until enough stanzas were sent, then prints the faults. Meanwhile calls `user_action` repeatedly,
-/// each time after a random pause from `pause_range_ms`.
+/// Runs both fault sequences concurrently until enough stanzas were sent, then prints the faults. Meanwhile calls
+/// `user_action` repeatedly, each time after a random pause from `pause_range_ms`.
 pub(super) async fn run_with_faults<P: SimulatedUser>(
     fault_sets: FaultSets,
     seed: u64,

@@ -1,5 +1,5 @@
-//! Checks that occupants stay in their rooms (P5): an occupant whose session survives is never seen to join or leave, and can still send
-//! messages.
+//! Checks that occupants stay in their rooms (P5): an occupant whose session survives is never seen to join or leave,
+//! and can still send messages.
 
 use vesta_tests::ledger::history::Event;
 
@@ -11,8 +11,8 @@ pub(super) struct OccupancyChange {
     pub(super) is_join: bool,
 }
 
-/// Returns the unexpected joins and leaves in a room. `allowed` lists the users that may join or leave: visitors, and users whose session
-/// ended.
+/// Returns the unexpected joins and leaves in a room. `allowed` lists the users that may join or leave: visitors, and
+/// users whose session ended.
 pub(super) fn unexpected_changes(changes: &[OccupancyChange], room: u32, allowed: &[u32]) -> Vec<String> {
     let unexpected = changes.iter().filter(|it| it.room == room && !allowed.contains(&it.user));
     unexpected.map(|it| format!("{} was seen to {}", it.user, if it.is_join { "join" } else { "leave" })).collect()

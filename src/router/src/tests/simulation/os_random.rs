@@ -1,6 +1,6 @@
-//! Makes the operating system's randomness reproducible by overriding `getrandom` in this test binary. Hash maps, tokio and openraft seed
-//! themselves from it, so a run cannot be repeated otherwise. This works on Linux. Elsewhere runs still pass or fail, but are not
-//! reproducible.
+//! Makes the operating system's randomness reproducible by overriding `getrandom` in this test binary. Hash maps, tokio
+//! and openraft seed themselves from it, so a run cannot be repeated otherwise. This works on Linux. Elsewhere runs
+//! still pass or fail, but are not reproducible.
 #![allow(unsafe_code, reason = "overriding getrandom is the only way to control how libraries seed themselves")]
 
 use std::cell::Cell;
@@ -14,7 +14,8 @@ thread_local! {
     static SEEDED_RNG: Cell<Option<Rng>> = const { Cell::new(None) };
 }
 
-/// Makes this thread draw all randomness from `rng`. Call it on a new thread, because generators that are already seeded keep their seed.
+/// Makes this thread draw all randomness from `rng`. Call it on a new thread, because generators that are already
+/// seeded keep their seed.
 pub(super) fn seed_thread(rng: Rng) {
     SEEDED_RNG.set(Some(rng));
     vesta_connection_manager::set_random_source(|| crate::clock::random_bytes::<1>()[0]);

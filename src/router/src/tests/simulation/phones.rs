@@ -1,5 +1,6 @@
-//! A seeded simulation of phones with push notifications (P4). They stay disconnected for longer than `clients.resume_timeout`, while
-//! routers and managers fail one at a time and managers die during hand-overs. Each phone must keep its first session.
+//! A seeded simulation of phones with push notifications (P4). They stay disconnected for longer than
+//! `clients.resume_timeout`, while routers and managers fail one at a time and managers die during hand-overs. Each
+//! phone must keep its first session.
 
 use std::sync::Arc;
 use std::time::Duration;

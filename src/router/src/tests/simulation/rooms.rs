@@ -1,9 +1,11 @@
-//! The room scenario (P5): all users send messages in every room, while the leaders of the rooms' and the occupants' shards die.
+//! The room scenario (P5): all users send messages in every room, while the leaders of the rooms' and the occupants'
+//! shards die.
 //!
-//! Occupants receive acked messages once and in one order, and see no join or leave of a user whose session survives. An occupant that
-//! never loses its connection receives every message. One that was disconnected may miss messages if its shard's leader was lost as well,
-//! and finds them in the room's archive instead. Meanwhile other users, the *visitors*, join and leave, including in rooms that are created
-//! for each visit. The connection managers stay up: other scenarios cover their failure.
+//! Occupants receive acked messages once and in one order, and see no join or leave of a user whose session survives.
+//! An occupant that never loses its connection receives every message. One that was disconnected may miss messages if
+//! its shard's leader was lost as well, and finds them in the room's archive instead. Meanwhile other users, the
+//! *visitors*, join and leave, including in rooms that are created for each visit. The connection managers stay up:
+//! other scenarios cover their failure.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -98,7 +100,8 @@ async fn join_all(harness: &mut Harness<ChatUser>) {
         }
     })
     .await;
-    // Record only joins and leaves from here on. Ack first, because a leader that was partitioned resends unacked presence.
+    // Record only joins and leaves from here on. Ack first, because a leader that was partitioned resends unacked
+    // presence.
     harness.users.iter_mut().for_each(|it| it.client.send_ack());
     harness.advance(Duration::from_secs(5)).await;
     harness.users.iter_mut().for_each(|it| it.occupancy_changes.clear());
@@ -162,7 +165,8 @@ fn random_visitor_action(harness: &mut Harness<ChatUser>) {
     tracing::debug!(talker = index, room, ?state);
 }
 
-/// Checks that each visitor got a response, and that occupants who were never disconnected know which visitors are present.
+/// Checks that each visitor got a response, and that occupants who were never disconnected know which visitors are
+/// present.
 fn visitor_violations(users: &[ChatUser]) -> Vec<RuleViolation> {
     let mut found_violations = Vec::new();
     for visitor in &users[VISITOR_INDEXES] {

@@ -1,5 +1,5 @@
-//! A simulated client that tracks its roster and its contacts' presence from incoming stanzas alone, without querying again. It approves
-//! every subscription request and answers every IQ.
+//! A simulated client that tracks its roster and its contacts' presence from incoming stanzas alone, without querying
+//! again. It approves every subscription request and answers every IQ.
 
 use std::collections::{BTreeMap, BTreeSet};
 

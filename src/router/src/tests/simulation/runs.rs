@@ -1,5 +1,5 @@
-//! Runs each simulation in its own process, so that it depends only on its seed. Libraries keep counters in static variables and seed
-//! themselves from them.
+//! Runs each simulation in its own process, so that it depends only on its seed. Libraries keep counters in static
+//! variables and seed themselves from them.
 
 use std::fmt::Debug;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -125,8 +125,8 @@ pub(super) fn seed_from_env() -> u64 {
     std::env::var(SEED_VARIABLE).map_or(0, |seed| seed.parse().expect("VESTA_SIMULATION_SEED is a number"))
 }
 
-/// A run's CPU time limit in seconds. A run usually takes ten. One that is stuck in a busy loop would never time out by its simulated
-/// clock.
+/// A run's CPU time limit in seconds. A run usually takes ten. One that is stuck in a busy loop would never time out by
+/// its simulated clock.
 const CPU_SECONDS_MAX: u32 = 180;
 
 /// Runs the test `test_name` with `seed` in a child process.

@@ -1,7 +1,7 @@
 //! The subscriber scenario (P5): users send and receive messages in rooms that nobody has joined, while routers die.
 //!
-//! Each session receives a room's messages once and in the archive's order. Each user receives all acked messages, also one that loses
-//! its connection or logs out.
+//! Each session receives a room's messages once and in the archive's order. Each user receives all acked messages, also
+//! one that loses its connection or logs out.
 
 use std::sync::atomic::Ordering;
 

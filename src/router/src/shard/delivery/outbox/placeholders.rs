@@ -1,7 +1,8 @@
 //! Replaces sent stanzas that a session's queue need not keep.
 //!
-//! A stanza that was sent leaves a *placeholder*, because the client's count (XEP-0198) may include it. The resumption removes the
-//! placeholders after that count. The placeholder of a stored room message names it, so that it can be read from the store.
+//! A stanza that was sent leaves a *placeholder*, because the client's count (XEP-0198) may include it. The resumption
+//! removes the placeholders after that count. The placeholder of a stored room message names it, so that it can be read
+//! from the store.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -76,8 +77,8 @@ impl Outbox {
         }
     }
 
-    /// The sent stanzas for a checkpoint of at most `bytes_max` bytes, with placeholders for the least important ones. `None` if even the
-    /// messages to the account exceed that size.
+    /// The sent stanzas for a checkpoint of at most `bytes_max` bytes, with placeholders for the least important ones.
+    /// `None` if even the messages to the account exceed that size.
     pub fn essential_sent_stanzas(&self, bytes_max: usize) -> Option<Vec<Arc<Envelope>>> {
         let levels: [fn(&Envelope) -> bool; 3] = [
             |stanza| !stanza.is_ephemeral() && (!is_groupchat(stanza) || stanza.flags.has(Flags::FEED)),
@@ -93,7 +94,8 @@ impl Outbox {
         Some(with_placeholders(self.sent_stanzas().cloned().collect(), is_kept))
     }
 
-    /// Whether the placeholders after `delivered` may stand for room messages that they do not name, as in a checkpoint of release 0.1.2.
+    /// Whether the placeholders after `delivered` may stand for room messages that they do not name, as in a checkpoint
+    /// of release 0.1.2.
     pub fn may_omit_unnamed_room_messages(&self, delivered: Sequence) -> bool {
         let names_nothing = |stanza: &Arc<Envelope>| Postmark::of(stanza) == Postmark::None;
         self.stanzas_after(delivered).any(|it| is_placeholder(it))

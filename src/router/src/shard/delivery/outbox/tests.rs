@@ -71,7 +71,8 @@ fn managers_unacked_queue_is_restored_in_chunks_newest_first() {
     assert_eq!(send_all(&mut outbox), [(13, "c".into()), (14, "d".into()), (15, "e".into())]);
 }
 
-/// It is unknown which other sessions received a restored stanza, and avoiding its loss (P1) matters more than avoiding a duplicate (P2).
+/// It is unknown which other sessions received a restored stanza, and avoiding its loss (P1) matters more than avoiding
+/// a duplicate (P2).
 #[test]
 fn restored_stanza_is_assumed_to_have_no_other_recipients() {
     let mut outbox = Outbox::for_inherited_session();

@@ -1,5 +1,6 @@
-//! Encodes a shard's commands, outcomes and snapshots as protobuf, so that fields can be added during a rolling upgrade. An older node
-//! refuses a command that it cannot read, so a new kind of command is used only once every router supports it.
+//! Encodes a shard's commands, outcomes and snapshots as protobuf, so that fields can be added during a rolling
+//! upgrade. An older node refuses a command that it cannot read, so a new kind of command is used only once every
+//! router supports it.
 
 mod messages;
 

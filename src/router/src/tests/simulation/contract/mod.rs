@@ -1,7 +1,7 @@
 //! The delivery contract as a table: every kind of recipient, source and disturbance, under the ledger's checker.
 //!
-//! A seed selects one [row](table::Row). `VESTA_SIMULATION_SEEDS=2..3` runs the whole table with the third set of seeds, and
-//! `VESTA_SIMULATION_SEED=100` with the test `one_row` runs one row.
+//! A seed selects one [row](table::Row). `VESTA_SIMULATION_SEEDS=2..3` runs the whole table with the third set of
+//! seeds, and `VESTA_SIMULATION_SEED=100` with the test `one_row` runs one row.
 
 mod check;
 mod disturbances;

@@ -116,7 +116,8 @@ impl Stream {
                     self.send_end_tag();
                     self.is_closed = true;
                 }
-                // The last ack has left this stanza to the sender. Without acks, a peer reads to the end (RFC 6120 §4.4).
+                // The last ack has left this stanza to the sender. Without acks, a peer reads to the end (RFC
+                // 6120 §4.4).
                 Item::Stanza(_) if self.has_sent_end_tag && self.handled_count.is_some() => {}
                 Item::Stanza(stanza) => {
                     self.handled_count.iter_mut().for_each(|count| *count += 1);

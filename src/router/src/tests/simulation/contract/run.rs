@@ -27,7 +27,8 @@ const SMALL_SEND_WINDOW: usize = 100;
 const RESUME_TIMEOUT: Duration = Duration::from_secs(300);
 /// The phone asks for less, so that it soon hibernates.
 const PHONE_RESUME_SECONDS: u32 = 5;
-/// The sender writes a stanza in each step. A slow recipient reads one in every other step, and two when the sender has finished.
+/// The sender writes a stanza in each step. A slow recipient reads one in every other step, and two when the sender has
+/// finished.
 const STEP: Duration = Duration::from_millis(50);
 const QUIET_TIME: Duration = Duration::from_secs(15);
 const FINISH_TIMEOUT: Duration = Duration::from_secs(600);

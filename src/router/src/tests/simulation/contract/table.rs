@@ -80,7 +80,8 @@ impl Disturbance {
     ];
 }
 
-/// What a recipient must get of the stanzas that have not bounced. None may arrive out of order, or twice unless it is state.
+/// What a recipient must get of the stanzas that have not bounced. None may arrive out of order, or twice unless it is
+/// state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Promise {
     All,
@@ -130,7 +131,8 @@ impl Row {
         matches!(self.disturbance, Disturbance::HandOver | Disturbance::KilledRouter)
     }
 
-    /// The documented limits of the order. Each needs a second fault: the simulation's links are often slow, and some recipients behind.
+    /// The documented limits of the order. Each needs a second fault: the simulation's links are often slow, and some
+    /// recipients behind.
     pub(super) fn may_reorder(self, recipient: Recipient) -> bool {
         match self.source {
             Source::Room { has_archive: false } => self.changes_leaders(),

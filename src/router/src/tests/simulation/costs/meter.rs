@@ -91,7 +91,8 @@ impl Costs {
         violations
     }
 
-    /// Prints the busiest node of each tier, and returns those with more than `ratio_max` times their tier's mean of frames.
+    /// Prints the busiest node of each tier, and returns those with more than `ratio_max` times their tier's mean of
+    /// frames.
     pub(super) fn check_balance(&self, operation: &str, ratio_max: f64) -> Vec<RuleViolation> {
         let mut violations = Vec::new();
         for tier in &self.frames_by_tier {

@@ -1,6 +1,8 @@
-//! Bounds on the commits, log syncs, batches and frames that an operation costs, all nodes together. `--no-capture` shows them by cause.
+//! Bounds on the commits, log syncs, batches and frames that an operation costs, all nodes together. `--no-capture`
+//! shows them by cause.
 //!
-//! A link, a log sync and a database operation each take 1 ms, and computing takes no time. So the counts do not depend on the machine.
+//! A link, a log sync and a database operation each take 1 ms, and computing takes no time. So the counts do not depend
+//! on the machine.
 //!
 //! | file | subject |
 //! |---|---|
@@ -42,8 +44,8 @@ fn login_costs_stay_within_their_budget() {
     assert!(run.violated_rules.is_empty(), "the logins break {:?}", run.violated_rules);
 }
 
-/// Frames approach a limit that only the recipients set: in a large cluster, no two recipients share a frame, and a delivery takes five: to the
-/// recipient's router and manager, and the acks `Taken`, `Done` and `Delivered`.
+/// Frames approach a limit that only the recipients set: in a large cluster, no two recipients share a frame, and a
+/// delivery takes five: to the recipient's router and manager, and the acks `Taken`, `Done` and `Delivered`.
 async fn assert_bounded_and_balanced(routers: u32) {
     let mut site = Site::start(routers as usize, routers * SHARDS_PER_ROUTER, Spread::Even).await;
     let logins = site.measure_logins().await;

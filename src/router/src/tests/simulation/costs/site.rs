@@ -66,7 +66,8 @@ pub(super) struct Site {
 }
 
 impl Site {
-    /// Starts the routers and two managers for every three, and creates the accounts and rooms. All phones are offline afterwards.
+    /// Starts the routers and two managers for every three, and creates the accounts and rooms. All phones are offline
+    /// afterwards.
     pub(super) async fn start(routers: usize, shards: u32, spread: Spread) -> Self {
         let mut names = ROUTER_NAMES.to_vec();
         names.extend((ROUTER_NAMES.len()..routers).map(|number| &*format!("router-{number}").leak()));
@@ -156,7 +157,8 @@ impl Site {
         self.measure_stanzas(1, CONTACTS, |_, _, _| phone::presence("<status>At the ball</status>")).await
     }
 
-    /// Has each phone send one stanza per round, which must reach `recipients` phones. `stanza` gets the phone's index and the round.
+    /// Has each phone send one stanza per round, which must reach `recipients` phones. `stanza` gets the phone's index
+    /// and the round.
     async fn measure_stanzas(
         &mut self,
         rounds: usize,
