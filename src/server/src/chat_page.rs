@@ -51,7 +51,8 @@ impl Release {
         Ok(archive)
     }
 
-    /// Verifies the archive and unpacks the files for browsers. The main script is written last, because it marks the page as installed.
+    /// Verifies the archive and unpacks the files for browsers. The main script is written last, because it marks the
+    /// page as installed.
     pub fn install(&self, archive: &[u8], directory: &Path) -> io::Result<()> {
         let hash = digest::digest(&digest::SHA512, archive);
         if hex::encode(hash.as_ref()) != self.sha512 {

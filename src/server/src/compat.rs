@@ -1,4 +1,5 @@
-//! The former names of released methods, kept as deprecated aliases. Other items' aliases stand in the modules that export them.
+//! The former names of released methods, kept as deprecated aliases. Other items' aliases stand in the modules that
+//! export them.
 
 #![allow(clippy::missing_errors_doc)]
 

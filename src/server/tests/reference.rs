@@ -1,4 +1,5 @@
-//! Generates the manual's reference pages for the configuration, the command line and the metrics, and checks that they are current.
+//! Generates the manual's reference pages for the configuration, the command line and the metrics, and checks that they
+//! are current.
 //!
 //! `VESTA_UPDATE=1 tests/run reference` rewrites them.
 

@@ -1,4 +1,5 @@
-//! Contract tests for both address reputation stores: one connection manager's local store, and the shared one in a real Redis.
+//! Contract tests for both address reputation stores: one connection manager's local store, and the shared one in a
+//! real Redis.
 
 use std::net::{IpAddr, Ipv4Addr, TcpListener};
 use std::process::{Child, Command, Stdio};
@@ -177,7 +178,8 @@ async fn connection_managers_share_reputation_through_redis() {
     assert_eq!(shared.connection_counts, [(ADDRESS, 2)].into());
 }
 
-/// A TCP proxy simulates a managed service's DNS name: new connections reach the current primary, and open ones stay at the old one.
+/// A TCP proxy simulates a managed service's DNS name: new connections reach the current primary, and open ones stay at
+/// the old one.
 #[tokio::test]
 #[ignore = "needs Redis: tests/run --ci"]
 async fn reconnects_to_new_primary_after_demotion() {

@@ -63,7 +63,8 @@ enum Action {
     /// Install the files of the chat page.
     #[command(subcommand)]
     ChatPage(chat_page::ChatPageAction),
-    /// Create or update the database schema, and exit. Servers also do this at start-up if their database role may change the schema.
+    /// Create or update the database schema, and exit. Servers also do this at start-up if their database role may
+    /// change the schema.
     Migrate(RunArguments),
     /// Inspect the database, or distribute it with Citus.
     #[command(subcommand)]
@@ -73,7 +74,8 @@ enum Action {
     Import(ImportAction),
     /// Export the server's data as XEP-0227, or everything about one account.
     Export(export::ExportArguments),
-    /// Back up the database, uploads and certificates of a single process or a cluster, also while it runs. Or check a backup.
+    /// Back up the database, uploads and certificates of a single process or a cluster, also while it runs. Or check a
+    /// backup.
     Backup(create::BackupArguments),
     /// Check a backup, and restore it to the configured database and file storage.
     Restore(restore::RestoreArguments),
@@ -90,7 +92,8 @@ enum Action {
 }
 
 impl Command {
-    /// The complete clap definition, including the `vesta ctl` subcommands generated from the registry of administration commands.
+    /// The complete clap definition, including the `vesta ctl` subcommands generated from the registry of
+    /// administration commands.
     pub fn clap_definition() -> clap::Command {
         Self::command().name("vesta").mut_subcommand("ctl", dispatch::define)
     }

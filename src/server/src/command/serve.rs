@@ -1,4 +1,5 @@
-//! Runs `vesta serve`, `vesta connection-manager` and `vesta session-router`, from loading the configuration to process exit.
+//! Runs `vesta serve`, `vesta connection-manager` and `vesta session-router`, from loading the configuration to process
+//! exit.
 
 use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
@@ -72,7 +73,8 @@ fn warn_of_dropped_domains(settings: &Settings, data: &Path) {
     }
 }
 
-/// Takes a shared lock on the data directory, if that exists and supports locks. `vesta restore` takes an exclusive one.
+/// Takes a shared lock on the data directory, if that exists and supports locks. `vesta restore` takes an exclusive
+/// one.
 fn exclude_restores(data: &Path) -> Result<Option<File>, Failure> {
     let directory = File::open(data).ok();
     if let Some(Err(TryLockError::WouldBlock)) = directory.as_ref().map(File::try_lock_shared) {

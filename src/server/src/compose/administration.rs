@@ -20,7 +20,8 @@ use super::router::RunningRouter;
 use crate::config::authentication::Authentication;
 use crate::config::{LiveSettings, Settings, catalog, load, runtime, secrets};
 
-/// Starts the administration layer and applies the run-time settings. Also returns the console's URL, if the console listens.
+/// Starts the administration layer and applies the run-time settings. Also returns the console's URL, if the console
+/// listens.
 pub(super) async fn start(
     live: &LiveSettings,
     engines: &EngineBuilder,
@@ -219,8 +220,8 @@ impl Configuration for RouterConfiguration {
             }
             engine.inherit_groups(&before);
             self.router.replace_engine(engine);
-            // Clear the caches if hosts or modules have changed: cached filter rules depend on the modules, and a disabled service's data
-            // can change without its shard's leader noticing.
+            // Clear the caches if hosts or modules have changed: cached filter rules depend on the modules, and a
+            // disabled service's data can change without its shard's leader noticing.
             if effective.hosts != applied.1.hosts || effective.modules != applied.1.modules {
                 self.router.clear_caches();
             }

@@ -90,7 +90,8 @@ fn load_password_deny_list(config: &Authentication) -> Result<Arc<HashSet<String
     Ok(Arc::new(listed.map(str::to_lowercase).collect()))
 }
 
-/// Reads a UTF-8 or UTF-16 file. Published deny lists contain invalid lines, which are decoded lossily and match no password.
+/// Reads a UTF-8 or UTF-16 file. Published deny lists contain invalid lines, which are decoded lossily and match no
+/// password.
 fn read_text(path: &Path) -> Result<String, String> {
     let mut bytes = Vec::new();
     let read = std::fs::File::open(path).and_then(|file| file.take(DENY_LIST_BYTES_MAX + 1).read_to_end(&mut bytes));

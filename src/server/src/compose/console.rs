@@ -113,7 +113,8 @@ fn address_of(key: &'static str, socket: &TcpListener) -> Result<SocketAddr, Com
     socket.local_addr().map_err(|reason| ComposeError::Listen { key, address: "its address".into(), reason })
 }
 
-/// The console's URL, in the form of a browser's `Origin` header. A loopback listener is not reachable under the certificate's `name`.
+/// The console's URL, in the form of a browser's `Origin` header. A loopback listener is not reachable under the
+/// certificate's `name`.
 fn https_url(address: SocketAddr, name: &str) -> String {
     let url = match address.ip() {
         ip if ip == Ipv4Addr::LOCALHOST => format!("https://localhost:{}", address.port()),

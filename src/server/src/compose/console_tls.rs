@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `console.certificate` is set | its files | this file |
 //! | one process | the connection manager's certificates | the connection manager |
-//! | a cluster's router | the hosts' files; else uploaded or ACME's certificates in the database; else self-signed ones | this file |
+//! | a cluster's router | the hosts' files; else the database's certificates; else self-signed ones | this file |
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -76,7 +76,8 @@ pub fn check_console_certificate(settings: &Settings) -> Result<(), ConfigError>
 }
 
 impl Certificates {
-    /// Loads the console's certificates. `manager_certificates` is `None` on a cluster's router, which has no connection manager.
+    /// Loads the console's certificates. `manager_certificates` is `None` on a cluster's router, which has no
+    /// connection manager.
     pub(super) fn load(
         live: &LiveSettings,
         data: &Path,

@@ -1,4 +1,5 @@
-//! Passes certificates and their state between the administration layer and the listeners, and describes a host's deployment.
+//! Passes certificates and their state between the administration layer and the listeners, and describes a host's
+//! deployment.
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -66,8 +67,8 @@ pub(super) fn uploads_by_host(entries: &[Entry]) -> HashMap<String, &str> {
     entries.iter().filter(|it| it.key == UPLOAD_KEY).map(|it| (it.scope.clone(), it.value.as_str())).collect()
 }
 
-/// The uploaded certificates by each name that may use them. With ACME, a host's services have certificates of their own, which the host's
-/// upload replaces too. It never replaces that of another host.
+/// The uploaded certificates by each name that may use them. With ACME, a host's services have certificates of their
+/// own, which the host's upload replaces too. It never replaces that of another host.
 pub(super) fn uploads_by_name<'a>(settings: &Settings, entries: &'a [Entry]) -> HashMap<String, &'a str> {
     let mut uploads = uploads_by_host(entries);
     for (host, pem) in uploads.clone() {

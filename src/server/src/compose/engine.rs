@@ -44,7 +44,8 @@ impl EngineBuilder {
         }
     }
 
-    /// A builder for the run-time settings that a connection manager receives. They lack the providers' secrets, even in a single process.
+    /// A builder for the run-time settings that a connection manager receives. They lack the providers' secrets, even
+    /// in a single process.
     pub fn without_identity_providers(&self) -> Self {
         Self { has_identity_providers: false, ..self.clone() }
     }
@@ -59,7 +60,8 @@ impl EngineBuilder {
         Ok(engine)
     }
 
-    /// Builds the engine with each host's modules. A connection manager needs only the engine's features, so it loads no module secrets.
+    /// Builds the engine with each host's modules. A connection manager needs only the engine's features, so it loads
+    /// no module secrets.
     ///
     /// # Errors
     /// A host's modules are misconfigured.
@@ -85,7 +87,8 @@ impl EngineBuilder {
             config.archive.is_searchable = settings.storage.search_index;
             config.components.external = super::peers::components_of(settings, &host.domain);
             let mut modules = vesta_modules::enabled_modules(&config, self.started_at);
-            // Insert before the entity capabilities module, which must be last because it hashes the features of all others.
+            // Insert before the entity capabilities module, which must be last because it hashes the features of all
+            // others.
             let host = Host { domain: host.domain.clone() };
             let at = modules.len().saturating_sub(1);
             let server_modules: [Arc<dyn Module>; 6] = [
@@ -130,8 +133,8 @@ pub fn check_addresses_unique(settings: &Settings) -> Result<(), ComposeError> {
     EngineBuilder::new(Roles::ConnectionManager).build_initial(settings).map(drop)
 }
 
-/// Rejects address collisions (threat T63). The exception is a host or component that replaces a built-in service at its default
-/// address, as an external upload service does.
+/// Rejects address collisions (threat T63). The exception is a host or component that replaces a built-in service at
+/// its default address, as an external upload service does.
 fn check_address_collisions(settings: &Settings, engine: &Engine) -> Result<(), ConfigError> {
     let defaults = vesta_modules::Config::default();
     for collision in engine.domain_collisions() {

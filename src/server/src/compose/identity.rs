@@ -32,15 +32,16 @@ pub fn cluster_security(settings: &Settings) -> Result<Security, ComposeError> {
 
 /// The address that this router announces to the other nodes.
 ///
-/// After a restart, a pod's DNS name leads to its old IP address for as long as the answer is cached. So a router in a pod announces
-/// its IP address instead, which it finds under its host name in `/etc/hosts`.
+/// After a restart, a pod's DNS name leads to its old IP address for as long as the answer is cached. So a router in a
+/// pod announces its IP address instead, which it finds under its host name in `/etc/hosts`.
 pub async fn router_address(settings: &Settings, name: &str) -> String {
     let cluster = &settings.cluster;
     let address = cluster.address.clone().unwrap_or_else(|| format!("{name}:{}", cluster.listen.port()));
     let own_host_name = host_name();
     let parts = address.rsplit_once(':');
     let Some((host, Ok(port))) = parts.map(|(host, port)| (host, port.parse::<u16>())) else { return address };
-    // A name with more DNS labels than `pod.service.namespace[.svc…]` is not the pod's own. It may be a load balancer's.
+    // A name with more DNS labels than `pod.service.namespace[.svc…]` is not the pod's own. It may be a load
+    // balancer's.
     let labels: Vec<_> = host.split('.').collect();
     if !kubernetes::is_running_in_pod()
         || labels[0] != own_host_name

@@ -10,7 +10,8 @@ use crate::config::authentication::{Authentication, Kerberos, Provider};
 use crate::config::{ConfigError, Settings};
 
 const REPLAY_CACHE_FILE: &str = "kerberos-replay-cache";
-/// Active Directory lists a user's groups in the ticket, which Windows limits to 48,000 bytes. This fits them in base64, with SASL2's requests.
+/// Active Directory lists a user's groups in the ticket, which Windows limits to 48,000 bytes. This fits them in
+/// base64, with SASL2's requests.
 const TICKET_ELEMENT_BYTES: usize = 72 << 10;
 
 pub(super) fn acceptors(settings: &Settings, data: &Path) -> Result<BTreeMap<String, Acceptor>, ConfigError> {

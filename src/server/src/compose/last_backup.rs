@@ -1,4 +1,5 @@
-//! Reports the time of the last backup as a metric. `vesta backup` is another process, and stores that time with the data.
+//! Reports the time of the last backup as a metric. `vesta backup` is another process, and stores that time with the
+//! data.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};

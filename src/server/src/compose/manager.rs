@@ -41,7 +41,8 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
     }
     config.peers = super::peers::manager_config(settings, engine)?;
     config.require_tls = clients.require_tls;
-    // The stream feature is per listener. Whether a given host allows registration is checked when the request is handled.
+    // The stream feature is per listener. Whether a given host allows registration is checked when the request is
+    // handled.
     config.offers_registration = settings.hosts.iter().any(|host| engine.offers_registration(&host.domain));
     for host in &settings.hosts {
         let offer = config.features_by_host.entry(host.domain.clone()).or_default();
@@ -91,7 +92,8 @@ pub fn host_certificates(settings: &Settings) -> Vec<HostCertificate> {
     configured.chain(super::web::certificate(settings)).collect()
 }
 
-/// The TLS configuration: the hosts' certificate files, the directory of self-issued certificates, and the reload interval.
+/// The TLS configuration: the hosts' certificate files, the directory of self-issued certificates, and the reload
+/// interval.
 pub(super) fn tls_config(settings: &Settings, data: &Path) -> TlsConfig {
     let reload_interval = certificate_reload_interval(settings);
     TlsConfig {

@@ -263,7 +263,8 @@ impl Node {
         Ok(())
     }
 
-    /// Attaches a router to this node, and starts its readiness checks and administration layer. Returns the service for `vesta ctl`.
+    /// Attaches a router to this node, and starts its readiness checks and administration layer. Returns the service
+    /// for `vesta ctl`.
     async fn attach_router(&mut self, running_router: &RunningRouter) -> Result<Arc<dyn Administration>, ComposeError> {
         self.router = Some(running_router.clone());
         self.engine_builder.push.start(running_router, &self.live_settings);
@@ -446,7 +447,8 @@ impl Node {
         self.manager.as_ref()
     }
 
-    /// Like [`Self::console_hint`], but fit for a log: it names the command for the set-up link. `ctl` is how to run `vesta ctl`.
+    /// Like [`Self::console_hint`], but fit for a log: it names the command for the set-up link. `ctl` is how to run
+    /// `vesta ctl`.
     pub(crate) async fn console_hint_without_link(&self, ctl: &str) -> Option<String> {
         let (admin, url) = self.admin.as_ref().zip(self.console_url.as_ref())?;
         let mut text = format!("The console is at {url}/\n");

@@ -21,7 +21,8 @@ pub fn add_router_checks(health: &Health, running_router: &RunningRouter) {
     let router = running_router.router.clone();
     health.set("replicas", move || router.not_ready_reason());
 
-    // At start-up every shard needs a known leader. Later one suffices: no other router can serve a shard without quorum either.
+    // At start-up every shard needs a known leader. Later one suffices: no other router can serve a shard without
+    // quorum either.
     let router = running_router.router.clone();
     let all_leaders_seen = AtomicBool::new(false);
     health.set("leaders", move || {
@@ -47,7 +48,8 @@ pub fn add_router_checks(health: &Health, running_router: &RunningRouter) {
             store.report_load();
             let outcome = store.ping().await;
             *latest.lock() = outcome.as_ref().err().map(|error| error.to_string());
-            // Only the start needs the database. Later a router without it still serves sessions, presence and the console.
+            // Only the start needs the database. Later a router without it still serves sessions, presence and the
+            // console.
             if outcome.is_ok() {
                 health.make_optional("database");
                 if let Err(error) = store.report_server_load().await {

@@ -1,8 +1,9 @@
 //! Bootstraps a new cluster on a database whose routers have all lost their disks (`cluster.auto_recover`).
 //!
-//! The database records which cluster it belongs to, so that routers with empty disks never start a second one by accident. That
-//! record (the bootstrap marker) may be deleted only if the old cluster is gone. That cluster could be running out of reach of
-//! `cluster.join`, for example in another namespace, so members also write a heartbeat to the database.
+//! The database records which cluster it belongs to, so that routers with empty disks never start a second one by
+//! accident. That record (the bootstrap marker) may be deleted only if the old cluster is gone. That cluster could be
+//! running out of reach of `cluster.join`, for example in another namespace, so members also write a heartbeat to the
+//! database.
 
 use std::time::Duration;
 
@@ -23,8 +24,8 @@ const HEARTBEAT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Writes the heartbeat until the router ends. To be started once the router is a member.
 pub async fn write_heartbeats(running_router: RunningRouter) {
     loop {
-        // The heartbeat in another cluster's database must be that cluster's alone. Readers only check whether the value changes, so
-        // clocks need not agree.
+        // The heartbeat in another cluster's database must be that cluster's alone. Readers only check whether the
+        // value changes, so clocks need not agree.
         if let DatabaseState::ValidFrom(_) = running_router.router.database_state()
             && let Err(error) =
                 running_router.store.set_deployment_secret(HEARTBEAT_KEY, &clock::now().0.to_be_bytes()).await
@@ -35,7 +36,8 @@ pub async fn write_heartbeats(running_router: RunningRouter) {
     }
 }
 
-/// Deletes the bootstrap marker of an abandoned cluster, so that a new one can bootstrap. Returns once this router is a cluster member.
+/// Deletes the bootstrap marker of an abandoned cluster, so that a new one can bootstrap. Returns once this router is a
+/// cluster member.
 pub async fn release_abandoned_database(running_router: RunningRouter) {
     let mut silence = ClusterSilence::default();
     loop {
@@ -65,7 +67,8 @@ pub async fn release_abandoned_database(running_router: RunningRouter) {
 pub struct ClusterSilence(Option<(ClusterLiveness, Instant)>);
 
 impl ClusterSilence {
-    /// Notes an observation, and returns the cluster's bootstrap marker if it has been silent for long enough. `None` restarts the wait.
+    /// Notes an observation, and returns the cluster's bootstrap marker if it has been silent for long enough. `None`
+    /// restarts the wait.
     pub fn abandoned_marker(&mut self, liveness: Option<ClusterLiveness>) -> Option<Vec<u8>> {
         if self.0.as_ref().map(|(before, _)| before) != liveness.as_ref() {
             self.0 = liveness.map(|liveness| (liveness, Instant::now()));
@@ -85,7 +88,8 @@ pub struct ClusterLiveness {
 impl ClusterLiveness {
     /// `None` if the database belongs to no cluster.
     pub async fn read(running_router: &RunningRouter) -> Result<Option<Self>, StoreError> {
-        // Ping first. It fails at once during a database outage, whereas reads would retry and make the outage look like a dead cluster.
+        // Ping first. It fails at once during a database outage, whereas reads would retry and make the outage look
+        // like a dead cluster.
         vesta_engine::Store::ping(&*running_router.store).await?;
         let Some(bootstrap_marker) = running_router.store.find_deployment_secret(BOOTSTRAP_MARKER_KEY).await? else {
             return Ok(None);

@@ -1,4 +1,5 @@
-//! Sends a connection manager's periodic status report to the routers, and applies the settings, bans and commands that they return.
+//! Sends a connection manager's periodic status report to the routers, and applies the settings, bans and commands that
+//! they return.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;

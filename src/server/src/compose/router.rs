@@ -221,8 +221,8 @@ pub async fn forget_cluster(settings: &Settings, data: &Path) -> Result<(), Comp
     Ok(())
 }
 
-/// Periodically checks whether the database's settings keep committed writes through a crash and a failover (promise P1, decision D4).
-/// Reports the result in a metric, and logs it when it changes.
+/// Periodically checks whether the database's settings keep committed writes through a crash and a failover (promise
+/// P1, decision D4). Reports the result in a metric, and logs it when it changes.
 async fn watch_durability(store: Arc<SqlStore>, note: Arc<RwLock<Notice>>, metrics: Arc<RouterMetrics>) {
     loop {
         if let Ok(Durability { crash, failover, note: text }) = store.check_durability().await {

@@ -1,7 +1,8 @@
-//! Scaling under Kubernetes: the cluster follows its StatefulSet's size, and surplus routers hand over their shards before they exit.
+//! Scaling under Kubernetes: the cluster follows its StatefulSet's size, and surplus routers hand over their shards
+//! before they exit.
 //!
-//! Kubernetes signals all surplus pods at once and says nothing about why. So a router that gets SIGTERM reads the StatefulSet to
-//! tell a scale-down from a restart.
+//! Kubernetes signals all surplus pods at once and says nothing about why. So a router that gets SIGTERM reads the
+//! StatefulSet to tell a scale-down from a restart.
 //!
 //! A Helm hook could not replace this module, because it does not see `kubectl scale`.
 
@@ -33,8 +34,8 @@ impl StatefulSet {
         self.api.desired_ordinals(&self.name).await
     }
 
-    /// Keeps the cluster size equal to the replica count while this router leads `meta`. This also removes surplus routers that died
-    /// without a signal. Zero replicas means that the cluster is stopped, not shrunk.
+    /// Keeps the cluster size equal to the replica count while this router leads `meta`. This also removes surplus
+    /// routers that died without a signal. Zero replicas means that the cluster is stopped, not shrunk.
     pub async fn sync_cluster_size(self, running_router: RunningRouter) {
         loop {
             sleep(POLL_INTERVAL).await;
@@ -68,7 +69,8 @@ impl StatefulSet {
             return Ok(false);
         }
         run_cluster_command(running_router, ClusterCommand::Resize { size: replica_count(&ordinals) }).await?;
-        // Decommission explicitly: with only a resize, a later scale-up would cancel the removal although this pod is terminating.
+        // Decommission explicitly: with only a resize, a later scale-up would cancel the removal although this pod is
+        // terminating.
         run_cluster_command(running_router, ClusterCommand::Decommission { router: name.clone() }).await?;
         Ok(true)
     }
@@ -87,7 +89,8 @@ async fn run_cluster_command(running_router: &RunningRouter, command: ClusterCom
     running_router.administration.run_cluster_command(command).await.map(drop).map_err(|error| error.to_string())
 }
 
-/// Called after a stop signal. If this router is being removed, waits until its shards have moved, for at most `timeout`.
+/// Called after a stop signal. If this router is being removed, waits until its shards have moved, for at most
+/// `timeout`.
 pub async fn finish_leaving(running_router: &RunningRouter, statefulset: Option<&StatefulSet>, timeout: Duration) {
     let leaving = running_router.router.cancel.run_until_cancelled(wait_while_leaving(running_router, statefulset));
     if tokio::time::timeout(timeout, leaving).await.is_err() {

@@ -1,4 +1,5 @@
-//! Derives the web listener's configuration from the server's settings. `vesta serve` has defaults that a cluster's nodes lack.
+//! Derives the web listener's configuration from the server's settings. `vesta serve` has defaults that a cluster's
+//! nodes lack.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -62,7 +63,8 @@ pub(crate) fn upload_storage(settings: &Settings, data: &Path) -> Result<Storage
     })
 }
 
-/// Opens the storage of uploaded files for exports, erasure and copies. Fails on a router that lacks bucket access or the directory.
+/// Opens the storage of uploaded files for exports, erasure and copies. Fails on a router that lacks bucket access or
+/// the directory.
 pub fn open_upload_storage(settings: &Settings, data: &Path) -> vesta_migration::personal::FileStoreResult {
     match upload_storage(settings, data).map_err(|error| error.to_string())? {
         Storage::S3(S3Config { endpoint: None, region: None, credentials: None, .. }) => {
@@ -87,7 +89,8 @@ pub fn chat_page_config(settings: &Settings, data: &Path) -> Option<ChatConfig> 
     settings.web.chat.then_some(ChatConfig { directory, install_command })
 }
 
-/// The chat page's URL for the console's link. `None` if the page is disabled, or if the configuration does not tell its address.
+/// The chat page's URL for the console's link. `None` if the page is disabled, or if the configuration does not tell
+/// its address.
 pub(super) fn chat_page_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
     // Without a public URL, the console's user is on the server's machine.
     let is_local = roles == Roles::All && settings.console.public_url.is_none();
@@ -108,12 +111,14 @@ fn public_url(settings: &Settings) -> Option<Url> {
     settings.web.public_url.as_ref()?.parse().ok()
 }
 
-/// The default of `modules.upload.url`. `None` if clients of this domain could not reach it, or if files cannot be stored.
+/// The default of `modules.upload.url`. `None` if clients of this domain could not reach it, or if files cannot be
+/// stored.
 pub fn upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
     if has_upload_storage(settings, roles) { listener_url(settings, roles, domain) } else { None }
 }
 
-/// The listener's URL for links that people open. On `localhost` it is the plain one, because browsers reject a self-signed certificate.
+/// The listener's URL for links that people open. On `localhost` it is the plain one, because browsers reject a
+/// self-signed certificate.
 pub(super) fn browser_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
     plain_http_upload_url(settings, roles, domain).or_else(|| listener_url(settings, roles, domain))
 }
@@ -134,7 +139,8 @@ fn listener_url(settings: &Settings, roles: Roles, domain: &str) -> Option<Strin
     }
 }
 
-/// The upload URL for sessions on the plain HTTP listener. Set only for `vesta serve` on `localhost` without a public URL.
+/// The upload URL for sessions on the plain HTTP listener. Set only for `vesta serve` on `localhost` without a public
+/// URL.
 pub fn plain_http_upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
     let is_local = roles == Roles::All && is_localhost(domain) && settings.web.public_url.is_none();
     if is_local {

@@ -1,4 +1,5 @@
-//! Parses listen addresses: `127.0.0.1:5222`, `[::1]:5222`, `localhost:5222`, and `:5222`, `*:5222` or `5222` for all interfaces.
+//! Parses listen addresses: `127.0.0.1:5222`, `[::1]:5222`, `localhost:5222`, and `:5222`, `*:5222` or `5222` for all
+//! interfaces.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 

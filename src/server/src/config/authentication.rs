@@ -16,10 +16,12 @@ use super::{ConfigError, Settings};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Authentication {
-    /// The authentication providers, in the order in which they are asked: `internal` (Vesta's own passwords), `ldap`, `oidc`, `jwt`, `plugin`,
-    /// `kerberos`, `certificate` and `anonymous`. With `ldap` or `plugin`, clients send their password by PLAIN instead of SCRAM. `anonymous` must stand alone.
+    /// The authentication providers, in the order in which they are asked: `internal` (Vesta's own passwords), `ldap`,
+    /// `oidc`, `jwt`, `plugin`, `kerberos`, `certificate` and `anonymous`. With `ldap` or `plugin`, clients send their
+    /// password by PLAIN instead of SCRAM. `anonymous` must stand alone.
     pub providers: Vec<Provider>,
-    /// How XMPP clients may log in with a password: `scram` and `plain`. With an empty list, they need Kerberos, a certificate or a token.
+    /// How XMPP clients may log in with a password: `scram` and `plain`. With an empty list, they need Kerberos, a
+    /// certificate or a token.
     pub password_mechanisms: Vec<PasswordMechanism>,
     /// If not empty, XMPP clients can log in and register only from these address ranges, such as `["10.0.0.0/8"]`.
     pub allowed_networks: Vec<IpRange>,
@@ -27,8 +29,8 @@ pub struct Authentication {
     pub blocked_networks: Vec<IpRange>,
     /// SCRAM iterations for new passwords, at least 10000. Clients compute them at each login. The same for all hosts.
     pub scram_iterations: u32,
-    /// Lets accounts log in that have verifiers for only some SCRAM mechanisms. Anyone can then find out that such an account
-    /// exists. `vesta import` sets it when it imports one.
+    /// Lets accounts log in that have verifiers for only some SCRAM mechanisms. Anyone can then find out that such an
+    /// account exists. `vesta import` sets it when it imports one.
     pub partial_verifiers: bool,
     /// The minimum length of a new password, in characters.
     pub password_length_min: usize,
@@ -42,14 +44,15 @@ pub struct Authentication {
     pub sasl2: bool,
     /// How long an unused FAST token (XEP-0484) is valid. `"0s"` disables FAST.
     pub token_lifetime: Period,
-    /// How long FAST tokens last after a login through LDAP, OIDC, a JWT, Kerberos or a certificate. The provider must then confirm the user again.
+    /// How long FAST tokens last after a login through LDAP, OIDC, a JWT, Kerberos or a certificate. The provider must
+    /// then confirm the user again.
     pub external_token_lifetime: Period,
     /// PEM file with the CAs of client certificates, for the provider `certificate`. Connection managers read it.
     pub client_ca_file: Option<PathBuf>,
     /// The oldest TLS version for clients: `"1.2"` or `"1.3"`.
     pub tls_version_min: TlsVersion,
-    /// Allows only logins that are bound to the TLS connection: SCRAM-PLUS, certificates and their FAST tokens. Browsers cannot do that.
-    /// Without this key, channel binding is offered only with TLS 1.3.
+    /// Allows only logins that are bound to the TLS connection: SCRAM-PLUS, certificates and their FAST tokens.
+    /// Browsers cannot do that. Without this key, channel binding is offered only with TLS 1.3.
     pub require_channel_binding: bool,
     /// Allows only the post-quantum key exchange X25519MLKEM768.
     pub require_post_quantum: bool,
@@ -69,7 +72,8 @@ pub struct Authentication {
 pub struct Kerberos {
     /// Keytab with the keys of `xmpp/HOSTNAME`. Connection managers read it at each login.
     pub keytab_file: Option<PathBuf>,
-    /// The realms whose users may log in, in their exact letter case. Equal names in these realms share an account. If empty, the keytab's realm.
+    /// The realms whose users may log in, in their exact letter case. Equal names in these realms share an account. If
+    /// empty, the keytab's realm.
     pub realms: Vec<String>,
     /// The host name in the service principal, which is announced to clients (XEP-0233).
     pub hostname: Option<String>,

@@ -9,7 +9,8 @@ use vesta_common::secret::Hidden;
 use super::Settings;
 use super::peers::External;
 
-/// The generated component secret of in-process bridges. It stays the same across reloads, and never leaves the process.
+/// The generated component secret of in-process bridges. It stays the same across reloads, and never leaves the
+/// process.
 static LOCAL_BRIDGE_SECRET: LazyLock<String> = LazyLock::new(vesta_plugins::webhook::new_secret);
 
 /// Whether a bridge uses the generated in-process secret, and so can run only inside `vesta serve`.
@@ -27,7 +28,8 @@ pub(crate) fn build(settings: &Settings) -> Result<Vec<BoxFuture<'static, String
     settings.bridges.build_bridges(None)
 }
 
-/// Declares each bridge without a `server` key as an external component. Adds a loopback listener if components have no listener.
+/// Declares each bridge without a `server` key as an external component. Adds a loopback listener if components have no
+/// listener.
 pub(super) fn declare_local_bridges(Settings { bridges, components, hosts, .. }: &mut Settings) {
     for component in bridges.components().filter(|it| it.server.is_none()) {
         if components.listen.is_empty() {

@@ -14,11 +14,12 @@ use super::{ConfigError, address};
 pub struct Console {
     /// `false` closes both listeners.
     pub enabled: bool,
-    /// Listen address for plain HTTP, from this machine or from a proxy with TLS. An address beyond loopback causes a warning. Default:
-    /// `127.0.0.1:9090` for `vesta serve`, and none in a cluster.
+    /// Listen address for plain HTTP, from this machine or from a proxy with TLS. An address beyond loopback causes a
+    /// warning. Default: `127.0.0.1:9090` for `vesta serve`, and none in a cluster.
     #[serde(deserialize_with = "address::deserialize_optional")]
     pub http: Option<SocketAddr>,
-    /// Listen address for HTTPS, such as `":9443"`. It uses the hosts' certificates unless `certificate` is set. Default: none.
+    /// Listen address for HTTPS, such as `":9443"`. It uses the hosts' certificates unless `certificate` is set.
+    /// Default: none.
     #[serde(deserialize_with = "address::deserialize_optional")]
     pub https: Option<SocketAddr>,
     /// PEM file with a certificate for `https`, followed by its chain. Reloaded when it changes.
@@ -27,15 +28,18 @@ pub struct Console {
     pub key: Option<PathBuf>,
     /// The URL at which people reach the console, without a path. An `http://` URL allows logins without TLS.
     pub public_url: Option<String>,
-    /// Address ranges of proxies that may send `X-Forwarded-For` or a PROXY protocol header here. Default: `clients.trusted_proxies`.
+    /// Address ranges of proxies that may send `X-Forwarded-For` or a PROXY protocol header here. Default:
+    /// `clients.trusted_proxies`.
     pub trusted_proxies: Option<Vec<address::IpRange>>,
     /// If not empty, the console and the REST APIs answer only these address ranges, such as `["10.0.0.0/8"]`.
     pub allowed_networks: Vec<address::IpRange>,
     /// Address ranges that the console and the REST APIs refuse, even within `allowed_networks`.
     pub blocked_networks: Vec<address::IpRange>,
-    /// File with a shared secret for Openfire's REST API, so that scripts can keep theirs. An API token works in its place too.
+    /// File with a shared secret for Openfire's REST API, so that scripts can keep theirs. An API token works in its
+    /// place too.
     pub openfire_secret_file: Option<PathBuf>,
-    /// Enables `/userservice` in Openfire's REST API. It takes the secret and passwords in its URL, which proxies may log.
+    /// Enables `/userservice` in Openfire's REST API. It takes the secret and passwords in its URL, which proxies may
+    /// log.
     pub openfire_userservice: bool,
 }
 

@@ -21,13 +21,15 @@ pub trait Extension: Send + Sync + 'static {
     /// The type that `[extensions.NAME]` deserializes into. A missing table is read as an empty one.
     type Config: DeserializeOwned;
 
-    /// Builds the module of one virtual host. Called again when run-time settings change, so long-lived state belongs in `self`.
+    /// Builds the module of one virtual host. Called again when run-time settings change, so long-lived state belongs
+    /// in `self`.
     fn module(&self, config: Self::Config, host: &Host) -> Arc<dyn Module>;
 
     /// Declares the module's commands, periodic jobs and personal data, as a built-in module does.
     fn declare(&self, _declarations: &mut Declarations) {}
 
-    /// Adds low-level admin commands, whose handlers take a `vesta_admin` `Call` directly. Prefer [`Extension::declare`].
+    /// Adds low-level admin commands, whose handlers take a `vesta_admin` `Call` directly. Prefer
+    /// [`Extension::declare`].
     fn commands(&self, _commands: &mut Commands) {}
 
     /// Adds metrics to the routers' `/metrics`.
@@ -78,7 +80,8 @@ pub(crate) fn installed_extensions() -> &'static [Box<dyn DynExtension>] {
     INSTALLED_EXTENSIONS.get().map_or(&[], Vec::as_slice)
 }
 
-/// Checks that each table in `[extensions]` names an installed extension, and that each extension's configuration parses.
+/// Checks that each table in `[extensions]` names an installed extension, and that each extension's configuration
+/// parses.
 pub(crate) fn validate_config(settings: &Settings) -> Result<(), ConfigError> {
     if let Some(name) =
         settings.extensions.keys().find(|name| installed_extensions().iter().all(|it| it.name() != *name))

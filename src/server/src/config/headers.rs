@@ -1,5 +1,5 @@
-//! Configured headers for requests to external servers. Their values are secrets, so they never appear in errors, logs or the printed
-//! configuration.
+//! Configured headers for requests to external servers. Their values are secrets, so they never appear in errors, logs
+//! or the printed configuration.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,8 @@ impl Headers {
         for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
             let invalid = || format!("line {number} is not a header in the form name=value");
             let (name, value) = line.split_once(['=', ':']).ok_or_else(invalid)?;
-            // Check the name here: `try_from` would quote it in its error, and in a malformed line the "name" may be part of a secret.
+            // Check the name here: `try_from` would quote it in its error, and in a malformed line the "name" may be
+            // part of a secret.
             name.trim().parse::<AsciiMetadataKey>().map_err(|_| invalid())?;
             entries.insert(name.trim().to_owned(), toml::Value::from(value.trim()));
         }

@@ -67,8 +67,8 @@ impl LiveSettings {
         }
     }
 
-    /// Calls `apply` whenever `read` returns a value that differs from `current`, checking after each reload and every few seconds. If
-    /// `read` or `apply` fails, the old value stays in use. Never returns.
+    /// Calls `apply` whenever `read` returns a value that differs from `current`, checking after each reload and every
+    /// few seconds. If `read` or `apply` fails, the old value stays in use. Never returns.
     pub async fn watch_changes<T: PartialEq, E: Display>(
         self,
         description: &'static str,
@@ -116,7 +116,8 @@ pub fn keys_that_need_a_restart(running: &Settings, reloaded: &Settings) -> Vec<
     fn collect_changed_keys(old: &serde_json::Value, new: &serde_json::Value, path: &str, out: &mut Vec<String>) {
         match old.as_object() {
             _ if old == new || RELOADABLE_KEYS.contains(&path) => {}
-            // The database and Redis URLs are reloadable, but switching to or from SQLite, or Redis on or off, needs a restart.
+            // The database and Redis URLs are reloadable, but switching to or from SQLite, or Redis on or off, needs a
+            // restart.
             _ if ["storage.url", "redis.url"].contains(&path)
                 && [old, new].iter().all(|it| it.as_str().is_some_and(|it| it != "sqlite")) => {}
             Some(fields) => {

@@ -275,7 +275,8 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
         let reason = "it gets the configuration file's secret, so set it in that file too".into();
         return Err(ConfigError::Invalid { key: "smtp.oauth.token_url", reason });
     }
-    // At run time, the other keys can be set one by one before the host. The file's password must not go to a host from there.
+    // At run time, the other keys can be set one by one before the host. The file's password must not go to a host from
+    // there.
     let is_in_file =
         ["smtp.from", "smtp.username", "smtp.password", "smtp.password_file"].map(|key| settings.explicit.sets(key));
     if settings.smtp.host.is_some() || is_in_file.contains(&true) {

@@ -1,7 +1,8 @@
-//! The server's configuration: one TOML file in which every key has a default, documentation and an environment override.
+//! The server's configuration: one TOML file in which every key has a default, documentation and an environment
+//! override.
 //!
-//! The types are the single source of truth. Their doc comments become the generated default file ([`mod@document`]), and their fields are
-//! the list of known keys ([`mod@load`]).
+//! The types are the single source of truth. Their doc comments become the generated default file ([`mod@document`]),
+//! and their fields are the list of known keys ([`mod@load`]).
 
 pub mod account_pages;
 pub mod address;

@@ -1,5 +1,6 @@
-//! Rewrites values that are unambiguous but not of the type that their key expects, before they are deserialized. The schema drives
-//! it, so new keys need no code here. A value that can't be rewritten stays as it is, and deserialization reports it.
+//! Rewrites values that are unambiguous but not of the type that their key expects, before they are deserialized. The
+//! schema drives it, so new keys need no code here. A value that can't be rewritten stays as it is, and deserialization
+//! reports it.
 
 use toml::Value;
 
@@ -21,7 +22,8 @@ pub(super) fn normalize(table: &mut toml::Table, node: SchemaNode) {
     }
 }
 
-/// Turns Helm's whole floats into integers where there is no schema, as in an extension's table. A float field accepts both.
+/// Turns Helm's whole floats into integers where there is no schema, as in an extension's table. A float field accepts
+/// both.
 fn restore_integers(value: &mut Value) {
     match value {
         Value::Table(table) => table.iter_mut().for_each(|(_, value)| restore_integers(value)),

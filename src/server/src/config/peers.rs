@@ -18,8 +18,8 @@ use super::{ConfigError, Settings};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Federation {
-    /// Listen addresses for STARTTLS, usually `[":5269"]`. Federation is off unless this or `direct_tls` is set. Routers need to see
-    /// the key too.
+    /// Listen addresses for STARTTLS, usually `[":5269"]`. Federation is off unless this or `direct_tls` is set.
+    /// Routers need to see the key too.
     #[serde(deserialize_with = "address::deserialize_list")]
     pub starttls: Vec<SocketAddr>,
     /// Listen addresses for direct TLS (XEP-0368), usually `[":5270"]`.
@@ -31,7 +31,8 @@ pub struct Federation {
     pub allow: Vec<String>,
     /// Domains that are never reachable, with their subdomains.
     pub deny: Vec<String>,
-    /// Accepts servers without a valid certificate if they pass dialback (XEP-0220). Whoever controls DNS can then impersonate them.
+    /// Accepts servers without a valid certificate if they pass dialback (XEP-0220). Whoever controls DNS can then
+    /// impersonate them.
     pub dialback: bool,
     /// Domains that may use dialback although `dialback` is `false`, with their subdomains.
     pub dialback_domains: Vec<String>,
@@ -39,11 +40,14 @@ pub struct Federation {
     pub certificate_domains: Vec<String>,
     /// PEM files with CAs to trust, in addition to the system's.
     pub ca: Vec<PathBuf>,
-    /// Replaces DNS for domains and their subdomains: `{ "example.net" = "10.0.0.7:5269", "example.org" = "tls://gateway:5270" }`.
+    /// Replaces DNS for domains and their subdomains: `{ "example.net" = "10.0.0.7:5269", "example.org" =
+    /// "tls://gateway:5270" }`.
     pub routes: BTreeMap<String, String>,
-    /// Loopback and private address ranges that DNS may lead to, such as `["10.0.0.0/8"]`. A route may always lead to them.
+    /// Loopback and private address ranges that DNS may lead to, such as `["10.0.0.0/8"]`. A route may always lead to
+    /// them.
     pub private_ranges: Vec<IpRange>,
-    /// Largest stanza from a server or a component. A larger one is skipped and gets `policy-violation`. Advertised with XEP-0478.
+    /// Largest stanza from a server or a component. A larger one is skipped and gets `policy-violation`. Advertised
+    /// with XEP-0478.
     pub stanza: Size,
     /// Stanzas per second and stream, with a burst of twice as many. Beyond that, the stream is read more slowly.
     pub stanzas_per_second: f64,
@@ -51,11 +55,11 @@ pub struct Federation {
     pub bytes_per_second: Size,
     /// How long a message waits for an unreachable server before its sender gets `remote-server-timeout`.
     pub queue_timeout: Period,
-    /// Most messages that wait for one server or component. One sender can have half of them. Further ones are refused with
-    /// `resource-constraint`.
+    /// Most messages that wait for one server or component. One sender can have half of them. Further ones are refused
+    /// with `resource-constraint`.
     pub queue_messages: u64,
-    /// Largest total size of the messages that wait for one server or component. One sender can use half of it. Further messages
-    /// are refused with `resource-constraint`.
+    /// Largest total size of the messages that wait for one server or component. One sender can use half of it. Further
+    /// messages are refused with `resource-constraint`.
     pub queue_size: Size,
     /// Time without a stanza after which a stream is closed.
     pub idle_timeout: Period,

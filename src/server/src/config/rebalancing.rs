@@ -10,12 +10,13 @@ use super::quantity::Period;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Rebalancing {
-    /// Lets a connection manager with more sessions than the others ask resumable clients to reconnect. It needs a load balancer that
-    /// spreads connections without affinity. `vesta serve` ignores it.
+    /// Lets a connection manager with more sessions than the others ask resumable clients to reconnect. It needs a load
+    /// balancer that spreads connections without affinity. `vesta serve` ignores it.
     pub enabled: bool,
     /// How far a connection manager's sessions may exceed the mean, in percent.
     pub tolerance_percent: u32,
-    /// The most clients that one connection manager asks to reconnect per second. It also keeps to about 1% of its sessions per second.
+    /// The most clients that one connection manager asks to reconnect per second. It also keeps to about 1% of its
+    /// sessions per second.
     pub sessions_per_second: u32,
     /// How long the cluster must have been healthy and unchanged before clients are moved. At least 4 s is used.
     pub delay: Period,

@@ -1,6 +1,7 @@
 //! The configuration that a server records in its data directory, for the commands that work on that directory.
 //!
-//! A record holds only the keys that the file and the environment set, so that run-time settings apply to the others as in the server.
+//! A record holds only the keys that the file and the environment set, so that run-time settings apply to the others as
+//! in the server.
 
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
@@ -66,7 +67,8 @@ impl Location {
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Record {
     pub(crate) data: PathBuf,
-    /// Tells the directory from a copy at the same path, such as on another machine. Text, because TOML's integers are signed.
+    /// Tells the directory from a copy at the same path, such as on another machine. Text, because TOML's integers are
+    /// signed.
     inode: String,
     configuration: Table,
     /// The file that the record was read from.

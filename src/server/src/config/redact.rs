@@ -1,4 +1,5 @@
-//! Replaces the secrets that no command needs, before a configuration is recorded. The result is still a valid configuration.
+//! Replaces the secrets that no command needs, before a configuration is recorded. The result is still a valid
+//! configuration.
 
 use toml::{Table, Value};
 use url::Url;

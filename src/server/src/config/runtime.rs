@@ -1,4 +1,5 @@
-//! Merges the configuration file with the hosts and settings that administrators store at run time. The file takes precedence.
+//! Merges the configuration file with the hosts and settings that administrators store at run time. The file takes
+//! precedence.
 
 use std::sync::LazyLock;
 
@@ -41,7 +42,8 @@ pub(super) const OPTIONAL_GLOBAL_KEYS: [&str; 12] = [
     "smtp.username",
     "web.public_url",
 ];
-/// Only the configuration file may set a key that contains one of these substrings. Such keys hold secrets, or stored data depends on them.
+/// Only the configuration file may set a key that contains one of these substrings. Such keys hold secrets, or stored
+/// data depends on them.
 const FILE_ONLY_KEY_PARTS: [&str; 4] = ["secret", "_file", "subdomain", "shared_state"];
 
 /// Whether a domain can have its own value of a key.
@@ -74,7 +76,8 @@ pub(super) fn root_schema() -> SchemaNode<'static> {
     SchemaNode { root: &CONFIG_SCHEMA, schema: &CONFIG_SCHEMA }
 }
 
-/// The keys that the file and the environment set explicitly. Ignored by `PartialEq` and hidden by `Debug`, as they may hold secrets.
+/// The keys that the file and the environment set explicitly. Ignored by `PartialEq` and hidden by `Debug`, as they may
+/// hold secrets.
 #[derive(Clone, Default)]
 pub struct ExplicitKeys(pub(super) Table);
 
@@ -126,8 +129,8 @@ pub(super) fn set_if_missing(table: &mut Table, key: &str, value: &str) {
     }
 }
 
-/// Adds a plug-in, webhook or rule from the run-time settings to its list in `[plugins]`, unless the configuration file has an entry of
-/// that name.
+/// Adds a plug-in, webhook or rule from the run-time settings to its list in `[plugins]`, unless the configuration file
+/// has an entry of that name.
 fn append_plugin(table: &mut Table, entry: &Entry) -> Result<(), String> {
     let value: Value = serde_json::from_str(&entry.value).map_err(|error| format!("{}: {error}", entry.scope))?;
     if let Value::Table(plugins) = table.entry("plugins").or_insert(Value::Table(Table::new()))
@@ -144,8 +147,8 @@ pub(super) fn host_table<'a>(file: &'a Settings, domain: &str) -> Option<&'a Tab
     file.explicit.0.get("hosts")?.get(file.hosts.iter().position(|host| host.domain == domain)?)?.as_table()
 }
 
-/// Merges the file with the stored run-time settings in `entries`. Entries with unknown keys are ignored, because a newer node may
-/// have written them.
+/// Merges the file with the stored run-time settings in `entries`. Entries with unknown keys are ignored, because a
+/// newer node may have written them.
 ///
 /// # Errors
 /// The result is invalid.
@@ -184,7 +187,8 @@ pub fn effective_settings(file: &Settings, entries: &[Entry]) -> Result<Settings
     Ok(validate(Settings { explicit: file.explicit.clone(), ..settings })?)
 }
 
-/// Lists the run-time settings of one domain, or the global ones. `effective` is the [`effective_settings`] of `file` and `entries`.
+/// Lists the run-time settings of one domain, or the global ones. `effective` is the [`effective_settings`] of `file`
+/// and `entries`.
 ///
 /// # Errors
 /// The domain's modules are misconfigured.

@@ -31,7 +31,8 @@ pub fn storage_credentials(settings: &Settings) -> Result<Credentials, ConfigErr
     })
 }
 
-/// The file with the key of the stored secrets. Routers get it with their certificates, because they share no data directory.
+/// The file with the key of the stored secrets. Routers get it with their certificates, because they share no data
+/// directory.
 pub(crate) fn key_file(Settings { storage, cluster, .. }: &Settings, data: &Path) -> PathBuf {
     match (&storage.secrets_key_file, &cluster.key) {
         (Some(path), _) => path.clone(),

@@ -20,10 +20,11 @@ use super::web::{Acme, Files, Web};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Settings {
-    /// This node's name, unique among the nodes of its role. Default: the node name in `cluster.certificate` if it has one,
-    /// otherwise the host name.
+    /// This node's name, unique among the nodes of its role. Default: the node name in `cluster.certificate` if it has
+    /// one, otherwise the host name.
     pub name: Option<String>,
-    /// Worker threads. 0 means one per available core. If several nodes share a machine, give them one thread per core in total.
+    /// Worker threads. 0 means one per available core. If several nodes share a machine, give them one thread per core
+    /// in total.
     pub threads: u16,
     /// The virtual hosts. Clients that send no SNI get the first host's certificate.
     pub hosts: Vec<Host>,
@@ -124,7 +125,8 @@ impl Default for Settings {
 pub struct Host {
     /// The domain in the users' addresses.
     pub domain: String,
-    /// PEM file with the domain's certificate, followed by its chain. Reloaded when it changes. Default: a certificate from a local CA.
+    /// PEM file with the domain's certificate, followed by its chain. Reloaded when it changes. Default: a certificate
+    /// from a local CA.
     pub certificate: Option<PathBuf>,
     /// PEM file with the certificate's private key.
     pub key: Option<PathBuf>,
@@ -146,41 +148,43 @@ impl Default for Host {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Storage {
-    /// `sqlite` uses the file `vesta.db` in the data directory, and works only with `vesta serve`. A cluster needs PostgreSQL:
-    /// `postgres://user:password@host:5432/database?sslmode=verify-full`. Of several hosts, as in `db1:5432,db2:5432`, Vesta uses
-    /// the one that accepts writes.
+    /// `sqlite` uses the file `vesta.db` in the data directory, and works only with `vesta serve`. A cluster needs
+    /// PostgreSQL: `postgres://user:password@host:5432/database?sslmode=verify-full`. Of several hosts, as in
+    /// `db1:5432,db2:5432`, Vesta uses the one that accepts writes.
     pub url: String,
     /// File that contains the URL, instead of `url`. Reloaded when it changes.
     pub url_file: Option<PathBuf>,
     /// File that contains the PostgreSQL password, which replaces any password in the URL. Reloaded when it changes.
     pub password_file: Option<PathBuf>,
-    /// File with the key that encrypts the secrets in the database: at least 32 random characters, the same on every router. The default
-    /// is `secrets.key`, in a cluster beside `cluster.key`, and otherwise in the data directory.
+    /// File with the key that encrypts the secrets in the database: at least 32 random characters, the same on every
+    /// router. The default is `secrets.key`, in a cluster beside `cluster.key`, and otherwise in the data directory.
     pub secrets_key_file: Option<PathBuf>,
-    /// PostgreSQL URL of one or more standbys, which then serve archive searches, analytics and exports. The primary takes over while they
-    /// lag or are down. `password_file` applies here too.
+    /// PostgreSQL URL of one or more standbys, which then serve archive searches, analytics and exports. The primary
+    /// takes over while they lag or are down. `password_file` applies here too.
     pub replica_url: Option<String>,
     /// File that contains the standbys' URL, instead of `replica_url`. Reloaded when it changes.
     pub replica_url_file: Option<PathBuf>,
     /// PostgreSQL connections per router for reads. Writes use two more.
     pub pool_size: u32,
-    /// Connections per router to each Citus worker for reads. Writes use one more. With 0, routers connect only to the coordinator.
+    /// Connections per router to each Citus worker for reads. Writes use one more. With 0, routers connect only to the
+    /// coordinator.
     pub worker_pool_size: u32,
-    /// Set `transaction` behind a connection pooler in transaction mode, such as PgBouncer. `session` is faster, and needs a direct
-    /// connection or a pooler in session mode.
+    /// Set `transaction` behind a connection pooler in transaction mode, such as PgBouncer. `session` is faster, and
+    /// needs a direct connection or a pooler in session mode.
     pub pool_mode: PoolMode,
     /// Timeout for one attempt to get a PostgreSQL connection.
     pub connect_timeout: Period,
-    /// How long operations are retried while PostgreSQL is unavailable. After that, they fail until the database is back.
+    /// How long operations are retried while PostgreSQL is unavailable. After that, they fail until the database is
+    /// back.
     pub retry_timeout: Period,
-    /// Keeps a full-text index of archived messages, for the console's search and XEP-0431. It costs disk space and time for each
-    /// message. `vesta ctl archive reindex` adds older messages.
+    /// Keeps a full-text index of archived messages, for the console's search and XEP-0431. It costs disk space and
+    /// time for each message. `vesta ctl archive reindex` adds older messages.
     pub search_index: bool,
-    /// Deletes expired messages from PostgreSQL immediately, row by row. By default they are hidden immediately, and dropped with their
-    /// partition up to a twelfth of the retention later, which costs far less.
+    /// Deletes expired messages from PostgreSQL immediately, row by row. By default they are hidden immediately, and
+    /// dropped with their partition up to a twelfth of the retention later, which costs far less.
     pub exact_retention: bool,
-    /// Memory per router for the rosters and last published items of offline accounts, which their contacts' logins read. An account with
-    /// 50 contacts takes about 16 KiB.
+    /// Memory per router for the rosters and last published items of offline accounts, which their contacts' logins
+    /// read. An account with 50 contacts takes about 16 KiB.
     pub cache_size: Size,
 }
 
@@ -228,9 +232,9 @@ impl From<PoolMode> for vesta_storage::PoolMode {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Redis {
-    /// Redis 5 or later: `redis://user:password@host:6379/0`, or `rediss://…` for TLS. For Redis Cluster, list one or more nodes:
-    /// `redis://a:6379,b:6379`. For Sentinel: `redis+sentinel://a:26379,b:26379/MASTER`. Without Redis, and while it is unavailable,
-    /// each connection manager counts on its own.
+    /// Redis 5 or later: `redis://user:password@host:6379/0`, or `rediss://…` for TLS. For Redis Cluster, list one or
+    /// more nodes: `redis://a:6379,b:6379`. For Sentinel: `redis+sentinel://a:26379,b:26379/MASTER`. Without Redis, and
+    /// while it is unavailable, each connection manager counts on its own.
     pub url: Option<String>,
     /// File that contains the URL, instead of `url`. Reloaded when it changes.
     pub url_file: Option<PathBuf>,
@@ -249,8 +253,8 @@ pub struct Clients {
     #[serde(deserialize_with = "address::deserialize_list")]
     pub direct_tls: Vec<SocketAddr>,
     /// Address ranges of load balancers that may send a PROXY protocol header (version 1 or 2), such as
-    /// `["10.0.0.0/24"]`. Limits and bans then apply to the client address in the header. Every host in these ranges can claim any address.
-    /// It also applies to each other listener that has no `trusted_proxies` of its own.
+    /// `["10.0.0.0/24"]`. Limits and bans then apply to the client address in the header. Every host in these ranges
+    /// can claim any address. It also applies to each other listener that has no `trusted_proxies` of its own.
     pub trusted_proxies: Vec<IpRange>,
     /// Requires TLS before login. `false` is for development, and allows SCRAM but never PLAIN over plaintext.
     pub require_tls: bool,
@@ -258,28 +262,29 @@ pub struct Clients {
     pub certificate_reload_interval: Period,
     /// Idle time after which the server sends whitespace, to detect a dead connection.
     pub keepalive_interval: Period,
-    /// How long a client with stream management may stay silent after an ack request before its connection counts as lost. 0 disables this.
+    /// How long a client with stream management may stay silent after an ack request before its connection counts as
+    /// lost. 0 disables this.
     pub ack_timeout: Period,
     /// How long sent data may remain unacknowledged by TCP before the connection is closed.
     pub tcp_user_timeout: Period,
     /// Idle time after which a client is disconnected. Advertised with XEP-0478.
     pub idle_timeout: Option<Period>,
-    /// How long a disconnected client can resume its session (XEP-0198), at any connection manager. Until then it stays online for
-    /// its contacts, and its stanzas are queued in memory. `"0s"` disables resumption.
+    /// How long a disconnected client can resume its session (XEP-0198), at any connection manager. Until then it stays
+    /// online for its contacts, and its stanzas are queued in memory. `"0s"` disables resumption.
     pub resume_timeout: Period,
     /// How long a disconnected client with push notifications can resume its session. It stays in its rooms until then.
     /// Routers read this key.
     pub push_resume_timeout: Period,
     /// The `host:port` at which clients are told to resume. Default: none, so they reconnect as usual.
     pub resume_location: Option<String>,
-    /// How long a connection manager may be without a link to a shard's leader before it asks that shard's clients to reconnect
-    /// elsewhere. It should be longer than a failover, which takes a few seconds.
+    /// How long a connection manager may be without a link to a shard's leader before it asks that shard's clients to
+    /// reconnect elsewhere. It should be longer than a failover, which takes a few seconds.
     pub leader_timeout: Period,
-    /// Time from SIGTERM until a connection manager exits. It asks its clients to reconnect in batches during this time. The stop
-    /// timeout of systemd or Kubernetes must be longer. `vesta serve` does not drain.
+    /// Time from SIGTERM until a connection manager exits. It asks its clients to reconnect in batches during this
+    /// time. The stop timeout of systemd or Kubernetes must be longer. `vesta serve` does not drain.
     pub drain_timeout: Period,
-    /// How long a draining connection manager still accepts connections, so that the load balancer has time to notice `/readyz`.
-    /// At most half of `drain_timeout` is used.
+    /// How long a draining connection manager still accepts connections, so that the load balancer has time to notice
+    /// `/readyz`. At most half of `drain_timeout` is used.
     pub drain_delay: Period,
 }
 
@@ -310,51 +315,55 @@ impl Default for Clients {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {
-    /// Address ranges to which no per-address limit or ban applies, such as an office's NAT gateway: `["192.0.2.0/24"]`.
+    /// Address ranges to which no per-address limit or ban applies, such as an office's NAT gateway:
+    /// `["192.0.2.0/24"]`.
     pub exempt: Vec<IpRange>,
-    /// Largest stanza before login. A larger one closes the stream with `policy-violation`. The providers `oidc` and `jwt` raise the default to
-    /// 32 KiB, and a Kerberos keytab to 72 KiB.
+    /// Largest stanza before login. A larger one closes the stream with `policy-violation`. The providers `oidc` and
+    /// `jwt` raise the default to 32 KiB, and a Kerberos keytab to 72 KiB.
     pub stanza_before_login: Size,
     /// Largest stanza after login. A larger one closes the stream with `policy-violation`. Advertised with XEP-0478.
     pub stanza: Size,
-    /// Time allowed from connecting to binding a resource. Time spent waiting for the server does not count. A client that has asked for
-    /// the registration form gets 15 minutes more.
+    /// Time allowed from connecting to binding a resource. Time spent waiting for the server does not count. A client
+    /// that has asked for the registration form gets 15 minutes more.
     pub login_timeout: Period,
-    /// Time allowed for each half of a TLS handshake, and for a PROXY protocol header. Some clients ask their user about the
-    /// certificate during this time.
+    /// Time allowed for each half of a TLS handshake, and for a PROXY protocol header. Some clients ask their user
+    /// about the certificate during this time.
     pub handshake_timeout: Period,
     /// Logins that one connection manager processes at a time. Further logins queue, and resumptions go first.
     pub concurrent_logins: usize,
-    /// The most work that logins may have in flight at the routers, in stanzas per thread of a connection manager. Below this ceiling, the
-    /// manager adapts its login window to the latency of the routers and the database. Further logins queue.
+    /// The most work that logins may have in flight at the routers, in stanzas per thread of a connection manager.
+    /// Below this ceiling, the manager adapts its login window to the latency of the routers and the database. Further
+    /// logins queue.
     pub login_stanzas: u32,
     /// Longest wait in the login queue. A client that would wait longer is told immediately to retry later.
     pub login_queue_timeout: Period,
     /// Logins per second at one connection manager, with a burst of ten times as many. Further logins queue.
     pub logins_per_second: f64,
-    /// Memory limit of the process. At 90 %, new clients are told to retry later. 0 means the container's limit, if there is one.
+    /// Memory limit of the process. At 90 %, new clients are told to retry later. 0 means the container's limit, if
+    /// there is one.
     pub memory: Size,
-    /// Most client connections of the process. Further ones are closed. The limit on open files, less a reserve of 256, also applies.
+    /// Most client connections of the process. Further ones are closed. The limit on open files, less a reserve of 256,
+    /// also applies.
     pub connections: usize,
     /// Most connections per address, across all connection managers that share a Redis. Further ones are closed.
     pub connections_per_address: u32,
-    /// New connections per second and address, with a burst of ten times as many. Further ones are closed. Each file transfer
-    /// counts too.
+    /// New connections per second and address, with a burst of ten times as many. Further ones are closed. Each file
+    /// transfer counts too.
     pub connections_per_second: f64,
     /// Stanzas per second and client, with a burst of twice as many. Beyond that, the server reads more slowly.
     pub stanzas_per_second: f64,
     /// Bytes per second and client, with a burst of twice as many. Beyond that, the server reads more slowly.
     pub bytes_per_second: Size,
-    /// Wrong passwords or tokens after which a stream is closed, at least 2 (RFC 6120 §6.4.5). Failures that tested neither, such as an
-    /// unknown mechanism, close it after 16.
+    /// Wrong passwords or tokens after which a stream is closed, at least 2 (RFC 6120 §6.4.5). Failures that tested
+    /// neither, such as an unknown mechanism, close it after 16.
     pub login_attempts: u32,
-    /// Failed logins within ten minutes after which an address is banned. Earlier failures delay its logins by up to 8 s. Accounts
-    /// are never locked.
+    /// Failed logins within ten minutes after which an address is banned. Earlier failures delay its logins by up to 8
+    /// s. Accounts are never locked.
     pub failed_logins: u32,
     /// Duration of such a ban.
     pub ban_duration: Period,
-    /// In-band registrations per hour and address, at each connection manager. Further ones get `resource-constraint`. 0 means no
-    /// limit.
+    /// In-band registrations per hour and address, at each connection manager. Further ones get `resource-constraint`.
+    /// 0 means no limit.
     pub registrations_per_hour: u32,
     /// Applies `registrations_per_hour` to loopback addresses too.
     pub limit_loopback_registrations: bool,
@@ -400,34 +409,35 @@ pub struct Cluster {
     /// Where a router listens for connection managers, other routers and `vesta ctl --address`.
     #[serde(deserialize_with = "address::deserialize_one")]
     pub listen: SocketAddr,
-    /// Where nodes look for routers: `host:port` of some routers, or a DNS name that resolves to all of them. A node learns of the
-    /// others from the first router that it reaches.
+    /// Where nodes look for routers: `host:port` of some routers, or a DNS name that resolves to all of them. A node
+    /// learns of the others from the first router that it reaches.
     pub join: Vec<String>,
-    /// The `host:port` at which other nodes reach this router. It may change at a restart. Default: the node's name and the port of
-    /// `listen`. In Kubernetes, the pod's own DNS name is replaced by its IP address, because DNS answers may be cached.
+    /// The `host:port` at which other nodes reach this router. It may change at a restart. Default: the node's name and
+    /// the port of `listen`. In Kubernetes, the pod's own DNS name is replaced by its IP address, because DNS answers
+    /// may be cached.
     pub address: Option<String>,
     /// This router's availability zone. A shard's replicas are spread over zones.
     pub zone: String,
-    /// What a router that was removed from the cluster does at its next start. `true`: it deletes its Raft data and joins as a new
-    /// member. `false`: it waits and is not ready.
+    /// What a router that was removed from the cluster does at its next start. `true`: it deletes its Raft data and
+    /// joins as a new member. `false`: it waits and is not ready.
     pub rejoin: bool,
-    /// Lets routers without Raft data bootstrap a new cluster on a database that belongs to an earlier one. They do so only after no
-    /// router of that cluster has responded or used the database for 20 s. Stored data is kept, and clients log in again.
-    /// Routers with Raft data take over another cluster's database after the same silence.
+    /// Lets routers without Raft data bootstrap a new cluster on a database that belongs to an earlier one. They do so
+    /// only after no router of that cluster has responded or used the database for 20 s. Stored data is kept, and
+    /// clients log in again. Routers with Raft data take over another cluster's database after the same silence.
     pub auto_recover: bool,
-    /// Number of shards of a new cluster. `vesta ctl cluster reshard` changes that of a running one. `vesta serve` ignores it and uses
-    /// two per core, from 4 to 64.
+    /// Number of shards of a new cluster. `vesta ctl cluster reshard` changes that of a running one. `vesta serve`
+    /// ignores it and uses two per core, from 4 to 64.
     pub shards: u32,
-    /// Reshard the cluster when `shards` has changed on all routers, which ends all sessions. The first value that the cluster sees
-    /// changes nothing. The Helm chart sets this.
+    /// Reshard the cluster when `shards` has changed on all routers, which ends all sessions. The first value that the
+    /// cluster sees changes nothing. The Helm chart sets this.
     pub auto_reshard: bool,
     /// How long a connection manager may be disconnected from a router before it counts as lost.
     pub manager_timeout: Period,
-    /// How long a shard may be without a leader before it restarts from the remaining replicas. It should be longer than a reboot,
-    /// because routers that return later have been replaced in that shard.
+    /// How long a shard may be without a leader before it restarts from the remaining replicas. It should be longer
+    /// than a reboot, because routers that return later have been replaced in that shard.
     pub shard_recovery_timeout: Period,
-    /// How long a router may be unreachable before its shards get new replicas on the others, if at least three remain. The router stays
-    /// a member, and gets shards again when it returns. 0 disables this.
+    /// How long a router may be unreachable before its shards get new replicas on the others, if at least three remain.
+    /// The router stays a member, and gets shards again when it returns. 0 disables this.
     pub router_replacement_timeout: Period,
     /// How long a router that is being removed keeps running after SIGTERM, to hand over its shards.
     pub decommission_timeout: Period,
@@ -468,14 +478,14 @@ impl Default for Cluster {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Kubernetes {
-    /// Name of the routers' StatefulSet. Its replica count becomes the cluster size, and surplus routers hand over their shards before
-    /// they exit. Needs permission to `get` that StatefulSet.
+    /// Name of the routers' StatefulSet. Its replica count becomes the cluster size, and surplus routers hand over
+    /// their shards before they exit. Needs permission to `get` that StatefulSet.
     pub statefulset: Option<String>,
     /// Name of the Kubernetes node that this router runs on. If `cluster.zone` is empty, the node's label
     /// `topology.kubernetes.io/zone` is used. Needs permission to `get` nodes.
     pub node: Option<String>,
-    /// Makes a connection manager publish its connection count as its pod's deletion cost, so that scaling down removes the
-    /// emptiest pod. Needs permission to `patch` pods.
+    /// Makes a connection manager publish its connection count as its pod's deletion cost, so that scaling down removes
+    /// the emptiest pod. Needs permission to `patch` pods.
     pub pod_deletion_cost: bool,
 }
 
@@ -483,30 +493,32 @@ pub struct Kubernetes {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Administration {
-    /// Listen address for `/livez`, `/healthz`, `/readyz` and `/metrics`. Plain HTTP without authentication, so keep it private.
+    /// Listen address for `/livez`, `/healthz`, `/readyz` and `/metrics`. Plain HTTP without authentication, so keep it
+    /// private.
     #[serde(deserialize_with = "address::deserialize_optional")]
     pub http: Option<SocketAddr>,
-    /// Listen address at which `vesta serve` accepts `vesta ctl --address`. Needs `cluster.ca` and a router's `cluster.certificate`
-    /// and `cluster.key`. Routers use `cluster.listen` instead.
+    /// Listen address at which `vesta serve` accepts `vesta ctl --address`. Needs `cluster.ca` and a router's
+    /// `cluster.certificate` and `cluster.key`. Routers use `cluster.listen` instead.
     #[serde(deserialize_with = "address::deserialize_optional")]
     pub grpc: Option<SocketAddr>,
     /// Accounts that administer all domains, over XMPP and in the console. Nobody can register these names, so create
     /// them with `vesta ctl user add`.
     pub admins: Vec<String>,
-    /// An account to create with the role `administrator`, such as `admin` or `admin@example.com`. That happens once per database, and never
-    /// to an existing account.
+    /// An account to create with the role `administrator`, such as `admin` or `admin@example.com`. That happens once
+    /// per database, and never to an existing account.
     pub first_admin: Option<String>,
     /// File with that account's initial password, of at least 8 characters.
     pub first_admin_password_file: Option<PathBuf>,
-    /// How long audit log entries are kept, such as `"400 days"`. At least one day. Default: for ever. It cannot be changed at run time.
+    /// How long audit log entries are kept, such as `"400 days"`. At least one day. Default: for ever. It cannot be
+    /// changed at run time.
     pub audit_retention: Option<Period>,
     /// How long login attempts are kept, with their IP addresses. `"0s"` turns the login history off and deletes it.
     pub login_history_retention: Period,
-    /// File with the random password of `vesta probe`, of at least 20 characters. Routers create an ordinary account for it in the
-    /// first domain, named `vesta-probe-…`.
+    /// File with the random password of `vesta probe`, of at least 20 characters. Routers create an ordinary account
+    /// for it in the first domain, named `vesta-probe-…`.
     pub probe_password_file: Option<PathBuf>,
-    /// The DNS servers that the DNS check asks, such as `["192.0.2.53:53"]`. Set it if this network sees other records than clients do.
-    /// Default: the system's.
+    /// The DNS servers that the DNS check asks, such as `["192.0.2.53:53"]`. Set it if this network sees other records
+    /// than clients do. Default: the system's.
     pub dns_servers: Vec<SocketAddr>,
 }
 
@@ -530,12 +542,13 @@ impl Default for Administration {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Telemetry {
-    /// Log level (`error`, `warn`, `info`, `debug` or `trace`), optionally per module: `info,vesta_router=debug`. Reloaded on SIGHUP.
+    /// Log level (`error`, `warn`, `info`, `debug` or `trace`), optionally per module: `info,vesta_router=debug`.
+    /// Reloaded on SIGHUP.
     pub log: String,
     /// Log format: `human`, or `json` for one object per line.
     pub format: LogFormat,
-    /// OTLP endpoint for traces, metrics and logs, such as `http://127.0.0.1:4317`. With `https://`, the system's CAs are trusted.
-    /// The standard `OTEL_*` variables override this key and those below.
+    /// OTLP endpoint for traces, metrics and logs, such as `http://127.0.0.1:4317`. With `https://`, the system's CAs
+    /// are trusted. The standard `OTEL_*` variables override this key and those below.
     pub otlp: Option<String>,
     /// OTLP protocol: `grpc` or `http/protobuf`. By default `http/protobuf` for port 4318, and otherwise `grpc`.
     pub protocol: Option<OtlpProtocol>,

@@ -12,8 +12,8 @@ pub fn environment() -> impl Iterator<Item = (String, String)> {
     std::env::vars_os().map(move |(name, value)| (text(name), text(value)))
 }
 
-/// Writes the `VESTA_` variables into `table`. `keys` lists the path of every key. If a renamed key is set under both names, the
-/// current name wins.
+/// Writes the `VESTA_` variables into `table`. `keys` lists the path of every key. If a renamed key is set under both
+/// names, the current name wins.
 pub(super) fn apply_environment(
     table: &mut toml::Table,
     keys: &[Vec<String>],

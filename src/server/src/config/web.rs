@@ -15,31 +15,35 @@ use super::{ConfigError, Settings, address};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Web {
-    /// Listen addresses for plain HTTP. Clients may send passwords here, so expose it only to a proxy that terminates TLS. Default:
-    /// `["127.0.0.1:7070"]` for `vesta serve` unless `https` is set, and none in a cluster.
+    /// Listen addresses for plain HTTP. Clients may send passwords here, so expose it only to a proxy that terminates
+    /// TLS. Default: `["127.0.0.1:7070"]` for `vesta serve` unless `https` is set, and none in a cluster.
     #[serde(deserialize_with = "address::deserialize_optional_list")]
     pub http: Option<Vec<SocketAddr>>,
-    /// Listen addresses for HTTPS. Default: `["127.0.0.1:7443"]` for `vesta serve` unless `http` is set, and none in a cluster.
+    /// Listen addresses for HTTPS. Default: `["127.0.0.1:7443"]` for `vesta serve` unless `http` is set, and none in a
+    /// cluster.
     #[serde(deserialize_with = "address::deserialize_optional_list")]
     pub https: Option<Vec<SocketAddr>>,
-    /// The URL at which clients reach this listener, such as `https://chat.example.com`. Links to uploaded files begin with it.
-    /// Default for `vesta serve`: each host's domain with the port of a public `https` address.
+    /// The URL at which clients reach this listener, such as `https://chat.example.com`. Links to uploaded files begin
+    /// with it. Default for `vesta serve`: each host's domain with the port of a public `https` address.
     pub public_url: Option<String>,
-    /// The IP addresses of that URL's host. If set, `host-meta.json` has the form of XEP-0487, whose clients skip SRV records.
+    /// The IP addresses of that URL's host. If set, `host-meta.json` has the form of XEP-0487, whose clients skip SRV
+    /// records.
     pub public_ips: Vec<IpAddr>,
-    /// PEM file with the certificate for the host of `public_url`, if that is not a virtual host. Reloaded when it changes.
+    /// PEM file with the certificate for the host of `public_url`, if that is not a virtual host. Reloaded when it
+    /// changes.
     pub certificate: Option<PathBuf>,
     /// PEM file with the certificate's private key.
     pub key: Option<PathBuf>,
-    /// Origins of other sites whose pages may use WebSocket and BOSH, such as `["https://app.example.net"]`, or `["*"]` for all.
-    /// Pages on a virtual host's domain and on the listener's own host name always may.
+    /// Origins of other sites whose pages may use WebSocket and BOSH, such as `["https://app.example.net"]`, or `["*"]`
+    /// for all. Pages on a virtual host's domain and on the listener's own host name always may.
     pub origins: Vec<String>,
-    /// Address ranges of proxies that may send `X-Forwarded-For` or a PROXY protocol header here. Default: `clients.trusted_proxies`.
+    /// Address ranges of proxies that may send `X-Forwarded-For` or a PROXY protocol header here. Default:
+    /// `clients.trusted_proxies`.
     pub trusted_proxies: Option<Vec<address::IpRange>>,
     /// Serves the chat page at `/chat/`.
     pub chat: bool,
-    /// The directory that `vesta chat-page install` has filled. Default: `/usr/share/vesta/chat` if it exists, otherwise `chat` in
-    /// the data directory.
+    /// The directory that `vesta chat-page install` has filled. Default: `/usr/share/vesta/chat` if it exists,
+    /// otherwise `chat` in the data directory.
     pub chat_directory: Option<PathBuf>,
 }
 
@@ -64,14 +68,15 @@ impl Default for Web {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Files {
-    /// A directory. Default: `files` in the data directory for `vesta serve`. A cluster offers uploads only with `s3_bucket`, or with
-    /// a directory that all connection managers share. Routers need to see the key too.
+    /// A directory. Default: `files` in the data directory for `vesta serve`. A cluster offers uploads only with
+    /// `s3_bucket`, or with a directory that all connection managers share. Routers need to see the key too.
     pub directory: Option<PathBuf>,
     /// The name of an S3 bucket that only this deployment uses.
     pub s3_bucket: Option<String>,
     /// The URL of an S3-compatible server. Default: Amazon's.
     pub s3_endpoint: Option<String>,
-    /// Names the bucket in the host name (`https://BUCKET.s3.example.com`) instead of the path, as some providers require.
+    /// Names the bucket in the host name (`https://BUCKET.s3.example.com`) instead of the path, as some providers
+    /// require.
     pub s3_virtual_hosted: bool,
     /// PEM file with the private CA of the S3 server's certificate.
     pub s3_ca: Option<PathBuf>,
@@ -81,7 +86,8 @@ pub struct Files {
     pub s3_access_key_id: Option<String>,
     /// File that contains the access key's secret.
     pub s3_secret_file: Option<PathBuf>,
-    /// How often one connection manager deletes the bytes of expired files and of removed accounts. Their links stop working at once.
+    /// How often one connection manager deletes the bytes of expired files and of removed accounts. Their links stop
+    /// working at once.
     pub sweep_interval: Period,
 }
 
@@ -106,8 +112,8 @@ impl Default for Files {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Acme {
-    /// Orders and renews a certificate for each virtual host that has none configured, and for the host of `web.public_url`. This
-    /// accepts the ACME server's terms of service.
+    /// Orders and renews a certificate for each virtual host that has none configured, and for the host of
+    /// `web.public_url`. This accepts the ACME server's terms of service.
     pub enabled: bool,
     /// The URL of the ACME directory.
     pub directory: String,

@@ -73,7 +73,8 @@ impl Api {
         self.send(RequestBuilder::from_parts(self.client.clone(), request)).await.map(drop)
     }
 
-    /// Applies a JSON merge patch to an object, if it exists. An outdated `metadata.resourceVersion` in the patch is a conflict.
+    /// Applies a JSON merge patch to an object, if it exists. An outdated `metadata.resourceVersion` in the patch is a
+    /// conflict.
     pub async fn patch(&self, kind: Kind, name: &str, patch: &Value) -> Result<Option<Value>, ApiError> {
         let request = self.object_request(Method::PATCH, kind, Some(name))?;
         self.send(request.header(CONTENT_TYPE, "application/merge-patch+json").body(patch.to_string())).await

@@ -1,7 +1,7 @@
 //! The probe's own account. Routers create it, so that the probe needs no privilege.
 //!
-//! The account's name is derived from its password. So no existing account's password is ever changed, and a new password also works
-//! with a restored database.
+//! The account's name is derived from its password. So no existing account's password is ever changed, and a new
+//! password also works with a restored database.
 
 use std::error::Error;
 use std::io::Write;

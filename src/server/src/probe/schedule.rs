@@ -60,7 +60,8 @@ async fn check(probe: &mut Probe, retry_delay: Duration) -> Result<(), StepError
     }
 }
 
-/// The time until the next check. It doubles while logins are rejected, so that they do not get the probe's address banned.
+/// The time until the next check. It doubles while logins are rejected, so that they do not get the probe's address
+/// banned.
 fn pause(interval: Duration, rejections: u32) -> Duration {
     backoff::delay(interval, BACKOFF_MAX, rejections.saturating_sub(1)).max(interval)
 }

@@ -55,7 +55,8 @@ impl Session {
         }
     }
 
-    /// Overwrites one element of the account's private XML storage. Unlike archived messages, these writes do not accumulate.
+    /// Overwrites one element of the account's private XML storage. Unlike archived messages, these writes do not
+    /// accumulate.
     pub(crate) async fn write_to_storage(&mut self) -> Result<(), String> {
         let text = (0..STORED_RANDOM_NUMBERS).map(|_| random_hex()).collect::<Result<String, String>>()?;
         let query =

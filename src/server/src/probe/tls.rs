@@ -19,7 +19,8 @@ use vesta_xmpp::{Element, StreamError, escape_into, ns};
 
 use super::step::Cause;
 
-/// The files' current and previous contents are trusted, because a server may load a new certificate later than the probe.
+/// The files' current and previous contents are trusted, because a server may load a new certificate later than the
+/// probe.
 const TRUSTED_VERSIONS: usize = 2;
 
 type Certificates = Vec<CertificateDer<'static>>;

@@ -13,7 +13,8 @@ use super::process::{
 
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// The autoscaler's current target for `cpu` or `connections`, from a file that the chart mounts. 0 without an autoscaler.
+/// The autoscaler's current target for `cpu` or `connections`, from a file that the chart mounts. 0 without an
+/// autoscaler.
 pub(crate) fn autoscaler_target(resource: &str) -> f64 {
     let path = std::env::var("AUTOSCALER_TARGETS_DIR").map(|directory| format!("{directory}/autoscaler-{resource}"));
     path.ok().and_then(|path| first_number(&read_file(&path)?)).unwrap_or(0.0)

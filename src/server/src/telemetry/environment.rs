@@ -1,6 +1,8 @@
-//! Combines `[telemetry]` with the `OTEL_*` variables of the OpenTelemetry specification. The variables take precedence.
+//! Combines `[telemetry]` with the `OTEL_*` variables of the OpenTelemetry specification. The variables take
+//! precedence.
 //!
-//! As the specification requires, a variable with an invalid value is ignored with a warning, and an empty one counts as unset.
+//! As the specification requires, a variable with an invalid value is ignored with a warning, and an empty one counts
+//! as unset.
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -115,7 +117,8 @@ impl OtelVariables {
         value
     }
 
-    /// Reads an exporter option from `OTEL_EXPORTER_OTLP_<SIGNAL>_<OPTION>`, or else from `OTEL_EXPORTER_OTLP_<OPTION>`.
+    /// Reads an exporter option from `OTEL_EXPORTER_OTLP_<SIGNAL>_<OPTION>`, or else from
+    /// `OTEL_EXPORTER_OTLP_<OPTION>`.
     fn exporter_option<T>(
         &mut self,
         signal: &str,
@@ -184,7 +187,8 @@ impl OtelVariables {
             self.get(&format!("OTEL_EXPORTER_OTLP_{signal_uppercase}_ENDPOINT"), "an http or https URL", url);
         let general = self.get("OTEL_EXPORTER_OTLP_ENDPOINT", "an http or https URL", url);
         let has_path = per_signal.is_some();
-        // The default protocol is gRPC for an endpoint from `telemetry.otlp`, and HTTP for one from the `OTEL_*` variables.
+        // The default protocol is gRPC for an endpoint from `telemetry.otlp`, and HTTP for one from the `OTEL_*`
+        // variables.
         let (mut url, default_protocol) = match (exporter, per_signal.or(general), configured) {
             (Some(false), ..) | (None, None, None) => return None,
             (_, Some(url), _) => (url, Http),

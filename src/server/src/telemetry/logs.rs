@@ -1,9 +1,10 @@
 //! Writes logs to stderr, one line per event, as human-readable text or as a JSON object.
 //!
-//! Log lines contain addresses, names and error texts that peers control. Whatever these contain, an event must stay on one line and must
-//! not control the terminal (threat T60), so control characters and bidirectional formatting characters are escaped. The human-readable
-//! format escapes the fields of events and spans, where all such text enters, so that the line can still be coloured. JSON encoding would
-//! let some of these characters through, so the finished JSON line is escaped.
+//! Log lines contain addresses, names and error texts that peers control. Whatever these contain, an event must stay on
+//! one line and must not control the terminal (threat T60), so control characters and bidirectional formatting
+//! characters are escaped. The human-readable format escapes the fields of events and spans, where all such text
+//! enters, so that the line can still be coloured. JSON encoding would let some of these characters through, so the
+//! finished JSON line is escaped.
 
 use std::fmt;
 use std::io::{self, Write};
@@ -23,21 +24,23 @@ use crate::config::settings::LogFormat;
 
 /// Library modules that are silent unless `telemetry.log` names them.
 const SILENT_MODULES: [&str; 3] = [
-    // These log an error for each call that meets a Raft group as it stops, which is routine. The router reports a group that has failed.
+    // These log an error for each call that meets a Raft group as it stops, which is routine. The router reports a
+    // group that has failed.
     "openraft::core::heartbeat::worker",
     "openraft::raft::raft_inner",
     // This warns about each connection that an outage breaks. The store reports the outage once.
     "sqlx_core::pool::connection",
 ];
 
-/// Builds the log filter from `telemetry.log`. The filter silences the OTLP exporter's own logs, which would report every failed attempt,
-/// whereas [`super::signal`] reports the problem once.
+/// Builds the log filter from `telemetry.log`. The filter silences the OTLP exporter's own logs, which would report
+/// every failed attempt, whereas [`super::signal`] reports the problem once.
 pub(super) fn parse_filter(directives: &str) -> Result<EnvFilter, ParseError> {
     let mut filter = EnvFilter::builder().parse(directives)?.add_directive("opentelemetry=off".parse()?);
     for module in SILENT_MODULES.into_iter().filter(|module| !directives.contains(module)) {
         filter = filter.add_directive(format!("{module}=off").parse()?);
     }
-    // The Raft log's storage engine logs routine work at the info level. Hide that unless the directives name its crates.
+    // The Raft log's storage engine logs routine work at the info level. Hide that unless the directives name its
+    // crates.
     if filter.max_level_hint().is_none_or(|level| level > LevelFilter::WARN) {
         for library in ["fjall", "lsm_tree", "sfa"].into_iter().filter(|library| !directives.contains(library)) {
             filter = filter.add_directive(format!("{library}=warn").parse()?);
@@ -49,8 +52,8 @@ pub(super) fn parse_filter(directives: &str) -> Result<EnvFilter, ParseError> {
 /// Replaces the directives of a filter that is in use.
 pub(super) type FilterHandle = reload::Handle<EnvFilter, Registry>;
 
-/// A filter for events that pass [`parse_filter`], `is_wanted` and `repeats`. It rejects all spans, so an unexported span
-/// costs one comparison.
+/// A filter for events that pass [`parse_filter`], `is_wanted` and `repeats`. It rejects all spans, so an unexported
+/// span costs one comparison.
 pub(super) fn event_filter(
     directives: &str,
     repeats: RepeatFilter,

@@ -1,10 +1,11 @@
 //! Periodically exports the metrics of `/metrics` as OTLP data points.
 //!
-//! The registry is read through prometheus-client's own data model, so names, labels and values match `/metrics` by construction. Counters
-//! and histograms are cumulative since the exporter started, so the next export makes up for a missed one.
+//! The registry is read through prometheus-client's own data model, so names, labels and values match `/metrics` by
+//! construction. Counters and histograms are cumulative since the exporter started, so the next export makes up for a
+//! missed one.
 //!
-//! A series' first point is its baseline of 0, and its value follows in the next export. If both were sent together, a Collector that is
-//! scraped would keep only the value, and `rate()` would miss the first events.
+//! A series' first point is its baseline of 0, and its value follows in the next export. If both were sent together, a
+//! Collector that is scraped would keep only the value, and `rate()` would miss the first events.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -176,7 +177,8 @@ fn set_to_zero(metric: &mut prometheus::Metric) {
     }
 }
 
-/// Converts a metric with all its label sets. Counters become monotonic sums, and types without an OTLP equivalent become gauges.
+/// Converts a metric with all its label sets. Counters become monotonic sums, and types without an OTLP equivalent
+/// become gauges.
 fn convert_family(family: prometheus::MetricFamily, interval: Interval) -> Metric {
     let temporality = AggregationTemporality::Cumulative.into();
     let kind = family.r#type();
@@ -216,8 +218,8 @@ fn number_point(metric: prometheus::Metric, interval: Interval) -> Option<Number
     })
 }
 
-/// Converts a histogram. Prometheus buckets are cumulative and may end with an unbounded one. OTLP buckets are not cumulative, and the
-/// unbounded one is implied.
+/// Converts a histogram. Prometheus buckets are cumulative and may end with an unbounded one. OTLP buckets are not
+/// cumulative, and the unbounded one is implied.
 fn histogram_point(metric: prometheus::Metric, interval: Interval) -> Option<HistogramDataPoint> {
     let interval = interval.of(&metric);
     let histogram = metric.histogram?;

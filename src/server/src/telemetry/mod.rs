@@ -16,7 +16,8 @@
 //! | `process` | process and runtime metrics |
 //! | `capacity` | CPU, memory and open files against their limits |
 //!
-//! Telemetry blocks the server in only two cases: while an error-level log line is written, and for at most 6 s at exit.
+//! Telemetry blocks the server in only two cases: while an error-level log line is written, and for at most 6 s at
+//! exit.
 
 mod capacity;
 mod environment;
@@ -127,14 +128,15 @@ fn install(settings: &Settings, export: &ExportSettings, roles: Roles) -> Result
     Ok(Telemetry { _stderr_guard: Some(guard), ..telemetry })
 }
 
-/// Prints the warnings about a database URL, such as an ignored parameter, and the progress of migrations, in a command that has no log.
+/// Prints the warnings about a database URL, such as an ignored parameter, and the progress of migrations, in a command
+/// that has no log.
 pub(crate) fn print_database_warnings() {
     let filter = tracing_subscriber::filter::Targets::new()
         .with_target("vesta_storage::connector", tracing::Level::WARN)
         .with_target(MIGRATIONS_TARGET, tracing::Level::INFO);
     let layer = logs::format_layer(crate::config::settings::LogFormat::Human, std::io::stderr, false);
-    // The filter is global, because a per-layer filter drops the event that follows sqlx's check for its slow-statement log.
-    // This fails only if a subscriber is installed, which then gets the warnings.
+    // The filter is global, because a per-layer filter drops the event that follows sqlx's check for its slow-statement
+    // log. This fails only if a subscriber is installed, which then gets the warnings.
     drop(tracing_subscriber::registry().with(layer).with(filter).try_init());
 }
 

@@ -1,7 +1,7 @@
 //! The export pipelines of spans, log records and metrics.
 //!
-//! Spans and log records go through the SDK's batch processors, each with its own thread. Metrics are sent by a task. Log events from
-//! the exporter's own libraries go only to stderr, because otherwise each export would trigger another.
+//! Spans and log records go through the SDK's batch processors, each with its own thread. Metrics are sent by a task.
+//! Log events from the exporter's own libraries go only to stderr, because otherwise each export would trigger another.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -158,7 +158,8 @@ impl OtlpExporters {
     }
 }
 
-/// Builds the OpenTelemetry resource from the node's role and name. `OTEL_RESOURCE_ATTRIBUTES` and `OTEL_SERVICE_NAME` override them.
+/// Builds the OpenTelemetry resource from the node's role and name. `OTEL_RESOURCE_ATTRIBUTES` and `OTEL_SERVICE_NAME`
+/// override them.
 fn build_resource(node: &str, roles: Roles, service_name: Option<String>) -> Resource {
     let service = match roles {
         Roles::All => "vesta",

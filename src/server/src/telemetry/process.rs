@@ -1,7 +1,7 @@
 //! Process metrics: memory, open files, CPU time, age, and the runtime's threads.
 //!
-//! The values are read from Linux's `/proc` at each scrape. They use the standard names of the Prometheus client libraries, so that stock
-//! dashboards show them. If a file is missing, as on other systems, its metrics are omitted.
+//! The values are read from Linux's `/proc` at each scrape. They use the standard names of the Prometheus client
+//! libraries, so that stock dashboards show them. If a file is missing, as on other systems, its metrics are omitted.
 
 use std::fmt;
 use std::fs;
@@ -112,8 +112,8 @@ pub(super) fn open_files_limit(limits: &str) -> Option<u64> {
     rest_of_line_after(limits, "Max open files")?.split_whitespace().next()?.parse().ok()
 }
 
-/// Parses fields 14 (user time), 15 (system time) and 22 (start time) of `/proc/self/stat`; see proc(5). Field 2 is the process name in
-/// parentheses, which may itself contain spaces and parentheses.
+/// Parses fields 14 (user time), 15 (system time) and 22 (start time) of `/proc/self/stat`; see proc(5). Field 2 is the
+/// process name in parentheses, which may itself contain spaces and parentheses.
 pub(super) fn parse_stat(stat: &str) -> Option<ProcStat> {
     let (_, after_name) = stat.rsplit_once(')')?;
     let fields: Vec<&str> = after_name.split_whitespace().collect();
@@ -134,7 +134,8 @@ pub(super) fn rest_of_line_after<'text>(text: &'text str, key: &str) -> Option<&
     text.lines().find_map(|line| line.strip_prefix(key))
 }
 
-/// Clock ticks per second as the kernel reports them to processes (USER_HZ). The value is the same on every architecture that we build for.
+/// Clock ticks per second as the kernel reports them to processes (USER_HZ). The value is the same on every
+/// architecture that we build for.
 const TICKS_PER_SECOND: f64 = 100.0;
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Limits repeated warnings and errors for all log outputs, so that no call site needs a rate limit of its own.
 //!
-//! In each interval a call site logs up to [`LINES_PER_SITE_MAX`] different lines, each of them once and without delay. The other lines
-//! are counted. At the end of the interval, the last of them is logged with the count.
+//! In each interval a call site logs up to [`LINES_PER_SITE_MAX`] different lines, each of them once and without delay.
+//! The other lines are counted. At the end of the interval, the last of them is logged with the count.
 
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -73,7 +73,8 @@ impl RepeatLimiter {
     }
 }
 
-/// The filter of one log output. A global filter that rejects an event would leave the per-layer filters in a stale state.
+/// The filter of one log output. A global filter that rejects an event would leave the per-layer filters in a stale
+/// state.
 pub(super) enum RepeatFilter {
     /// The first output asks the limiter.
     Decide(RepeatLimiter),
@@ -86,7 +87,8 @@ impl Filter<Registry> for RepeatFilter {
         true
     }
 
-    /// `tracing-subscriber` lets `event_enabled` reject an event only after a call to `enabled`, which `Interest::always` skips.
+    /// `tracing-subscriber` lets `event_enabled` reject an event only after a call to `enabled`, which
+    /// `Interest::always` skips.
     fn callsite_enabled(&self, metadata: &'static Metadata<'static>) -> Interest {
         if *metadata.level() > Level::WARN { Interest::always() } else { Interest::sometimes() }
     }

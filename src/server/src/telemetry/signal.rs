@@ -1,4 +1,5 @@
-//! Tracks the export of one OpenTelemetry signal (traces, metrics or logs): its bounded queue, its counters, and receiver outages.
+//! Tracks the export of one OpenTelemetry signal (traces, metrics or logs): its bounded queue, its counters, and
+//! receiver outages.
 
 use std::fmt::Display;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -53,7 +54,8 @@ impl ExportMetrics {
     }
 }
 
-/// The export state of one OpenTelemetry signal: traces, metrics or logs. It logs once when the receiver fails, and once on recovery.
+/// The export state of one OpenTelemetry signal: traces, metrics or logs. It logs once when the receiver fails, and
+/// once on recovery.
 #[derive(Debug)]
 pub(super) struct SignalExportState {
     name: &'static str,

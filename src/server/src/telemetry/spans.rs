@@ -1,4 +1,5 @@
-//! Converts message and login spans to OpenTelemetry SDK spans, and passes them to the processor that also exports `tracing` spans.
+//! Converts message and login spans to OpenTelemetry SDK spans, and passes them to the processor that also exports
+//! `tracing` spans.
 
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};

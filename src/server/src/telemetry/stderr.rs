@@ -1,7 +1,8 @@
 //! Buffers log lines in front of stderr.
 //!
-//! Writes to stderr can block when a disk stalls or a log collector stops reading. A blocked router would lose its leaderships and its
-//! links, so a dedicated thread writes the lines. Only errors are written synchronously, because the process may be about to exit.
+//! Writes to stderr can block when a disk stalls or a log collector stops reading. A blocked router would lose its
+//! leaderships and its links, so a dedicated thread writes the lines. Only errors are written synchronously, because
+//! the process may be about to exit.
 
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,7 +18,8 @@ const QUEUED_LINES_MAX: usize = 8_192;
 
 static IS_QUIET: AtomicBool = AtomicBool::new(false);
 
-/// While this is on, stderr gets only warnings, errors and the progress of migrations. The console and OTLP still get every line.
+/// While this is on, stderr gets only warnings, errors and the progress of migrations. The console and OTLP still get
+/// every line.
 pub(crate) fn set_quiet(is_quiet: bool) {
     IS_QUIET.store(is_quiet, Ordering::Relaxed);
 }

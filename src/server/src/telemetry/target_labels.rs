@@ -1,4 +1,5 @@
-//! The labels that Prometheus adds when it scrapes a pod. Pushed metrics get them too, so that the same alerts and dashboards select both.
+//! The labels that Prometheus adds when it scrapes a pod. Pushed metrics get them too, so that the same alerts and
+//! dashboards select both.
 
 use opentelemetry::Key;
 use opentelemetry_sdk::Resource;

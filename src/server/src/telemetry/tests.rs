@@ -171,7 +171,8 @@ pub(super) fn settings(receiver: &str) -> Settings {
     settings
 }
 
-/// Builds telemetry that writes nothing to stderr, and records a span and some events from the server and its libraries.
+/// Builds telemetry that writes nothing to stderr, and records a span and some events from the server and its
+/// libraries.
 fn telemetry_with_sample_events(receiver: &str, metrics: &ExportMetrics) -> Telemetry {
     let settings = settings(receiver);
     let export = ExportSettings::resolve(&settings.telemetry, []).expect("a valid address");

@@ -70,7 +70,8 @@ impl Connection {
         self.destination.headers.add_to(metadata);
     }
 
-    /// Sends a metrics export request directly, because the SDK's metrics exporter accepts only the SDK's own instruments.
+    /// Sends a metrics export request directly, because the SDK's metrics exporter accepts only the SDK's own
+    /// instruments.
     pub(super) async fn export_metrics(&self, request: ExportMetricsServiceRequest) -> Result<(), HttpError> {
         let Destination { url, gzip, .. } = &self.destination;
         if let Transport::Grpc(channel) = &self.transport {

@@ -8,8 +8,8 @@ use tokio::net::TcpListener;
 use crate::command::common::Failure;
 use crate::config::Settings;
 
-/// Serves until it fails. Listens only if `administration.http` is set explicitly, because a server on this machine may be using the
-/// default port.
+/// Serves until it fails. Listens only if `administration.http` is set explicitly, because a server on this machine may
+/// be using the default port.
 pub(super) async fn serve(settings: &Settings, registry: Arc<Registry>) -> Result<(), Failure> {
     let address = if settings.explicit.sets("administration.http") { settings.administration.http } else { None };
     let Some(address) = address else { return std::future::pending().await };

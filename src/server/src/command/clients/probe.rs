@@ -29,8 +29,8 @@ pub struct ProbeArguments {
     /// The STARTTLS address that clients connect to. Default: port 5222 of the domain.
     #[arg(long, value_name = "HOST:PORT")]
     server: Option<String>,
-    /// File with the password, which is read for each attempt. Without --user, the server's `administration.probe_password_file`
-    /// must have the same content.
+    /// File with the password, which is read for each attempt. Without --user, the server's
+    /// `administration.probe_password_file` must have the same content.
     #[arg(long, value_name = "FILE")]
     password_file: PathBuf,
     /// Write a random password to that file, unless it exists.
@@ -66,8 +66,8 @@ pub struct ProbeArguments {
     /// Make one attempt, and exit with 1 if it fails.
     #[arg(long)]
     once: bool,
-    /// Configuration file, for the table `telemetry` and for `administration.http`, the address of `/metrics`. VESTA_… variables
-    /// override it.
+    /// Configuration file, for the table `telemetry` and for `administration.http`, the address of `/metrics`. VESTA_…
+    /// variables override it.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
 }

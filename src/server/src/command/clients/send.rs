@@ -32,7 +32,8 @@ pub struct SendArguments {
     /// `-` is standard input.
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// Send this file: straight to a device, and otherwise by HTTP upload. `-` reads a tar archive with the file from standard input.
+    /// Send this file: straight to a device, and otherwise by HTTP upload. `-` reads a tar archive with the file from
+    /// standard input.
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
     /// Join the recipient as a room, under this nickname.
@@ -151,8 +152,8 @@ impl SendArguments {
         let mut errors = client.stanzas(|it| it.kind.is_error());
         let kind = if self.nick.is_some() { MessageType::Groupchat } else { MessageType::Chat };
         if let Some(nick) = &self.nick {
-            // Check that the room exists, because joining would create a mistyped one. A room that refuses discovery may still allow a
-            // join.
+            // Check that the room exists, because joining would create a mistyped one. A room that refuses discovery
+            // may still allow a join.
             if matches!(client.info(to.to_bare(), None).await, Err(Error::Refused(it)) if it.condition == Condition::ItemNotFound)
             {
                 return Err(format!("the room {} does not exist", to.to_bare()).into());

@@ -14,8 +14,8 @@ pub struct RunArguments {
     /// Data directory, for the SQLite database, generated certificates and Raft logs.
     #[arg(long, default_value = DEFAULT_DATA_DIRECTORY, value_name = "DIR")]
     pub data: PathBuf,
-    /// Configuration file. Without one, a server uses the defaults, and other commands use the configuration that the server has
-    /// recorded in the data directory. VESTA_… variables override either.
+    /// Configuration file. Without one, a server uses the defaults, and other commands use the configuration that the
+    /// server has recorded in the data directory. VESTA_… variables override either.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
 }

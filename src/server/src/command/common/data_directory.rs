@@ -64,7 +64,8 @@ pub(crate) fn check_recorded_paths(record: &Record, access: FileAccess) -> Resul
     Ok(())
 }
 
-/// Keeps a command on a copied directory from using the original's database, and from writing to the original's file storage.
+/// Keeps a command on a copied directory from using the original's database, and from writing to the original's file
+/// storage.
 fn guard_original(record: &Record, settings: &Settings, access: FileAccess, origin: &str) -> Result<(), Failure> {
     let refuse = |what: &str| {
         let remedy = "name this directory's configuration with --config";

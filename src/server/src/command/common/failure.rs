@@ -68,7 +68,8 @@ impl From<vesta_admin::Error> for Failure {
 }
 
 impl Failure {
-    /// Prints the failure to standard error as one line. A parser's multi-line report on the operator's own input keeps its layout.
+    /// Prints the failure to standard error as one line. A parser's multi-line report on the operator's own input keeps
+    /// its layout.
     pub(crate) fn print(&self) {
         let has_layout = match self {
             Failure::Config(_) | Failure::Compose(ComposeError::Config(_)) => true,

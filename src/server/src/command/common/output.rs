@@ -1,5 +1,5 @@
-//! Prints all command output. Each function escapes the characters that could forge a row or control a terminal (T60), so callers pass
-//! users' text unescaped. Line breaks and tabs between values come only from this file.
+//! Prints all command output. Each function escapes the characters that could forge a row or control a terminal (T60),
+//! so callers pass users' text unescaped. Line breaks and tabs between values come only from this file.
 
 use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal, Write};
@@ -70,7 +70,8 @@ pub fn print_json(value: &serde_json::Value) {
     print_text(format_args!("{value:#}\n"));
 }
 
-/// Prints a document, keeping its line breaks and tabs. Its format must escape those characters in users' text, as JSON and TOML do.
+/// Prints a document, keeping its line breaks and tabs. Its format must escape those characters in users' text, as JSON
+/// and TOML do.
 pub fn print_text(text: impl Display) {
     write_stdout(&escape_document(&text.to_string()));
 }

@@ -1,6 +1,7 @@
 //! Temporary directories for data that comes from or goes to a stream.
 //!
-//! A container has no shell to clean up with. A spool is therefore also removed at a signal, and a killed command's by the next command.
+//! A container has no shell to clean up with. A spool is therefore also removed at a signal, and a killed command's by
+//! the next command.
 
 use std::fs::{File, Permissions};
 use std::io;
@@ -53,7 +54,8 @@ impl Spool {
         let directory =
             tempfile::Builder::new().prefix(SPOOL_PREFIX).permissions(private).tempdir_in(parent.canonicalize()?)?;
         directories.push(directory.path().into());
-        // The file gets its name only when it is locked. On a file system without locks, the spool never counts as abandoned.
+        // The file gets its name only when it is locked. On a file system without locks, the spool never counts as
+        // abandoned.
         let lock = tempfile::NamedTempFile::new_in(&directory)?;
         let is_locked = lock.as_file().try_lock().is_ok();
         let lock = if is_locked { lock.persist(directory.path().join(LOCK_FILE))? } else { lock.into_file() };

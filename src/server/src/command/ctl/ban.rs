@@ -1,5 +1,5 @@
-//! `vesta ctl ban …`: manages the IP addresses that all listeners refuse. It writes to the shared Redis if one is configured, and otherwise
-//! sends the command to the server.
+//! `vesta ctl ban …`: manages the IP addresses that all listeners refuse. It writes to the shared Redis if one is
+//! configured, and otherwise sends the command to the server.
 
 use std::net::IpAddr;
 use std::path::PathBuf;

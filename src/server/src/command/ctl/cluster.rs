@@ -30,7 +30,8 @@ pub enum Action {
         #[arg(long)]
         json: bool,
     },
-    /// Move a router's shards to the others and remove it, after which it exits. Also removes a permanently lost router.
+    /// Move a router's shards to the others and remove it, after which it exits. Also removes a permanently lost
+    /// router.
     Decommission {
         /// The router's name.
         router: String,
@@ -51,8 +52,8 @@ pub enum Action {
         #[command(flatten)]
         wait: WaitOptions,
     },
-    /// Bootstrap the cluster again after permanent loss of quorum. Shows what will be lost and asks for confirmation. Run it on a
-    /// router's machine while all routers are stopped.
+    /// Bootstrap the cluster again after permanent loss of quorum. Shows what will be lost and asks for confirmation.
+    /// Run it on a router's machine while all routers are stopped.
     Recover {
         /// The router's configuration file. Default: the configuration recorded in the data directory.
         #[arg(long, value_name = "FILE")]

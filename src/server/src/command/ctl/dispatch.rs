@@ -75,7 +75,8 @@ pub(crate) fn run(matches: &ArgMatches) -> Result<(), Failure> {
     let invocation = registry::parse_invocation(matches, options.json)?;
     confirmation::confirm(matches)?;
     build_runtime(1)?.block_on(async {
-        // A generated subcommand has only an invocation. A hand-written one has an invocation if it prints the registry's result.
+        // A generated subcommand has only an invocation. A hand-written one has an invocation if it prints the
+        // registry's result.
         match (&CtlCommand::from_arg_matches(matches), invocation) {
             (Ok(Cluster(cluster::Action::Recover { config })), _) => {
                 recover::run(config.as_deref(), &options.data, options.yes).await

@@ -1,7 +1,7 @@
 //! Generates `vesta ctl` subcommands from the registry of administration commands.
 //!
-//! Some commands have a hand-written subcommand from an earlier release. It keeps its arguments and output, and prints the
-//! registry's result only with `--json` or with an option that it lacked.
+//! Some commands have a hand-written subcommand from an earlier release. It keeps its arguments and output, and prints
+//! the registry's result only with `--json` or with an option that it lacked.
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches};
@@ -103,7 +103,8 @@ pub(super) struct CommandInvocation {
     pub(super) is_json: bool,
 }
 
-/// Parses the command line into a call of a registry command. `None` if a hand-written subcommand prints its own output.
+/// Parses the command line into a call of a registry command. `None` if a hand-written subcommand prints its own
+/// output.
 pub(super) fn parse_invocation(ctl: &ArgMatches, is_json: bool) -> Result<Option<CommandInvocation>, Failure> {
     let Some((subject, matches)) = ctl.subcommand() else { return Ok(None) };
     let (verb, matches) = matches.subcommand().unwrap_or(("", matches));
@@ -144,7 +145,8 @@ impl CommandInvocation {
         let wants_all = !input.contains_key("limit");
         let limit =
             if wants_all { command.input("limit").map(|field| (field.name.clone(), Value::from(1000))) } else { None };
-        // Audited reads get large pages, because each page is an audit entry. For other lists, an older server may not know `limit`.
+        // Audited reads get large pages, because each page is an audit entry. For other lists, an older server may not
+        // know `limit`.
         if command.effect == vesta_admin::registry::Effect::AuditedRead {
             input.extend(limit.clone());
         }

@@ -92,7 +92,8 @@ pub(super) fn parse_address(text: &str) -> Result<BareJid, Failure> {
     BareJid::parse(text).map_err(|error| Failure::Usage(format!("{text:?} is not an address: {error}")))
 }
 
-/// Awaits an answer, and prints a notice if it is slow. A router may be waiting for a shard's leader or for the database.
+/// Awaits an answer, and prints a notice if it is slow. A router may be waiting for a shard's leader or for the
+/// database.
 pub(super) async fn with_wait_notice<T>(mut answer: impl Future<Output = T> + Unpin) -> T {
     /// The delay before the notice is printed.
     const NOTICE_DELAY: Duration = Duration::from_secs(1);

@@ -11,7 +11,8 @@ use vesta_wire::grpc::AdministrationClient;
 use super::request::{call_command, call_with_notices, format_setting, list_all_pages, parse_address, print_rows};
 use crate::command::common::{Failure, output, parse_account};
 
-/// The defaults of the settings that release 0.1.1 lacks. Piped output omits these lines, so that it stays the same for scripts.
+/// The defaults of the settings that release 0.1.1 lacks. Piped output omits these lines, so that it stays the same for
+/// scripts.
 const NEWER_DEFAULTS: [&str; 6] = [
     "x-muc#roomconfig_registration=1",
     "x-muc#roomconfig_canchangenick=1",

@@ -1,7 +1,8 @@
-//! Lets a `vesta ctl` command omit the domain when the server has only one: `user list`, `user add juliet`, `room show garden`.
+//! Lets a `vesta ctl` command omit the domain when the server has only one: `user list`, `user add juliet`,
+//! `room show garden`.
 //!
-//! The command line is parsed as written first. If that leaves a name without a domain, the server is asked, and the line is parsed again
-//! with a definition that supplies the domain. The commands themselves see only whole addresses.
+//! The command line is parsed as written first. If that leaves a name without a domain, the server is asked, and the
+//! line is parsed again with a definition that supplies the domain. The commands themselves see only whole addresses.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

@@ -22,7 +22,8 @@ use crate::config::quantity::Period;
 use crate::kubernetes::Api;
 use crate::probe::session::{self, Session};
 
-/// How often the second account logs in again, to get the load balancer to place it on a different connection manager than the first.
+/// How often the second account logs in again, to get the load balancer to place it on a different connection manager
+/// than the first.
 const DISTINCT_MANAGER_ATTEMPTS: usize = 10;
 
 /// The options of `vesta ctl smoke-test`.
@@ -36,7 +37,8 @@ pub struct SmokeTest {
     /// PEM file with the certificate that the server must present. Default: trust the system's CAs.
     #[arg(long, value_name = "FILE")]
     server_certificate: Option<PathBuf>,
-    /// Test resumption by deleting a connection manager's pod, which also moves its other clients. Default: cut one connection.
+    /// Test resumption by deleting a connection manager's pod, which also moves its other clients. Default: cut one
+    /// connection.
     #[arg(long)]
     delete_pod: bool,
     /// Fail if the test takes longer than this.
@@ -178,7 +180,8 @@ impl TcpRelay {
         let mut task = JoinSet::new();
         let target = target.to_owned();
         let cut_signal = disconnect_signal.clone();
-        // Relays one connection at a time, which is enough for one client. Errors reach the client as a closed connection.
+        // Relays one connection at a time, which is enough for one client. Errors reach the client as a closed
+        // connection.
         task.spawn(async move {
             while let Ok((mut downstream, _)) = listener.accept().await {
                 let Ok(mut upstream) = TcpStream::connect(&target).await else { continue };

@@ -2,8 +2,9 @@
 
 use clap::Command;
 
-/// Words, and the verbs that they can stand for. A word that is not one of a subject's verbs becomes an alias of the first verb here that
-/// the subject has. `close` stands for nothing else, because `user close` must not delete an account.
+/// Words, and the verbs that they can stand for. A word that is not one of a subject's verbs becomes an alias of the
+/// first verb here that the subject has. `close` stands for nothing else, because `user close` must not delete an
+/// account.
 const SYNONYMS: [(&[&str], &[&str]); 9] = [
     (&["add", "create", "new"], &["create", "add", "grant", "upload"]),
     (&["remove", "delete", "del", "rm", "destroy"], &["delete", "remove", "close", "lift", "revoke", "reset"]),

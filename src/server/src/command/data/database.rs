@@ -36,7 +36,8 @@ impl Database {
         Self::open_with(settings, &arguments.data, create_if_missing)
     }
 
-    /// Opens the database for reading. Of a backup it opens a copy, because opening changes the file and so its checksum.
+    /// Opens the database for reading. Of a backup it opens a copy, because opening changes the file and so its
+    /// checksum.
     pub(super) fn open_to_read(arguments: &RunArguments) -> Result<Self, Failure> {
         let RunArguments { data, config } = arguments;
         let settings = load_settings(config.as_deref(), data, FileAccess::Read)?;
@@ -80,7 +81,8 @@ impl Database {
         self.settings.hosts.iter().map(host).collect()
     }
 
-    /// Fails if a server is using the database. A server caches accounts, so their data must not be replaced while it runs.
+    /// Fails if a server is using the database. A server caches accounts, so their data must not be replaced while it
+    /// runs.
     pub(super) fn check_not_in_use(&self, data: &Path, advice: &str) -> Result<(), Failure> {
         let others =
             self.store.as_ref().map_or(Ok(false), |store| self.runtime.block_on(store.is_used_by_other_processes()));

@@ -15,8 +15,8 @@ use crate::compose::{self, ComposeError, SQLITE_FILE_NAME};
 pub(crate) enum DatabaseAction {
     /// Describe the database and the archive's layout. Exits with 1 if something needs attention.
     Status(RunArguments),
-    /// Update the schema, and distribute the archive over the workers of a Citus cluster. Routers keep running. Run it again after an
-    /// interruption.
+    /// Update the schema, and distribute the archive over the workers of a Citus cluster. Routers keep running. Run it
+    /// again after an interruption.
     Distribute(DistributeArguments),
     /// Create the archive's next partitions and drop the expired ones now. Routers do this every minute.
     Maintain(RunArguments),

@@ -16,7 +16,8 @@ use crate::command::common::{Failure, output};
 /// The subcommands of `vesta certificates`.
 #[derive(Debug, Subcommand)]
 pub enum CertificatesAction {
-    /// Create a CA: authority.pem for every node, and authority.key, which must stay off the nodes. Also creates secrets.key for the routers.
+    /// Create a CA: authority.pem for every node, and authority.key, which must stay off the nodes. Also creates
+    /// secrets.key for the routers.
     #[command(visible_alias = "authority")]
     Ca {
         /// Output directory.
@@ -29,8 +30,8 @@ pub enum CertificatesAction {
         #[arg(long)]
         if_missing: bool,
     },
-    /// Create a certificate and key for one node (NAME.pem, NAME.key) or for all nodes of a role (ROLE.pem, ROLE.key). Also copies
-    /// authority.pem to the output directory, and secrets.key for a router.
+    /// Create a certificate and key for one node (NAME.pem, NAME.key) or for all nodes of a role (ROLE.pem, ROLE.key).
+    /// Also copies authority.pem to the output directory, and secrets.key for a router.
     Issue {
         /// The role that the certificate grants.
         #[arg(long)]
@@ -118,7 +119,8 @@ impl CertificatesAction {
     }
 }
 
-/// The key is created with the CA, because that is done once per cluster. Scripts read the standard output, so it is not listed there.
+/// The key is created with the CA, because that is done once per cluster. Scripts read the standard output, so it is
+/// not listed there.
 fn create_secrets_key(directory: &Path) -> Result<(), Failure> {
     let path = directory.join(KEY_FILE_NAME);
     create_key_file(&path).map_err(|reason| Failure::Io { what: format!("cannot create {}", path.display()), reason })

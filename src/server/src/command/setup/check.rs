@@ -30,7 +30,8 @@ pub enum CheckAction {
         #[arg(long, value_name = "DIR", default_value = DEFAULT_DATA_DIRECTORY)]
         data: PathBuf,
     },
-    /// Read the push apps' keys and templates, and list the apps with their hosts and public VAPID keys. Contacts no provider.
+    /// Read the push apps' keys and templates, and list the apps with their hosts and public VAPID keys. Contacts no
+    /// provider.
     Push {
         /// Configuration file. Without one, the defaults and VESTA_… variables apply.
         #[arg(long, value_name = "FILE")]

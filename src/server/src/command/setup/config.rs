@@ -22,7 +22,8 @@ pub enum ConfigAction {
     PrintKeys,
     /// Check a configuration file, the VESTA_… variables and the certificate and secret files that they name.
     Check {
-        /// The configuration file, or `-` for standard input. Without one, the defaults and VESTA_… variables are checked.
+        /// The configuration file, or `-` for standard input. Without one, the defaults and VESTA_… variables are
+        /// checked.
         file: Option<PathBuf>,
         /// The same as FILE.
         #[arg(long, value_name = "FILE", conflicts_with = "file")]

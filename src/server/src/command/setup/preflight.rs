@@ -1,4 +1,5 @@
-//! Checks that a role could start: for `vesta config check --role`, and for the Helm chart's Job that runs before an upgrade.
+//! Checks that a role could start: for `vesta config check --role`, and for the Helm chart's Job that runs before an
+//! upgrade.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -66,7 +67,8 @@ struct Input {
     skipped: bool,
     /// It may set configuration keys through variables.
     sets_keys: bool,
-    /// For a Secret that is read once, and that no pod waits for: a file that exists if the installed release names it too.
+    /// For a Secret that is read once, and that no pod waits for: a file that exists if the installed release names it
+    /// too.
     used_marker: Option<PathBuf>,
 }
 

@@ -31,8 +31,8 @@ pub(crate) async fn print(settings: &Settings, data: &Path, node: &Node, is_firs
     std::thread::spawn(move || std::io::stdout().write_all(text.as_bytes()));
 }
 
-/// Whether standard output may end up in a log. A container's runtime also logs a terminal, as with `tty: true`. The parent of a container's
-/// main process is 0, or an init process.
+/// Whether standard output may end up in a log. A container's runtime also logs a terminal, as with `tty: true`. The
+/// parent of a container's main process is 0, or an init process.
 pub(crate) fn is_stdout_logged() -> bool {
     !std::io::stdout().is_terminal() || std::os::unix::process::parent_id() <= 1
 }

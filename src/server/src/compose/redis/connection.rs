@@ -18,10 +18,11 @@ use redis::{
 use super::url::RedisTarget;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// Shorter than the connection manager's own timeout, so that a hung server causes an error here, and with it a reconnect.
+/// Shorter than the connection manager's own timeout, so that a hung server causes an error here, and with it a
+/// reconnect.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(700);
-/// Closes a connection whose data stays unacknowledged. After a network outage, TCP's backoff would otherwise keep it silent for about as
-/// long as the outage lasted.
+/// Closes a connection whose data stays unacknowledged. After a network outage, TCP's backoff would otherwise keep it
+/// silent for about as long as the outage lasted.
 const TCP_USER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A connection to a Redis primary or a Redis Cluster. Clones share it.
@@ -47,8 +48,8 @@ impl Connector {
         *self.0.lock() = (target, None);
     }
 
-    /// Runs `call`. After an error, including READONLY from a demoted primary, the next call looks for the primary again. A cluster
-    /// connection stays, because it follows failovers itself and knows more nodes than the URL lists.
+    /// Runs `call`. After an error, including READONLY from a demoted primary, the next call looks for the primary
+    /// again. A cluster connection stays, because it follows failovers itself and knows more nodes than the URL lists.
     pub(super) async fn with_connection<T, F>(&self, call: impl FnOnce(Connection) -> F) -> RedisResult<T>
     where
         F: Future<Output = RedisResult<T>>,
@@ -139,7 +140,8 @@ async fn connect_through_sentinel(
 }
 
 impl Connection {
-    /// The full name of a Redis key. In a Redis Cluster, a hash tag keeps all keys in one hash slot, as scripts and transactions require.
+    /// The full name of a Redis key. In a Redis Cluster, a hash tag keeps all keys in one hash slot, as scripts and
+    /// transactions require.
     pub(super) fn key(&self, name: &str) -> String {
         match self {
             Connection::Primary(_) => format!("vesta:{name}"),

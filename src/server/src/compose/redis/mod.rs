@@ -7,8 +7,8 @@
 //! | `vesta:connections` | each connection manager's report: its expiry time, and the connection count per address |
 //! | `vesta:bans` | banned addresses, sorted by when the ban ends |
 //!
-//! All times come from Redis's clock, so the connection managers' clocks need not agree. In Redis Cluster, keys begin with `{vesta}`
-//! instead of `vesta`.
+//! All times come from Redis's clock, so the connection managers' clocks need not agree. In Redis Cluster, keys begin
+//! with `{vesta}` instead of `vesta`.
 
 mod connection;
 mod url;
@@ -32,7 +32,8 @@ const BANS_KEY: &str = "bans";
 /// How long a connection manager's report stays valid unless it is renewed.
 const REPORT_TTL: Duration = Duration::from_secs(10);
 
-/// A script that stores one connection manager's report and returns the other managers' reports, the bans and the current time.
+/// A script that stores one connection manager's report and returns the other managers' reports, the bans and the
+/// current time.
 const EXCHANGE_REPORTS_SCRIPT: &str = "
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
@@ -57,8 +58,8 @@ const BAN_SCRIPT: &str = "
 local time = redis.call('TIME')
 redis.call('ZADD', KEYS[1], time[1] * 1000 + math.floor(time[2] / 1000) + ARGV[2], ARGV[1])";
 
-/// A script that counts a failed login in both counters of an IP address: the one for the account, and the total. The first failure sets
-/// the expiry.
+/// A script that counts a failed login in both counters of an IP address: the one for the account, and the total. The
+/// first failure sets the expiry.
 const COUNT_FAILURE_SCRIPT: &str = "
 local counts = {}
 for at, key in ipairs(KEYS) do
@@ -82,8 +83,8 @@ impl fmt::Debug for RedisReputation {
 }
 
 impl RedisReputation {
-    /// Creates the store of the connection manager `name`, which connects on first use. A counter of failed logins expires
-    /// `failure_ttl` after the first failure.
+    /// Creates the store of the connection manager `name`, which connects on first use. A counter of failed logins
+    /// expires `failure_ttl` after the first failure.
     ///
     /// # Errors
     /// The URL is invalid.
@@ -100,7 +101,8 @@ impl RedisReputation {
     }
 }
 
-/// Builds an EVAL command. It carries the whole script, because SCRIPT LOAD in a Redis Cluster needs every node to be up.
+/// Builds an EVAL command. It carries the whole script, because SCRIPT LOAD in a Redis Cluster needs every node to be
+/// up.
 fn eval_command(script: &str, keys: &[String]) -> redis::Cmd {
     let mut command = redis::cmd("EVAL");
     command.arg(script).arg(keys.len()).arg(keys);

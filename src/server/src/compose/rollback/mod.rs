@@ -65,7 +65,8 @@ pub struct RollbackWatch {
 }
 
 impl RollbackWatch {
-    /// Checks the database before the router leads any shard, and keeps checking it. An unavailable database does not stop the start.
+    /// Checks the database before the router leads any shard, and keeps checking it. An unavailable database does not
+    /// stop the start.
     pub async fn start(node: &RunningRouter, may_take_over: bool) -> Result<(), ComposeError> {
         let stored = node.raft.read_identity(WITNESS_KEY)?.map(|bytes| serde_json::from_slice(&bytes));
         let witness = stored.transpose().map_err(|error| JoinError::UnreadableIdentity(error.to_string()))?;
@@ -137,7 +138,8 @@ impl RollbackWatch {
         Ok(())
     }
 
-    /// The database's position, or `None` during a restore. Restarting then would create tables that the restore is about to create.
+    /// The database's position, or `None` during a restore. Restarting then would create tables that the restore is
+    /// about to create.
     async fn read_position(&self) -> Result<Option<Position>, StoreError> {
         let read = || self.node.store.position(&self.progress_key, BOOTSTRAP_MARKER_KEY);
         if let DatabaseState::ValidFrom(_) = self.node.router.database_state() {
@@ -173,7 +175,8 @@ impl RollbackWatch {
         Ok(())
     }
 
-    /// Raises the progress in the database, and only then in the witness. Returns `false` if the row has changed since `position`.
+    /// Raises the progress in the database, and only then in the witness. Returns `false` if the row has changed since
+    /// `position`.
     async fn advance(&mut self, position: &Position) -> Result<bool, CheckError> {
         // The clock keeps the value above those in backups that this process has never seen.
         let progress = position.progress.max(self.witness.progress).saturating_add(1).max(clock::now().0);
@@ -198,7 +201,8 @@ impl RollbackWatch {
         Ok(true)
     }
 
-    /// Records a rollback, and claims the database for this cluster. The next check shows whether this router or another has succeeded.
+    /// Records a rollback, and claims the database for this cluster. The next check shows whether this router or
+    /// another has succeeded.
     async fn record_rollback(&self, position: &Position) -> Result<(), StoreError> {
         let RunningRouter { router, store, .. } = &self.node;
         // A router without a quorum may be the remnant of a cluster that has been replaced.

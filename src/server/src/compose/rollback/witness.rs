@@ -1,21 +1,22 @@
 //! What a router remembers of its database, and the rule that compares the two.
 //!
-//! The router raises a row in the database up to five times per second, and then stores the value on its own disk. Only a lost commit
-//! can leave the row lower, so elections, outages and clocks cause no false alarm. Fences would miss every backup since the last
-//! election, and PostgreSQL's timeline misses `pg_restore`.
+//! The router raises a row in the database up to five times per second, and then stores the value on its own disk. Only
+//! a lost commit can leave the row lower, so elections, outages and clocks cause no false alarm. Fences would miss
+//! every backup since the last election, and PostgreSQL's timeline misses `pg_restore`.
 
 use serde::{Deserialize, Serialize};
 use vesta_storage::rollback::Position;
 
-/// A router's last confirmed view of the database. It is stored beside the Raft logs, so the two are lost together. The default matches
-/// every database.
+/// A router's last confirmed view of the database. It is stored beside the Raft logs, so the two are lost together. The
+/// default matches every database.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Witness {
     /// The last value of this router's progress row whose commit the database has acknowledged.
     pub progress: u64,
     /// The highest generation of a shard or a rollback that this router knew then.
     pub generation: u64,
-    /// The generation of the last rollback. Older shards stay suspended even if the database is unavailable at the next start.
+    /// The generation of the last rollback. Older shards stay suspended even if the database is unavailable at the next
+    /// start.
     pub rollback_generation: u64,
     /// The number of rollbacks until then.
     pub rollback_count: u64,

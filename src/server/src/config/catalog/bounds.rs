@@ -1,5 +1,5 @@
-//! Finds values that parse but would not work as written. The console and `setting update` refuse them. The file and `setting set` accept
-//! them with a warning in the log, because release 0.1.1 accepts them.
+//! Finds values that parse but would not work as written. The console and `setting update` refuse them. The file and
+//! `setting set` accept them with a warning in the log, because release 0.1.1 accepts them.
 
 use std::ops::RangeInclusive;
 
@@ -45,7 +45,8 @@ pub(crate) fn check_value(key: &str, text: &str) -> Result<(), Notice> {
     }
 }
 
-/// The filter reads a mistyped level, such as "warning", as a module's name, and then drops the lines of all other modules.
+/// The filter reads a mistyped level, such as "warning", as a module's name, and then drops the lines of all other
+/// modules.
 fn check_log_level(directives: &str) -> Result<(), Notice> {
     let mut words = directives.split(',').map(str::trim).filter(|it| !it.is_empty() && !it.contains('='));
     let has_level = words.clone().any(|it| it.parse::<LevelFilter>().is_ok());

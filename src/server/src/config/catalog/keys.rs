@@ -184,7 +184,8 @@ pub(crate) fn stored_form(key: &str, text: &str) -> Result<String, Notice> {
     key.parse_error(&stored).map(|error| key.type_error(&stored, error.message())).map_or(Ok(stored), Err)
 }
 
-/// Gives the parser's `error`, which has no field, a code and a field if one of the `entries` does not fit its key's integer type.
+/// Gives the parser's `error`, which has no field, a code and a field if one of the `entries` does not fit its key's
+/// integer type.
 pub(crate) fn with_integer_code(error: Notice, entries: &[Entry]) -> Notice {
     let is_wrong = |key: &&Key| entries.iter().any(|it| it.key == key.name && key.parse_error(&it.value).is_some());
     match KEYS.iter().filter(|key| error.field().is_none() && key.schema.has_type("integer")).find(is_wrong) {

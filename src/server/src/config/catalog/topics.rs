@@ -1,7 +1,7 @@
 //! Sorts the configuration keys into topics and sections.
 
-/// Each section's topic, name and key prefixes, in the order in which they are shown. A key belongs to its longest prefix.
-/// Modules add their keys, and further sections, through their manifests.
+/// Each section's topic, name and key prefixes, in the order in which they are shown. A key belongs to its longest
+/// prefix. Modules add their keys, and further sections, through their manifests.
 const SECTIONS: &[(&str, &str, &[&str])] = &[
     ("registration", "sign-up", &["limits.registrations_", "limits.limit_loopback_"]),
     ("registration", "passwords", &["authentication.web_password_", "authentication.password_"]),

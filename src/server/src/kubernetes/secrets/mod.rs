@@ -1,7 +1,7 @@
 //! Creates a Helm release's Secrets inside the cluster, renews its certificates, and replaces its CA.
 //!
-//! The Secrets are the only state, and each write is conditional on the version that was read. So a run may be interrupted at any
-//! point, and several may overlap.
+//! The Secrets are the only state, and each write is conditional on the version that was read. So a run may be
+//! interrupted at any point, and several may overlap.
 //!
 //! | module | subject |
 //! |---|---|
@@ -110,7 +110,8 @@ impl Reconciler<'_> {
         Ok(())
     }
 
-    /// `kubectl apply --prune` and Flux Kustomizations do not wait for the Job, and delete the Secrets that an older chart has rendered.
+    /// `kubectl apply --prune` and Flux Kustomizations do not wait for the Job, and delete the Secrets that an older
+    /// chart has rendered.
     async fn restore_pruned(&self) -> Result<(), SecretsError> {
         let Some(marker) = &self.spec.marker else { return Ok(()) };
         let marker = self.api.get(Kind::CONFIG_MAP, marker).await?.unwrap_or_default();

@@ -30,7 +30,8 @@ impl RoleSecret {
     }
 }
 
-/// A change to a role's Secret. A change waits until no role needs an earlier one, and never makes an earlier one necessary.
+/// A change to a role's Secret. A change waits until no role needs an earlier one, and never makes an earlier one
+/// necessary.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Change {
     Create,

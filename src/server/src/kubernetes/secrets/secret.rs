@@ -17,7 +17,8 @@ const KEY: &str = "tls.key";
 
 /// Older charts render these Secrets. Helm 4 refuses to roll back to them if another field manager has changed a field.
 const FIELD_MANAGER: &str = "helm";
-/// The field manager that changes a CA. Helm 4 then refuses to restore the old CA, which the pods distrust and whose key may be stolen.
+/// The field manager that changes a CA. Helm 4 then refuses to restore the old CA, which the pods distrust and whose
+/// key may be stolen.
 const CA_FIELD_MANAGER: &str = "vesta-ca-replacement";
 /// The label that makes an object subject to `kubectl apply --prune --applyset`.
 const APPLY_SET: &str = "applyset.kubernetes.io/part-of";
@@ -117,7 +118,8 @@ impl Secret {
         self.object["metadata"]["annotations"][name] = value.to_string().into();
     }
 
-    /// Adds the chart's labels and annotations, and removes those by which kubectl prunes. Returns whether that changed any.
+    /// Adds the chart's labels and annotations, and removes those by which kubectl prunes. Returns whether that changed
+    /// any.
     pub fn update_metadata(&mut self, metadata: &Metadata) -> bool {
         let before = self.object["metadata"].clone();
         for (name, value) in &metadata.labels {

@@ -1,7 +1,7 @@
 //! Leaves `spec.replicas` without an owner.
 //!
-//! The next apply can then set the count without a conflict with `kubectl scale` or an autoscaler. It can also omit the count, which
-//! would otherwise reset it to 1.
+//! The next apply can then set the count without a conflict with `kubectl scale` or an autoscaler. It can also omit the
+//! count, which would otherwise reset it to 1.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,5 @@
-//! Expands a StatefulSet's claims, and recreates it around its running pods if its claim templates change. No claim is deleted.
+//! Expands a StatefulSet's claims, and recreates it around its running pods if its claim templates change. No claim is
+//! deleted.
 
 use std::time::Duration;
 
@@ -61,7 +62,8 @@ pub(super) fn check(workload: &Workload, live: &Value) -> Result<(), ApiError> {
     }
 }
 
-/// Lets the API server validate the replacement before the StatefulSet is deleted. Under its own name, that would be a forbidden update.
+/// Lets the API server validate the replacement before the StatefulSet is deleted. Under its own name, that would be a
+/// forbidden update.
 pub(super) async fn validate_replacement(api: &Api, workload: &Workload, live: &Value) -> Result<(), ApiError> {
     if matches!(change(workload, live), Change::None | Change::Removed) {
         return Ok(());
@@ -154,7 +156,8 @@ fn size(claim: &Value) -> &str {
     claim["spec"]["resources"]["requests"]["storage"].as_str().unwrap_or_default()
 }
 
-/// Parses a positive Kubernetes quantity. The API server rewrites `1.5Gi` as `1536Mi`, and `0.1Gi` in thousandths of a byte.
+/// Parses a positive Kubernetes quantity. The API server rewrites `1.5Gi` as `1536Mi`, and `0.1Gi` in thousandths of a
+/// byte.
 fn bytes(quantity: &str) -> Option<u64> {
     let number = quantity.trim_end_matches(char::is_alphabetic);
     let unit = &quantity[number.len()..];

@@ -25,14 +25,15 @@ const PRINTED_LINES_MAX: usize = 20;
 /// The options of `vesta backup`.
 #[derive(Debug, Args)]
 pub struct BackupArguments {
-    /// A new or empty directory for the backup, or `-` for a tar archive on standard output. With --check, an existing backup:
-    /// a directory, an archive, or `-` for standard input.
+    /// A new or empty directory for the backup, or `-` for a tar archive on standard output. With --check, an existing
+    /// backup: a directory, an archive, or `-` for standard input.
     #[arg(value_name = "DIR")]
     destination: PathBuf,
     /// Make no backup, but check that DIR is complete and undamaged.
     #[arg(long, group = "mode", conflicts_with_all = ["without_uploads", "allow_missing_files"])]
     check: bool,
-    /// Add a checked archive to the series in DIR, and then delete all but the newest COUNT. DIR can be s3://BUCKET/PREFIX.
+    /// Add a checked archive to the series in DIR, and then delete all but the newest COUNT. DIR can be
+    /// s3://BUCKET/PREFIX.
     #[arg(long, group = "mode", value_name = "COUNT")]
     keep: Option<NonZeroUsize>,
     /// Make no backup, but list the series in DIR, the oldest first.
@@ -200,7 +201,8 @@ impl BackupArguments {
     }
 }
 
-/// For an SQLite directory without a record, missing uploads are only a warning, so that scripts for earlier releases keep working.
+/// For an SQLite directory without a record, missing uploads are only a warning, so that scripts for earlier releases
+/// keep working.
 fn requires_uploads(source: &Installation) -> bool {
     source.postgres.is_some() || source.data.join(RECORDED_CONFIGURATION).exists()
 }

@@ -22,7 +22,8 @@ pub struct RestoreArguments {
     /// A directory or archive that `vesta backup` has made, or `-` for an archive on standard input. It is not changed.
     #[arg(value_name = "DIR", required_unless_present = "delete_replaced")]
     backup: Option<PathBuf>,
-    /// Restore nothing, but delete the databases and certificates that earlier restores have kept in the data directory.
+    /// Restore nothing, but delete the databases and certificates that earlier restores have kept in the data
+    /// directory.
     #[arg(long, conflicts_with_all = ["backup", "dry_run", "overwrite", "allow_missing_files", "discard_uploads"])]
     delete_replaced: bool,
     /// Check the backup and the target, but restore nothing.

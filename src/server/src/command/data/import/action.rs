@@ -20,9 +20,9 @@ use crate::config::authentication::{Authentication, Provider};
 pub enum ImportAction {
     /// Import an Openfire installation, and print the configuration that matches it.
     Openfire {
-        /// A URL of PostgreSQL or MySQL; the directory of a stopped Openfire with an embedded database, or its .script file; an SQL
-        /// dump of PostgreSQL, MySQL, SQL Server or Oracle; or a directory with an SQL or CSV file for each table. `-` reads
-        /// a dump or a tar archive from standard input.
+        /// A URL of PostgreSQL or MySQL; the directory of a stopped Openfire with an embedded database, or its .script
+        /// file; an SQL dump of PostgreSQL, MySQL, SQL Server or Oracle; or a directory with an SQL or CSV file for
+        /// each table. `-` reads a dump or a tar archive from standard input.
         source: String,
         /// Openfire's conf/security.xml, for encrypted passwords. Default: the one in Openfire's directory or archive.
         /// `-` reads it, or a tar archive of conf, from standard input.
@@ -77,7 +77,8 @@ pub struct ImportOptions {
     /// Read everything and report, but import nothing.
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// Replace what exists already. From CSV, only the password, name, email address and lock. The server must be stopped.
+    /// Replace what exists already. From CSV, only the password, name, email address and lock. The server must be
+    /// stopped.
     #[arg(long)]
     pub(super) overwrite: bool,
     /// Print the report as JSON.
@@ -86,8 +87,8 @@ pub struct ImportOptions {
     /// Also write the report to this CSV file, with a row for every changed or skipped item. `-` is standard output.
     #[arg(long, value_name = "FILE")]
     pub(super) report: Option<PathBuf>,
-    /// Rename accounts and rooms. Each line of the file has an old and a new name, such as `ann lee,ann.lee`. Not for `import sqlite`.
-    /// The file can be `-`, or part of the tar archive on standard input.
+    /// Rename accounts and rooms. Each line of the file has an old and a new name, such as `ann lee,ann.lee`. Not for
+    /// `import sqlite`. The file can be `-`, or part of the tar archive on standard input.
     #[arg(long, value_name = "FILE")]
     pub(super) rename_map: Option<PathBuf>,
     #[command(flatten)]
