@@ -1,5 +1,5 @@
-//! Benchmarks the message store: CPU and bytes per appended row, CPU per page at the start, middle and end of an archive, and CPU per
-//! pruned entry.
+//! Benchmarks the message store: CPU and bytes per appended row, CPU per page at the start, middle and end of an
+//! archive, and CPU per pruned entry.
 //!
 //! ```text
 //! cargo bench -p vesta-storage --bench message_store -- append sqlite 200000 512 1000
@@ -7,9 +7,9 @@
 //! cargo bench -p vesta-storage --bench message_store -- pages sqlite 1000000
 //! ```
 //!
-//! `append` takes the number of rows, the number of messages in flight, the number of accounts, and an optional rate in messages per
-//! second. Without a rate, each completed message starts the next one. A message is two rows, its sender's and its recipient's. CPU time
-//! covers this process and all processes named `postgres` on this machine.
+//! `append` takes the number of rows, the number of messages in flight, the number of accounts, and an optional rate in
+//! messages per second. Without a rate, each completed message starts the next one. A message is two rows, its sender's
+//! and its recipient's. CPU time covers this process and all processes named `postgres` on this machine.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -123,7 +123,8 @@ impl CpuTimes {
         }
     }
 
-    /// A process's CPU time in seconds, summed over its threads' counters. The per-process counter only resolves hundredths of a second.
+    /// A process's CPU time in seconds, summed over its threads' counters. The per-process counter only resolves
+    /// hundredths of a second.
     fn process_cpu_seconds(directory: &std::path::Path) -> Option<f64> {
         let threads = std::fs::read_dir(directory.join("task")).ok()?;
         let nanoseconds = threads.flatten().filter_map(|thread| {

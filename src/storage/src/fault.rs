@@ -7,9 +7,11 @@ use vesta_engine::StoreError;
 
 /// The tunnel's own SQLSTATE code for a server with which TLS fails.
 pub(crate) const TLS_HANDSHAKE_FAILED: &str = "VT001";
-/// The tunnel's own SQLSTATE code for an unusable certificate file, key file or host name, or for failed channel binding.
+/// The tunnel's own SQLSTATE code for an unusable certificate file, key file or host name, or for failed channel
+/// binding.
 pub(crate) const TLS_SETTINGS_UNUSABLE: &str = "VT002";
-/// Parts of the messages for logins that cannot succeed. PgBouncer gives them the same code as an outage, and sqlx gives them none.
+/// Parts of the messages for logins that cannot succeed. PgBouncer gives them the same code as an outage, and sqlx
+/// gives them none.
 const LOGIN_REFUSALS: &[&str] = &[
     "authentication failed",
     "login rejected",
@@ -28,7 +30,8 @@ pub(crate) const TRANSACTION_POOLER: &str = "the connection pooler is in transac
 const STATEMENT_POOLER: &str = "the connection pooler is in statement mode, which forbids transactions. Set pool_mode to session or \
     transaction in PgBouncer, and storage.pool_mode to the same";
 
-/// Why a store cannot be opened. The operator must fix the cause. A temporary database outage alone does not prevent opening.
+/// Why a store cannot be opened. The operator must fix the cause. A temporary database outage alone does not prevent
+/// opening.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     /// The URL cannot be parsed.
@@ -42,8 +45,8 @@ pub enum OpenError {
     /// The database is set up in a way that Vesta cannot work with.
     #[error("cannot use the database: {0}")]
     Unsuitable(String),
-    /// The database did not respond. Only [`SqlStore::migrate_postgres`](crate::SqlStore::migrate_postgres) returns this error, because it
-    /// does not wait for the database.
+    /// The database did not respond. Only [`SqlStore::migrate_postgres`](crate::SqlStore::migrate_postgres) returns
+    /// this error, because it does not wait for the database.
     #[error("the database is unavailable: {0}")]
     Unavailable(String),
     /// The SQLite file can't be opened.
@@ -71,7 +74,8 @@ pub(crate) enum DatabaseFault {
     /// The database's version, encoding, schema or connection pooler is unusable.
     #[error("{0}")]
     Unsuitable(String),
-    /// This transaction lost a conflict with another, timed out on a lock, or needs a failed Citus worker. Other transactions may succeed.
+    /// This transaction lost a conflict with another, timed out on a lock, or needs a failed Citus worker. Other
+    /// transactions may succeed.
     #[error("{0}")]
     Contended(String),
     /// The statement does not match the schema or the stored data.
@@ -164,7 +168,8 @@ const CITUS_WORKER_ERROR_FILES: &[&str] = &[
     "remote_transaction.c",
 ];
 
-/// Whether a Citus worker is unavailable or has lost a shard to a move. The coordinator and the other workers still work.
+/// Whether a Citus worker is unavailable or has lost a shard to a move. The coordinator and the other workers still
+/// work.
 fn is_worker_failure(error: &PgDatabaseError) -> bool {
     // A failed commit is an internal error, and a moved shard is an undefined table.
     let is_temporary = matches!(error.code(), "XX000" | "42P01")
@@ -172,8 +177,8 @@ fn is_worker_failure(error: &PgDatabaseError) -> bool {
     is_temporary && error.file().is_some_and(|file| CITUS_WORKER_ERROR_FILES.contains(&file))
 }
 
-/// Classifies an error code. PostgreSQL's codes have five characters (appendix A of its manual). SQLite's are numbers whose low byte is
-/// the primary result code.
+/// Classifies an error code. PostgreSQL's codes have five characters (appendix A of its manual). SQLite's are numbers
+/// whose low byte is the primary result code.
 fn fault_from_code(code: &str, reason: String) -> DatabaseFault {
     if code.len() != 5 {
         return fault_from_sqlite_code(code.parse().unwrap_or(0), reason);
@@ -188,8 +193,8 @@ fn fault_from_code(code: &str, reason: String) -> DatabaseFault {
         (_, "40P01") => DatabaseFault::Unavailable(reason),
         // Serialization failure; lock timeout; statement timeout.
         ("40", _) | (_, "55P03" | "57014") => DatabaseFault::Contended(reason),
-        // Connection lost; out of disk, memory or connections; shutting down or starting; I/O error; idle-in-transaction timeout; read-only
-        // standby, as after a failover.
+        // Connection lost; out of disk, memory or connections; shutting down or starting; I/O error;
+        // idle-in-transaction timeout; read-only standby, as after a failover.
         ("08" | "53" | "57" | "58", _) | (_, "25P03" | "25006") => DatabaseFault::Unavailable(reason),
         // Wrong user or password; no such database; no permission.
         ("28" | "3D", _) | (_, "42501") => DatabaseFault::Refused(reason),

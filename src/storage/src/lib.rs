@@ -1,26 +1,28 @@
-//! Implements the engine's [`Store`](vesta_engine::Store) trait on SQL: SQLite for one process, PostgreSQL for a cluster.
+//! Implements the engine's [`Store`](vesta_engine::Store) trait on SQL: SQLite for one process, PostgreSQL for a
+//! cluster.
 //!
-//! The modules in each row use only those in the rows below, and a test checks that no import cycle crosses a folder.
+//! The modules of each layer use only those listed below them, and a test checks that no import cycle crosses a folder.
 //!
-//! | module | subject |
-//! |---|---|
-//! | `tools`, `compat` | work on a whole database: [`backup`], [`import`], [`citus`], [`status`]; the former names of methods |
-//! | `store` | [`SqlStore`] and its methods: the engine's port, [`administration`], [`audit`], [`search`], [`secrets`], erasure |
-//! | `writes` | the write queue and group commit: many writes, one transaction, one fsync |
-//! | `statements` | the SQL of accounts, fences and the message store, on a connection or a reader |
-//! | `database` | a common interface to SQLite and PostgreSQL: pools, retries, replicas and migrations |
-//! | `connector` | PostgreSQL's URLs and TLS |
-//! | `fault`, [`metrics`] | errors, classified by how to handle them; metrics |
+//! - `tools`, `compat`: work on a whole database: [`backup`], [`import`], [`citus`], [`status`]; the former names of
+//!   methods
+//! - `store`: [`SqlStore`] and its methods: the engine's port, [`administration`], [`audit`], [`search`], [`secrets`],
+//!   erasure
+//! - `writes`: the write queue and group commit: many writes, one transaction, one fsync
+//! - `statements`: the SQL of accounts, fences and the message store, on a connection or a reader
+//! - `database`: a common interface to SQLite and PostgreSQL: pools, retries, replicas and migrations
+//! - `connector`: PostgreSQL's URLs and TLS
+//! - `fault`, [`metrics`]: errors, classified by how to handle them; metrics
 //!
-//! The tables are defined in `migrations/`, once for each dialect. Most other statements are written once and run on both.
+//! The tables are defined in `migrations/`, once for each dialect. Most other statements are written once and run on
+//! both.
 //!
-//! **Fences.** The table `fences` holds the (generation, term) of each shard's newest leader. A transaction advances the row of each shard
-//! that it writes to, and a write from an older leader fails with `StoreError::Fenced`. The row stays locked until the commit, so that two
-//! leaders of one shard never interleave.
+//! **Fences.** The table `fences` holds the (generation, term) of each shard's newest leader. A transaction advances
+//! the row of each shard that it writes to, and a write from an older leader fails with `StoreError::Fenced`. The row
+//! stays locked until the commit, so that two leaders of one shard never interleave.
 //!
-//! **While the database is unavailable,** reads and writes wait for it, so that a restart or failover causes no errors. After
-//! [`PostgresOptions::patience`] they fail with `Unavailable`, and further ones fail immediately. Connections are re-established
-//! automatically.
+//! **While the database is unavailable,** reads and writes wait for it, so that a restart or failover causes no errors.
+//! After [`PostgresOptions::patience`] they fail with `Unavailable`, and further ones fail immediately. Connections are
+//! re-established automatically.
 
 mod compat;
 mod connector;

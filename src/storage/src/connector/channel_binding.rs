@@ -1,4 +1,5 @@
-//! Logs in with SCRAM-SHA-256-PLUS for `channel_binding=require`. sqlx lacks that mechanism, so the tunnel logs in on its behalf.
+//! Logs in with SCRAM-SHA-256-PLUS for `channel_binding=require`. sqlx lacks that mechanism, so the tunnel logs in on
+//! its behalf.
 
 use std::io;
 

@@ -1,7 +1,8 @@
 //! Opens connections to PostgreSQL by libpq's rules for URLs and TLS.
 //!
-//! sqlx takes neither a socket nor a TLS configuration from its caller. Its own TLS refuses X.509 version 1 in every mode, and trusts the
-//! public CAs in addition to `sslrootcert`. Where that matters, sqlx connects to a tunnel in this process, which adds TLS.
+//! sqlx takes neither a socket nor a TLS configuration from its caller. Its own TLS refuses X.509 version 1 in every
+//! mode, and trusts the public CAs in addition to `sslrootcert`. Where that matters, sqlx connects to a tunnel in this
+//! process, which adds TLS.
 //!
 //! | module | subject |
 //! |---|---|
@@ -116,7 +117,8 @@ impl PostgresConnector {
         }
     }
 
-    /// Connects to the first host that has `role`. A later host wins only once the earlier ones have failed, however fast it is.
+    /// Connects to the first host that has `role`. A later host wins only once the earlier ones have failed, however
+    /// fast it is.
     pub(crate) async fn find(&self, role: Role) -> Result<(PgConnection, Endpoint), DatabaseFault> {
         let hosts = self.hosts.lock().clone();
         if role == Role::ReadWrite {
@@ -154,8 +156,8 @@ impl PostgresConnector {
         Err(DatabaseFault::Unavailable(mismatch.into()))
     }
 
-    /// Names each host's failure. At start-up, one refusal suggests wrong credentials. Later, a misconfigured standby must not turn a
-    /// failover into an error that is not retried.
+    /// Names each host's failure. At start-up, one refusal suggests wrong credentials. Later, a misconfigured standby
+    /// must not turn a failover into an error that is not retried.
     fn summarize(&self, failures: &[(&str, DatabaseFault)]) -> DatabaseFault {
         let reason = Vec::from_iter(failures.iter().map(|(name, fault)| format!("{name}: {fault}"))).join("; ");
         let refusals = failures.iter().filter(|(_, fault)| matches!(fault, DatabaseFault::Refused(_))).count();

@@ -184,8 +184,8 @@ fn display_name(options: &PgConnectOptions, server_name: &str) -> String {
     }
 }
 
-/// Returns the URL without its hosts and ports, and those as text. Also accepts what only libpq takes for a URL: several hosts, a user
-/// or a port without a host, and `#` or `?` in the password.
+/// Returns the URL without its hosts and ports, and those as text. Also accepts what only libpq takes for a URL:
+/// several hosts, a user or a port without a host, and `#` or `?` in the password.
 fn parse_url(text: &str) -> Result<(Url, String), OpenError> {
     let rest = text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://"));
     let rest = rest.ok_or_else(|| invalid("it does not begin with postgres://"))?;

@@ -1,4 +1,5 @@
-//! Accepts sqlx's plaintext connections on a Unix socket, and forwards each to the server over TLS. Only this process may connect.
+//! Accepts sqlx's plaintext connections on a Unix socket, and forwards each to the server over TLS. Only this process
+//! may connect.
 
 use std::hash::{BuildHasher, RandomState};
 use std::io;

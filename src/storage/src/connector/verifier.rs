@@ -1,4 +1,5 @@
-//! Checks the server's certificate as far as `sslmode` asks. In every mode, the server must prove that it has the certificate's key.
+//! Checks the server's certificate as far as `sslmode` asks. In every mode, the server must prove that it has the
+//! certificate's key.
 
 use std::sync::Arc;
 

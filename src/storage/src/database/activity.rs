@@ -10,7 +10,8 @@ use super::session::PoolMode;
 use super::{Database, Value};
 use crate::fault::DatabaseFault;
 
-/// A router raises its progress at least once per second (see [`crate::store::rollback`]). The rows are watched for five seconds.
+/// A router raises its progress at least once per second (see [`crate::store::rollback`]). The rows are watched for
+/// five seconds.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const POLL_COUNT: usize = 20;
 
@@ -29,7 +30,8 @@ impl Database {
         if self.backends_older_than(opened_at).await?.is_empty() {
             return Ok(false);
         }
-        // A pooler in session mode lends old backends to this process too, and takes a moment to reset those that it gets back.
+        // A pooler in session mode lends old backends to this process too, and takes a moment to reset those that it
+        // gets back.
         sleep(POLL_INTERVAL).await;
         let older = self.backends_older_than(opened_at).await?;
         let own = pooled_backends(server).await?;
@@ -44,8 +46,8 @@ impl Database {
         self.fetch_rows(sql, &[age]).await?.iter().map(|row| row.get("pid")).collect()
     }
 
-    /// Whether any router raises its progress. If backends are shared, `pg_stat_activity` cannot tell: a backend outlives its clients, and
-    /// a router may use the caller's.
+    /// Whether any router raises its progress. If backends are shared, `pg_stat_activity` cannot tell: a backend
+    /// outlives its clients, and a router may use the caller's.
     pub(crate) async fn has_running_router(&self) -> Result<bool, DatabaseFault> {
         let first = self.progress_values().await?;
         if first.is_empty() {

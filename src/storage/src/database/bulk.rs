@@ -1,8 +1,9 @@
 //! Bulk statements, which process many rows in one round trip.
 //!
-//! The rows are a common table expression named `rows`. On PostgreSQL each column is one array parameter. On SQLite each value is a
-//! parameter, and statements exist only for a few fixed row counts, so that few are prepared. A partial chunk is padded with NULL rows,
-//! which the statement must skip. The padding costs less than another round trip to SQLite's thread.
+//! The rows are a common table expression named `rows`. On PostgreSQL each column is one array parameter. On SQLite
+//! each value is a parameter, and statements exist only for a few fixed row counts, so that few are prepared. A partial
+//! chunk is padded with NULL rows, which the statement must skip. The padding costs less than another round trip to
+//! SQLite's thread.
 
 use sqlx::Arguments;
 use sqlx::postgres::{PgArguments, Postgres};
@@ -12,7 +13,8 @@ use sqlx::sqlite::{Sqlite, SqliteArguments};
 use super::{Connection, Database, OPERATION_TIMEOUT, Profile, Row, Value, bind, fetch_on_pooled_connection};
 use crate::fault::DatabaseFault;
 
-/// The row counts of the SQLite statements. Rows fill the largest size first, and the remainder uses the smallest size that fits.
+/// The row counts of the SQLite statements. Rows fill the largest size first, and the remainder uses the smallest size
+/// that fits.
 const SQLITE_CHUNK_ROWS: [usize; 7] = [1, 2, 4, 8, 16, 32, 64];
 
 /// The type of a column in a bulk statement's input rows.
@@ -36,18 +38,20 @@ impl BulkStatement {
     /// The maximum number of input rows that fit in a single SQL statement on both SQLite and PostgreSQL.
     pub(crate) const ATOMIC_ROWS_MAX: usize = SQLITE_CHUNK_ROWS[SQLITE_CHUNK_ROWS.len() - 1];
 
-    /// Builds a bulk statement. `statement` follows `WITH rows (columns) AS (…)` and must skip rows whose first column is NULL. If it
-    /// fails, the caller must roll back the whole transaction.
+    /// Builds a bulk statement. `statement` follows `WITH rows (columns) AS (…)` and must skip rows whose first column
+    /// is NULL. If it fails, the caller must roll back the whole transaction.
     pub(crate) fn new(columns: &[(&str, ColumnType)], statement: &str) -> Self {
         // With `OR FAIL`, SQLite need not be able to undo the statement, so it does not journal the original pages.
         Self::per_dialect(columns, statement, &statement.replacen("INSERT INTO", "INSERT OR FAIL INTO", 1))
     }
 
-    /// Builds a bulk statement from one text for each database. Up to [`BulkStatement::ATOMIC_ROWS_MAX`] rows, it needs no transaction.
+    /// Builds a bulk statement from one text for each database. Up to [`BulkStatement::ATOMIC_ROWS_MAX`] rows, it needs
+    /// no transaction.
     pub(crate) fn per_dialect(columns: &[(&str, ColumnType)], postgres: &str, sqlite: &str) -> Self {
         let names: Vec<_> = columns.iter().map(|(name, _)| *name).collect();
         let with = |rows: String, statement: &str| format!("WITH rows ({}) AS ({rows}) {statement}", names.join(", "));
-        // `unnest` goes in the select list. In FROM, PostgreSQL would first materialize each array row by row and then read it back.
+        // `unnest` goes in the select list. In FROM, PostgreSQL would first materialize each array row by row and then
+        // read it back.
         let arrays: Vec<_> =
             (1..).zip(columns).map(|(index, (_, kind))| format!("unnest(${index}::{})", kind.array_type())).collect();
         let row = format!("({})", vec!["?"; columns.len()].join(", "));

@@ -1,7 +1,7 @@
 //! Waits until a replica has replayed all that the primary has committed.
 //!
-//! The check compares positions in the write-ahead log (WAL), so neither clocks nor an idle primary affect it. It runs on the connection
-//! that the read will use, because one address may lead to several replicas.
+//! The check compares positions in the write-ahead log (WAL), so neither clocks nor an idle primary affect it. It runs
+//! on the connection that the read will use, because one address may lead to several replicas.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Notices that Citus has distributed the archive, which may happen while this process runs, and then follows its workers.
+//! Notices that Citus has distributed the archive, which may happen while this process runs, and then follows its
+//! workers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +16,8 @@ use super::citus_workers::{WorkerId, Workers};
 use super::{Database, PostgresOptions, Readiness};
 use crate::fault::DatabaseFault;
 
-/// A rejected statement causes a check at once. The periodic check covers statements that Citus accepts but runs slowly.
+/// A rejected statement causes a check at once. The periodic check covers statements that Citus accepts but runs
+/// slowly.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The interval if the database has the extension.
 const CITUS_CHECK_INTERVAL: Duration = Duration::from_secs(3);

@@ -24,7 +24,8 @@ pub(crate) struct Link {
     coordinator: HostList,
     /// Reads queue here and not in the pool, whose timeout would end a link that is only busy.
     read_permits: Semaphore,
-    /// Cancelled after a failed connection or a change of address. Statements then go through the coordinator until there is a new link.
+    /// Cancelled after a failed connection or a change of address. Statements then go through the coordinator until
+    /// there is a new link.
     pub(crate) ended: CancellationToken,
 }
 

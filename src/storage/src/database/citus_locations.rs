@@ -1,5 +1,5 @@
-//! Caches where accounts' messages are stored. Another router may delete, re-create or rename an account at any time, so each read or
-//! write confirms its entry in the worker's `message_claims`.
+//! Caches where accounts' messages are stored. Another router may delete, re-create or rename an account at any time,
+//! so each read or write confirms its entry in the worker's `message_claims`.
 
 use std::collections::HashMap;
 
@@ -24,7 +24,8 @@ pub(crate) struct Location {
     pub(crate) claim: Option<Claim>,
 }
 
-/// A leader's right to write an account's messages without the coordinator. It lasts while `message_claims` holds the token.
+/// A leader's right to write an account's messages without the coordinator. It lasts while `message_claims` holds the
+/// token.
 #[derive(Clone, Copy)]
 pub(crate) struct Claim {
     pub(crate) fence: Fence,

@@ -1,5 +1,5 @@
-//! Checks how durable the database's commits are. A database can be configured so that it may lose acknowledged commits, which weakens the
-//! guarantee that acknowledged messages are durable (P1).
+//! Checks how durable the database's commits are. A database can be configured so that it may lose acknowledged
+//! commits, which weakens the guarantee that acknowledged messages are durable (P1).
 
 use vesta_engine::StoreError;
 use vesta_notice::{Notice, notice};

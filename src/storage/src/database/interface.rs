@@ -28,16 +28,16 @@ const SQLITE_READER_COUNT: u32 = 4;
 /// How long SQLite waits for another writer.
 const SQLITE_BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The page cache of each SQLite reader, in KiB (hence negative). It holds the upper levels of the B-trees. The kernel's page cache holds
-/// the rest, shared by all readers.
+/// The page cache of each SQLite reader, in KiB (hence negative). It holds the upper levels of the B-trees. The
+/// kernel's page cache holds the rest, shared by all readers.
 const SQLITE_READER_CACHE_SIZE: &str = "-512";
 
-/// The page cache of the SQLite writer, in KiB (hence negative). It holds more than the pages that a maximum-size batch changes. With a
-/// smaller cache, pages spill to the write-ahead log and are read back within one transaction.
+/// The page cache of the SQLite writer, in KiB (hence negative). It holds more than the pages that a maximum-size batch
+/// changes. With a smaller cache, pages spill to the write-ahead log and are read back within one transaction.
 const SQLITE_WRITER_CACHE_SIZE: &str = "-16384";
 
-/// The size of the write-ahead log, in pages, at which the writer checkpoints the remaining pages and restarts the log. This is 64 MiB,
-/// about one second of writes at full load. See also [`crate::writes::checkpoint`].
+/// The size of the write-ahead log, in pages, at which the writer checkpoints the remaining pages and restarts the log.
+/// This is 64 MiB, about one second of writes at full load. See also [`crate::writes::checkpoint`].
 const SQLITE_CHECKPOINT_PAGES: &str = "16000";
 
 /// A parameter of a statement.
@@ -113,8 +113,8 @@ impl Database {
             .filename(path)
             .create_if_missing(true)
             .journal_mode(SqliteJournalMode::Wal)
-            // In WAL mode, `synchronous = NORMAL` loses the last commits on power loss. Each commit must be on disk before it is
-            // acknowledged (P1).
+            // In WAL mode, `synchronous = NORMAL` loses the last commits on power loss. Each commit must be on disk
+            // before it is acknowledged (P1).
             .synchronous(SqliteSynchronous::Full)
             .busy_timeout(SQLITE_BUSY_TIMEOUT)
             // Overwrites deleted rows, so that an erased account's data does not stay in free pages.
@@ -124,8 +124,9 @@ impl Database {
         let options = options
             .pragma("cache_size", SQLITE_WRITER_CACHE_SIZE)
             .pragma("wal_autocheckpoint", SQLITE_CHECKPOINT_PAGES)
-            // A statement that changes many rows journals the original pages in case it fails. By default, that journal spills to a file
-            // above 64 KiB, which costs a quarter of a busy writer's CPU. See also `BulkStatement::new`.
+            // A statement that changes many rows journals the original pages in case it fails. By default, that journal
+            // spills to a file above 64 KiB, which costs a quarter of a busy writer's CPU. See also
+            // `BulkStatement::new`.
             .pragma("temp_store", "MEMORY");
         let pool = SqlitePoolOptions::new()
             .max_connections(SQLITE_READER_COUNT)
@@ -157,7 +158,8 @@ impl Database {
         self.fetch_rows_with(&Profile::DEFAULT, sql, values).await
     }
 
-    /// Like [`Database::fetch_rows`], with other settings on PostgreSQL. In session mode, they cost two more round trips.
+    /// Like [`Database::fetch_rows`], with other settings on PostgreSQL. In session mode, they cost two more round
+    /// trips.
     pub(crate) async fn fetch_rows_with(
         &self,
         profile: &Profile,
@@ -215,13 +217,14 @@ async fn count_steps(connection: &mut sqlx::SqliteConnection) -> sqlx::Result<()
     Ok(())
 }
 
-/// A second handle to the SQLite file. It stays open as long as the database, because closing a file releases all of the process's locks
-/// on it, including SQLite's.
+/// A second handle to the SQLite file. It stays open as long as the database, because closing a file releases all of
+/// the process's locks on it, including SQLite's.
 #[derive(Default)]
 pub(crate) struct SyncHandle(OnceLock<File>);
 
 impl SyncHandle {
-    /// Returns the file, opening it on first use. Must not be called concurrently: the caller that lost the race would close its handle.
+    /// Returns the file, opening it on first use. Must not be called concurrently: the caller that lost the race would
+    /// close its handle.
     fn get_or_open(&self, path: &Path) -> io::Result<&File> {
         if let Some(file) = self.0.get() {
             return Ok(file);
@@ -243,7 +246,8 @@ impl Connection {
         matches!(self, Connection::Postgres(connection) if connection.retired.is_cancelled())
     }
 
-    /// Begins a transaction. On SQLite it takes the write lock immediately, because its reads could otherwise become stale.
+    /// Begins a transaction. On SQLite it takes the write lock immediately, because its reads could otherwise become
+    /// stale.
     pub(crate) async fn begin(&mut self) -> Result<(), DatabaseFault> {
         self.begin_with(&Profile::DEFAULT).await
     }
@@ -315,8 +319,8 @@ impl Connection {
     }
 }
 
-/// Runs a query on a pooled connection. If the query hangs, the connection is closed instead of returned to the pool, where it would block
-/// other queries.
+/// Runs a query on a pooled connection. If the query hangs, the connection is closed instead of returned to the pool,
+/// where it would block other queries.
 pub(super) async fn fetch_on_pooled_connection<DB>(
     mut connection: PoolConnection<DB>,
     query: Query<'_, DB, DB::Arguments>,

@@ -1,12 +1,13 @@
-//! A common interface to SQLite and PostgreSQL. The same SQL with the same parameters runs on both, and only this module knows the
-//! difference.
+//! A common interface to SQLite and PostgreSQL. The same SQL with the same parameters runs on both, and only this
+//! module knows the difference.
 //!
-//! Reads take a connection from a pool. Each writer has its own [`Connection`]. The writer keeps it after a rejected statement and drops
-//! it after any other error, which makes the database roll back.
+//! Reads take a connection from a pool. Each writer has its own [`Connection`]. The writer keeps it after a rejected
+//! statement and drops it after any other error, which makes the database roll back.
 //!
 //! A Citus coordinator is a server that owns a server for each worker (`citus_layout`).
 //!
-//! Frequent statements write `LIMIT $n + 0`. With a plain parameter there, SQLite parses and plans the statement again for each execution.
+//! Frequent statements write `LIMIT $n + 0`. With a plain parameter there, SQLite parses and plans the statement again
+//! for each execution.
 
 mod activity;
 mod bulk;

@@ -1,7 +1,8 @@
 //! A pool of PostgreSQL connections that follows the primary from host to host.
 //!
-//! sqlx's pool knows one address. So all connections lead to one host, and are *retired* together when that host turns read-only or the
-//! connector finds another. Reads then wait for the next host. Only the writers and [`Pool::follow_primary`] search for it.
+//! sqlx's pool knows one address. So all connections lead to one host, and are *retired* together when that host turns
+//! read-only or the connector finds another. Reads then wait for the next host. Only the writers and
+//! [`Pool::follow_primary`] search for it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +22,8 @@ use crate::connector::{Endpoint, HostList, PostgresConnector, Role};
 use crate::fault::DatabaseFault;
 use crate::metrics::METRICS;
 
-/// A pooled connection that has been idle for longer is checked before use. The pool also checks each connection that is returned to it.
+/// A pooled connection that has been idle for longer is checked before use. The pool also checks each connection that
+/// is returned to it.
 const PING_AFTER_IDLE: Duration = Duration::from_millis(250);
 /// The pause between checks that the host is still the primary.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -52,7 +54,8 @@ async fn configure_or_retire(
     let outcome = session.configure(connection).await;
     if let Err(sqlx::Error::Protocol(reason)) = &outcome {
         debug!(reason, "dropping the connections to a database host");
-        // The server is read-only. sqlx would log an error and reconnect in a loop, so wait until `retired` cancels this future.
+        // The server is read-only. sqlx would log an error and reconnect in a loop, so wait until `retired` cancels
+        // this future.
         retired.cancel();
         return std::future::pending().await;
     }
@@ -102,7 +105,8 @@ impl Pool {
         self.current().host.clone()
     }
 
-    /// Uses other hosts and credentials. Open connections stay, unless their host is no longer listed and a listed one works.
+    /// Uses other hosts and credentials. Open connections stay, unless their host is no longer listed and a listed one
+    /// works.
     pub(super) fn set_hosts(&self, hosts: HostList) -> Result<(), DatabaseFault> {
         self.connector.set_hosts(hosts);
         let endpoint = self.connector.initial_endpoint()?;
@@ -113,7 +117,8 @@ impl Pool {
         Ok(())
     }
 
-    /// A pooled connection. After a refusal, TLS is negotiated again, because the server's certificate or rules may have changed.
+    /// A pooled connection. After a refusal, TLS is negotiated again, because the server's certificate or rules may
+    /// have changed.
     pub(crate) async fn acquire(&self) -> Result<PoolConnection<Postgres>, DatabaseFault> {
         match self.acquire_once().await {
             Err(DatabaseFault::Refused(_)) => {}
@@ -144,8 +149,8 @@ impl Pool {
         }
     }
 
-    /// Searches the hosts, and moves the pool to the one found. Returns an unconfigured connection outside the pool, and a token that is
-    /// cancelled when the connections to its host are retired.
+    /// Searches the hosts, and moves the pool to the one found. Returns an unconfigured connection outside the pool,
+    /// and a token that is cancelled when the connections to its host are retired.
     pub(crate) async fn connect(&self) -> Result<(PgConnection, CancellationToken), DatabaseFault> {
         let found = Box::pin(self.connector.find(self.role())).await;
         let mut failure = self.search_failure.lock();

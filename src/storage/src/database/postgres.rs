@@ -28,7 +28,8 @@ pub struct PostgresOptions {
     pub connect_timeout: Duration,
     /// How long the database may be unavailable before reads and writes fail. Default: 30 s.
     pub patience: Duration,
-    /// Waits for a restore if the database is empty or half restored. Creating the tables would make that restore fail. Default: `false`.
+    /// Waits for a restore if the database is empty or half restored. Creating the tables would make that restore fail.
+    /// Default: `false`.
     pub expects_schema: bool,
 }
 

@@ -1,4 +1,5 @@
-//! Runs a statement for many sets of parameters: on PostgreSQL in one round trip, and on SQLite, which has no network, one by one.
+//! Runs a statement for many sets of parameters: on PostgreSQL in one round trip, and on SQLite, which has no network,
+//! one by one.
 
 use std::sync::OnceLock;
 
@@ -7,8 +8,8 @@ use crate::fault::DatabaseFault;
 
 /// The columns of the bulk form that replace `$1`, `$2` and so on.
 const PARAMETER_COLUMNS: [&str; 4] = ["p1", "p2", "p3", "p4"];
-/// PostgreSQL expects one row after this limit, which removes none. So it plans a lookup per row, as for the single statement, and does not
-/// scan a table that is small at the time.
+/// PostgreSQL expects one row after this limit, which removes none. So it plans a lookup per row, as for the single
+/// statement, and does not scan a table that is small at the time.
 const INPUT_ROWS: &str = "(SELECT * FROM rows LIMIT cardinality($1)) rows";
 
 /// A `SELECT`, or an `UPDATE` or `DELETE` without a join, that has `N` parameters.
@@ -25,7 +26,8 @@ impl<const N: usize> RepeatedStatement<N> {
         Self::with_bulk_form(types, sql, None)
     }
 
-    /// `bulk_sql` replaces the derived bulk form. It finds the parameters in the columns `p1`, `p2` and so on of `rows`.
+    /// `bulk_sql` replaces the derived bulk form. It finds the parameters in the columns `p1`, `p2` and so on of
+    /// `rows`.
     pub(crate) const fn with_bulk_form(
         types: [ColumnType; N],
         sql: &'static str,
@@ -35,7 +37,8 @@ impl<const N: usize> RepeatedStatement<N> {
         Self { sql, types, bulk_sql, bulk: OnceLock::new() }
     }
 
-    /// Returns the rows of all repetitions. Their order is undefined, and a row that several of them match may change only once.
+    /// Returns the rows of all repetitions. Their order is undefined, and a row that several of them match may change
+    /// only once.
     pub(crate) async fn run(
         &'static self,
         connection: &mut Connection,

@@ -59,7 +59,8 @@ impl Properties {
     }
 }
 
-/// Whether a connection pooler moves connections between PostgreSQL backend processes. In session mode, each keeps its own backend.
+/// Whether a connection pooler moves connections between PostgreSQL backend processes. In session mode, each keeps its
+/// own backend.
 async fn pooler_shares_backends(first: &mut PgConnection, second: &mut PgConnection) -> Result<bool, sqlx::Error> {
     async fn backend_pid(connection: &mut PgConnection) -> Result<i32, sqlx::Error> {
         connection.fetch_one("SELECT pg_backend_pid()").await?.try_get(0)

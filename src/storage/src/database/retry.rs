@@ -1,7 +1,8 @@
 //! Retries operations during a database outage, long enough for a restart or failover (F11) but with a timeout.
 //!
-//! Operations are retried until the outage has lasted for the timeout. After that every operation fails immediately, until one succeeds
-//! again. So no operation waits longer than the timeout, and one that starts during a long outage fails fast.
+//! Operations are retried until the outage has lasted for the timeout. After that every operation fails immediately,
+//! until one succeeds again. So no operation waits longer than the timeout, and one that starts during a long outage
+//! fails fast.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -76,8 +77,8 @@ pub(crate) struct RetryState<'a> {
 }
 
 impl RetryState<'_> {
-    /// Updates the database's availability from an attempt's result. A failure while other attempts succeed is ignored, because the pool
-    /// may just have been exhausted.
+    /// Updates the database's availability from an attempt's result. A failure while other attempts succeed is ignored,
+    /// because the pool may just have been exhausted.
     pub(crate) fn record_attempt(&self, fault: Option<&DatabaseFault>) {
         let mut availability = self.policy.availability.lock();
         match fault {
@@ -90,7 +91,8 @@ impl RetryState<'_> {
         }
     }
 
-    /// Backs off after an attempt that found the database unavailable. Returns `false` if the operation must not be retried.
+    /// Backs off after an attempt that found the database unavailable. Returns `false` if the operation must not be
+    /// retried.
     pub(crate) async fn wait_before_retry(&mut self) -> bool {
         let unavailable_since =
             self.policy.availability.lock().unavailable_since.unwrap_or(self.started_at).min(self.started_at);
@@ -156,7 +158,8 @@ mod tests {
         assert_eq!(retry_until_recovery(&retry, Instant::now() + Duration::from_secs(20)).await, Ok(()));
     }
 
-    /// A false outage could reorder messages, because offline messages are not looked up while the database is considered unavailable (P3).
+    /// A false outage could reorder messages, because offline messages are not looked up while the database is
+    /// considered unavailable (P3).
     #[tokio::test(start_paused = true)]
     async fn timeout_while_other_requests_succeed_does_not_mark_the_database_unavailable() {
         let retry = retry_policy();

@@ -1,4 +1,5 @@
-//! The migrations, embedded in the binary. `sqlx::migrate!` is not used, because it compiles sqlx, SQLite and the TLS library a second time.
+//! The migrations, embedded in the binary. `sqlx::migrate!` is not used, because it compiles sqlx, SQLite and the TLS
+//! library a second time.
 
 use std::sync::LazyLock;
 

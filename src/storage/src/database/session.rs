@@ -1,11 +1,13 @@
 //! The timeouts and planner settings under which statements run on PostgreSQL.
 //!
-//! In session mode, a connection sets them once and keeps its prepared statements. Behind a pooler in transaction mode, each transaction
-//! may get another backend, which other clients use too. Each transaction then begins with `SET LOCAL`, and statements are unnamed. sqlx
-//! sends Sync between Parse and Bind, so even a single statement needs a transaction to stay on its backend. That takes four round trips.
-//! Values written into the SQL would take one, but would put credentials and messages into the server's log.
+//! In session mode, a connection sets them once and keeps its prepared statements. Behind a pooler in transaction mode,
+//! each transaction may get another backend, which other clients use too. Each transaction then begins with
+//! `SET LOCAL`, and statements are unnamed. sqlx sends Sync between Parse and Bind, so even a single statement needs a
+//! transaction to stay on its backend. That takes four round trips. Values written into the SQL would take one, but
+//! would put credentials and messages into the server's log.
 //!
-//! [`Database`](super::Database) and [`Connection`](super::Connection) work in both modes. Code with a bare [`PgConnection`] must:
+//! [`Database`](super::Database) and [`Connection`](super::Connection) work in both modes. Code with a bare
+//! [`PgConnection`] must:
 //!
 //! - send only plain strings outside a transaction, and only queries with `persistent(false)` inside one;
 //! - take settings and locks only for a transaction;
@@ -23,15 +25,15 @@ use crate::fault::DatabaseFault;
 
 type Query<'q> = sqlx::query::Query<'q, Postgres, PgArguments>;
 
-/// Server-side timeouts in milliseconds, each below [`OPERATION_TIMEOUT`]. They release the locks of a paused or partitioned
-/// router before the next leaders of its shards give up waiting for those locks.
+/// Server-side timeouts in milliseconds, each below [`OPERATION_TIMEOUT`]. They release the locks of a paused or
+/// partitioned router before the next leaders of its shards give up waiting for those locks.
 pub(crate) const TIMEOUT_SETTINGS: [(&str, &str); 3] =
     [("idle_in_transaction_session_timeout", "4000"), ("lock_timeout", "5000"), ("statement_timeout", "10000")];
 
-/// Planner settings for every session. Every statement scans an index from a key, so one generic plan suits all values. The planner cannot
-/// know how much accounts differ in size: an archive of a million rows is read as fast as one of ten only if the plan never collects rows
-/// to sort them. JIT is off because the disabled plan types inflate cost estimates past its threshold, and it would then compile on every
-/// execution.
+/// Planner settings for every session. Every statement scans an index from a key, so one generic plan suits all values.
+/// The planner cannot know how much accounts differ in size: an archive of a million rows is read as fast as one of ten
+/// only if the plan never collects rows to sort them. JIT is off because the disabled plan types inflate cost estimates
+/// past its threshold, and it would then compile on every execution.
 pub(crate) const PLANNER_SETTINGS: [(&str, &str); 7] = [
     ("plan_cache_mode", "force_generic_plan"),
     ("enable_seqscan", "off"),
@@ -42,7 +44,8 @@ pub(crate) const PLANNER_SETTINGS: [(&str, &str); 7] = [
     ("jit", "off"),
 ];
 
-/// Citus 14.0 leaks memory whenever it runs a cached plan on a local shard. The timeout applies when a worker forwards a statement.
+/// Citus 14.0 leaks memory whenever it runs a cached plan on a local shard. The timeout applies when a worker forwards
+/// a statement.
 const WORKER_SETTINGS: [(&str, &str); 2] =
     [("plan_cache_mode", "force_custom_plan"), ("citus.node_connection_timeout", "2000")];
 
@@ -61,7 +64,8 @@ pub enum PoolMode {
 }
 
 /// Other settings for one transaction, for [`fetch_rows_with`](super::Database::fetch_rows_with) and
-/// [`begin_with`](super::Connection::begin_with). A prepared statement keeps its plan, so always run it with the same profile.
+/// [`begin_with`](super::Connection::begin_with). A prepared statement keeps its plan, so always run it with the same
+/// profile.
 pub(crate) struct Profile {
     /// These take precedence over the usual settings.
     pub(crate) settings: &'static [(&'static str, &'static str)],
@@ -84,7 +88,8 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Prepares a new connection. The settings are statements and not start-up parameters, because PgBouncer refuses or drops those.
+    /// Prepares a new connection. The settings are statements and not start-up parameters, because PgBouncer refuses or
+    /// drops those.
     pub(crate) async fn configure(self, connection: &mut PgConnection) -> sqlx::Result<()> {
         match self.pool_mode {
             PoolMode::Session => {
@@ -135,8 +140,8 @@ impl Session {
         }
     }
 
-    /// Runs `sql`, and refuses a read-only server in the same round trip. After a failover the address may lead to a standby that has not
-    /// applied all its WAL yet, where a shard leader would read a stale last id of an archive.
+    /// Runs `sql`, and refuses a read-only server in the same round trip. After a failover the address may lead to a
+    /// standby that has not applied all its WAL yet, where a shard leader would read a stale last id of an archive.
     async fn execute_and_check_server(self, connection: &mut PgConnection, sql: String) -> sqlx::Result<()> {
         let read_only = connection.fetch_one(AssertSqlSafe(sql + "SHOW transaction_read_only")).await?;
         if self.accepts_standby || read_only.try_get::<&str, _>(0)? == "off" {
@@ -151,7 +156,8 @@ impl Session {
     }
 }
 
-/// For each `SET LOCAL`, Citus forwards the whole message to the workers, with its `BEGIN`. From a block it forwards only the statement.
+/// For each `SET LOCAL`, Citus forwards the whole message to the workers, with its `BEGIN`. From a block it forwards
+/// only the statement.
 fn overrides_sql(profile: &Profile) -> String {
     let sql = settings_sql("LOCAL", profile.settings);
     let is_forwarded = profile.settings.iter().any(|(name, _)| *name == "citus.propagate_set_commands");
@@ -166,7 +172,8 @@ fn settings_sql(scope: &str, settings: &[(&str, &str)]) -> String {
     settings.iter().map(|(name, value)| format!("SET {scope} {name} = '{value}';")).collect()
 }
 
-/// Commits if `outcome` is a success, rolls back otherwise, and returns it. After the outer error, the transaction may still be open.
+/// Commits if `outcome` is a success, rolls back otherwise, and returns it. After the outer error, the transaction may
+/// still be open.
 async fn end_transaction<T>(connection: &mut PgConnection, outcome: sqlx::Result<T>) -> sqlx::Result<sqlx::Result<T>> {
     match outcome {
         Ok(value) => connection.execute("COMMIT").await.map(|_| Ok(value)),
@@ -175,7 +182,8 @@ async fn end_transaction<T>(connection: &mut PgConnection, outcome: sqlx::Result
     }
 }
 
-/// Closes a pool's connection if its transaction has not ended, as when the future is cancelled. The server then rolls back.
+/// Closes a pool's connection if its transaction has not ended, as when the future is cancelled. The server then rolls
+/// back.
 struct TransactionGuard {
     connection: PoolConnection<Postgres>,
     has_ended: bool,

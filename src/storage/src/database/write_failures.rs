@@ -1,7 +1,7 @@
 //! Notices a database that answers reads but cannot write, for example because its volume is full.
 //!
-//! The evidence is the outcome of real writes, and of the progress row that an idle router keeps writing. A successful write proves
-//! nothing: on a full volume, an update still fits into its page while every new message fails.
+//! The evidence is the outcome of real writes, and of the progress row that an idle router keeps writing. A successful
+//! write proves nothing: on a full volume, an update still fits into its page while every new message fails.
 
 use std::time::Duration;
 

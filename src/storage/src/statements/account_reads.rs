@@ -1,4 +1,5 @@
-//! The [batched](BatchedRead) reads that fill an account's caches. A login causes them for each contact that is not cached.
+//! The [batched](BatchedRead) reads that fill an account's caches. A login causes them for each contact that is not
+//! cached.
 
 use std::sync::LazyLock;
 

@@ -14,8 +14,9 @@ use crate::fault::DatabaseFault;
 pub(crate) const INCREMENT_GENERATION: &str = "UPDATE accounts SET generation = generation + $2 WHERE account = $1";
 pub(crate) const DELETE_TOKENS: &str = "DELETE FROM admin_tokens WHERE account = $1";
 
-/// Increments the account's credential generation, which invalidates earlier logins. Also deletes its tokens and writes the audit entry of
-/// `change`, if any. The caller stores the change's password verifiers and key-value data. Returns `false` if the account does not exist.
+/// Increments the account's credential generation, which invalidates earlier logins. Also deletes its tokens and writes
+/// the audit entry of `change`, if any. The caller stores the change's password verifiers and key-value data. Returns
+/// `false` if the account does not exist.
 pub(crate) async fn increment_generation(
     connection: &mut Connection,
     account: &BareJid,
@@ -40,7 +41,8 @@ pub(crate) async fn increment_generation(
     Ok(true)
 }
 
-/// Moves the rows of the account `$1` to `$2`. Its API tokens, console sessions and roles from providers stay, and are deleted with `$1`.
+/// Moves the rows of the account `$1` to `$2`. Its API tokens, console sessions and roles from providers stay, and are
+/// deleted with `$1`.
 const MOVE_STATEMENTS: [&str; 13] = [
     "UPDATE account_ids SET account = $2, name = $2 WHERE account = $1",
     "UPDATE credentials SET account = $2 WHERE account = $1",
@@ -65,7 +67,8 @@ pub(crate) async fn move_account(
     now: Timestamp,
 ) -> Result<bool, DatabaseFault> {
     let names = [Value::Text(old.as_str()), Value::Text(new.as_str())];
-    // Any router may add a lock or a role. Such a write must precede the move or fail, instead of being deleted with the old row.
+    // Any router may add a lock or a role. Such a write must precede the move or fail, instead of being deleted with
+    // the old row.
     if matches!(connection, Connection::Postgres(_)) {
         connection.fetch_rows("SELECT 1 FROM accounts WHERE account = $1 FOR UPDATE", &names[..1]).await?;
     }

@@ -24,7 +24,8 @@ pub struct Entry {
 /// The largest step between an entry's id and its lower bound.
 const ID_STEP_MAX: u32 = 1_000;
 
-/// Appends an entry. Its id exceeds all earlier ids and the time in microseconds, so that a restored database repeats none.
+/// Appends an entry. Its id exceeds all earlier ids and the time in microseconds, so that a restored database repeats
+/// none.
 macro_rules! append {
     ($overriding:literal, $greatest:literal, $also_returning:literal) => {
         concat!(

@@ -1,5 +1,6 @@
-//! Fencing, which ensures that only a shard's newest leader writes. Each write carries a fence: its leader's (generation, term). A
-//! transaction advances each shard's stored fence to that of its writes, and skips writes whose fence is older than the stored one.
+//! Fencing, which ensures that only a shard's newest leader writes. Each write carries a fence: its leader's
+//! (generation, term). A transaction advances each shard's stored fence to that of its writes, and skips writes whose
+//! fence is older than the stored one.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::LazyLock;
@@ -24,8 +25,9 @@ static ADVANCE_FENCES: LazyLock<BulkStatement> = LazyLock::new(|| {
     BulkStatement::new(&FENCE_COLUMNS, statement)
 });
 
-/// Checks the fences of a transaction's writes in order, and returns whether each write may proceed. The shards' rows are locked in shard
-/// order, until the transaction ends. One statement checks the first leader of every shard, a second their successors, if any, and so on.
+/// Checks the fences of a transaction's writes in order, and returns whether each write may proceed. The shards' rows
+/// are locked in shard order, until the transaction ends. One statement checks the first leader of every shard, a
+/// second their successors, if any, and so on.
 pub(crate) async fn check(connection: &mut Connection, fences: &[Fence]) -> Result<Vec<bool>, DatabaseFault> {
     let mut leaders_by_shard = BTreeMap::<u32, Vec<Fence>>::new();
     // For each write, its leader's index and its shard. `None` if it follows a write of a newer leader.

@@ -1,4 +1,5 @@
-//! Random increments for counters that clients see. A counter that rose by one would repeat its values after a restore from a backup.
+//! Random increments for counters that clients see. A counter that rose by one would repeat its values after a restore
+//! from a backup.
 
 use crate::database::Value;
 use crate::fault::DatabaseFault;

@@ -13,9 +13,10 @@ use crate::database::reads::{BatchedRead, batched_read_statement};
 use crate::database::{BulkStatement, Row};
 use crate::fault::DatabaseFault;
 
-/// Selects an account's SCRAM verifier. Skips locked accounts. Also skips accounts that an external identity provider has taken over, whose
-/// verifiers release 0.1.1 did not delete: see [`AccountAccess::owning_provider`](vesta_engine::login::AccountAccess::owning_provider). The account's `identity:` keys are
-/// read as one index range: `|| ''` prevents a lookup per key.
+/// Selects an account's SCRAM verifier. Skips locked accounts. Also skips accounts that an external identity provider
+/// has taken over, whose verifiers release 0.1.1 did not delete: see
+/// [`AccountAccess::owning_provider`](vesta_engine::login::AccountAccess::owning_provider). The account's `identity:`
+/// keys are read as one index range: `|| ''` prevents a lookup per key.
 pub(crate) static SELECT_VERIFIER: LazyLock<BulkStatement> = LazyLock::new(|| {
     batched_read_statement(
         "salt, iterations, stored_key, server_key, alternative_keys, \
@@ -30,7 +31,8 @@ pub(crate) static SELECT_VERIFIER: LazyLock<BulkStatement> = LazyLock::new(|| {
     )
 });
 
-/// The verifier of an account for a hash function, if it has one. Fails if the queue is full, because anybody can attempt logins (P7).
+/// The verifier of an account for a hash function, if it has one. Fails if the queue is full, because anybody can
+/// attempt logins (P7).
 pub(crate) async fn load(
     queue: &BatchedRead,
     account: &BareJid,
@@ -60,8 +62,8 @@ pub(crate) fn read_verifier(row: &Row, hash: Hash) -> Result<Verifier, DatabaseF
     })
 }
 
-/// Encodes the column `alternative_keys`: the SCRAM StoredKey and ServerKey of each pair in `alternatives`, concatenated. `None` if there
-/// are none.
+/// Encodes the column `alternative_keys`: the SCRAM StoredKey and ServerKey of each pair in `alternatives`,
+/// concatenated. `None` if there are none.
 pub(crate) fn encode_keys(alternatives: &[Keys]) -> Option<Vec<u8>> {
     let keys = alternatives.iter().flat_map(|keys| [keys.stored_key.expose(), keys.server_key.expose()]);
     (!alternatives.is_empty()).then(|| keys.flatten().copied().collect())

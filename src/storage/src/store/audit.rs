@@ -55,8 +55,8 @@ pub const SEARCH_TERMS_MAX: usize = 12;
 /// One part of a search.
 #[derive(Debug)]
 pub struct SearchTerm<'a> {
-    /// Alternatives, one of which must be in the actor, the command or the input. The first four count. SQLite ignores the case of ASCII
-    /// letters only.
+    /// Alternatives, one of which must be in the actor, the command or the input. The first four count. SQLite ignores
+    /// the case of ASCII letters only.
     pub texts: Vec<String>,
     /// The commands whose entries match even without those texts.
     pub commands: Vec<&'a str>,
@@ -107,8 +107,8 @@ impl Filter<'_> {
 /// The statements that read one [`Index`]. A [`Filter`] takes the parameters 1 to 65.
 struct Selects {
     count: String,
-    /// Newest first, and oldest first. Each examines `$68` entries from the id `$66` and the time `$69`, and returns at most `$67` rows: the
-    /// matches, and then the last entry.
+    /// Newest first, and oldest first. Each examines `$68` entries from the id `$66` and the time `$69`, and returns at
+    /// most `$67` rows: the matches, and then the last entry.
     pages: [String; 2],
 }
 
@@ -134,7 +134,8 @@ impl Selects {
         let terms = Vec::from_iter((0..SEARCH_TERMS_MAX).map(|term| term_condition(6 + 5 * term))).join(" AND ");
         let pages = [("<", ">", "DESC"), (">", "<", "ASC")].map(|(from, to, order)| {
             let range = match index {
-                // With `domain = $1`, PostgreSQL may walk the primary key past other domains. SQLite cannot seek to a row value with an id.
+                // With `domain = $1`, PostgreSQL may walk the primary key past other domains. SQLite cannot seek to a
+                // row value with an id.
 Index::Domain if is_postgres => format!("(domain, id) {from}= ($1, $66) AND domain {to}= $1 ORDER BY domain {order},"),
                 Index::Id | Index::Domain => format!("{key} AND id {from}= $66 ORDER BY"),
 _ => format!("{key} AND (at + 0 {from} $69 OR id + 0 {from}= $66) ORDER BY {time} {order},"),
@@ -204,8 +205,8 @@ impl SqlStore {
         rows.first().map_or(Ok(0), |row| row.number("count"))
     }
 
-    /// The matching entries, beginning at the id `start`. A search that stops before the limit and the end of the log also returns the
-    /// `start` at which it continues.
+    /// The matching entries, beginning at the id `start`. A search that stops before the limit and the end of the log
+    /// also returns the `start` at which it continues.
     pub async fn audit_page(
         &self,
         filter: &Filter<'_>,
@@ -258,8 +259,8 @@ impl SqlStore {
         row.ok_or_else(|| StoreError::Broken("the database returned no id for the audit entry".into()))?.number("id")
     }
 
-    /// Sets an audit entry's `outcome` and `new_subjects`. `subjects` lists the accounts that the entry mentioned when it was appended. If
-    /// erasing an account has changed that list since, it stays, and the outcome is `if_erased`.
+    /// Sets an audit entry's `outcome` and `new_subjects`. `subjects` lists the accounts that the entry mentioned when
+    /// it was appended. If erasing an account has changed that list since, it stays, and the outcome is `if_erased`.
     pub async fn set_audit_outcome(
         &self,
         id: u64,
@@ -282,8 +283,8 @@ impl SqlStore {
         Ok(())
     }
 
-    /// One batch of the entries after the id `after` that mention `account`, and the `after` of the next batch if there is one. `None`
-    /// selects the entries that have no list of mentioned accounts.
+    /// One batch of the entries after the id `after` that mention `account`, and the `after` of the next batch if there
+    /// is one. `None` selects the entries that have no list of mentioned accounts.
     pub async fn audit_entries_about(
         &self,
         account: Option<&BareJid>,
@@ -341,16 +342,16 @@ impl SqlStore {
         let values = [Value::from_u64(before), Value::from_u64(limit)];
         let deleted = self.reader.fetch_rows(sql, &values).await?.len() as u64;
         if deleted < limit {
-            // Also forget the unfinished account erasures that were last tried before the cutoff: the audit entries that they could not
-            // rewrite have now expired.
+            // Also forget the unfinished account erasures that were last tried before the cutoff: the audit entries
+            // that they could not rewrite have now expired.
             let sql = "DELETE FROM pending_erasures WHERE account IN (SELECT account FROM pending_erasures WHERE tried_at < $1 LIMIT $2)";
             self.reader.fetch_rows(sql, &values).await?;
         }
         Ok(deleted)
     }
 
-    /// Records that the erasure of an account's data has begun. Returns the account's pseudonym: that of an incomplete earlier attempt, or
-    /// else `new_pseudonym`.
+    /// Records that the erasure of an account's data has begun. Returns the account's pseudonym: that of an incomplete
+    /// earlier attempt, or else `new_pseudonym`.
     pub async fn begin_erasure(&self, account: &BareJid, new_pseudonym: &str, now: u64) -> Result<String, StoreError> {
         let sql = "INSERT INTO pending_erasures (account, pseudonym, tried_at) VALUES ($1, $2, $3) \
                    ON CONFLICT (account) DO UPDATE SET tried_at = excluded.tried_at RETURNING pseudonym";
@@ -360,7 +361,8 @@ impl SqlStore {
             .text("pseudonym")
     }
 
-    /// Completes an erasure by deleting its pending record, which is the only link between the account and its pseudonym.
+    /// Completes an erasure by deleting its pending record, which is the only link between the account and its
+    /// pseudonym.
     pub async fn finish_erasure(&self, account: &BareJid) -> Result<(), StoreError> {
         let sql = "DELETE FROM pending_erasures WHERE account = $1";
         self.reader.fetch_rows(sql, &[Value::Jid(account)]).await.map(drop)

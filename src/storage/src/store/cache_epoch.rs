@@ -1,8 +1,9 @@
-//! The cache epoch: a counter that rises when account data is changed without going through the shard leaders, as in an import. Routers
-//! poll it, and drop their caches of offline accounts when it changes.
+//! The cache epoch: a counter that rises when account data is changed without going through the shard leaders, as in an
+//! import. Routers poll it, and drop their caches of offline accounts when it changes.
 //!
-//! The table `cache_invalidations` names the accounts that a step of the epoch concerns. A router that finds a row for every step since its
-//! last poll drops only their caches. Otherwise it drops all, as routers of earlier releases always do.
+//! The table `cache_invalidations` names the accounts that a step of the epoch concerns. A router that finds a row for
+//! every step since its last poll drops only their caches. Otherwise it drops all, as routers of earlier releases
+//! always do.
 //!
 //! Accounts with sessions keep their caches, because reloading them all at once would cost as much as a login storm.
 

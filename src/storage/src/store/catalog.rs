@@ -64,7 +64,8 @@ static FILL: LazyLock<BulkStatement> = LazyLock::new(|| {
     columns.extend(fields.iter().map(|it| (it.as_str(), OptionalText)));
     let assign_from = |source: &str| Vec::from_iter(fields.iter().map(|it| format!("{it} = {source}.{it}"))).join(", ");
     let is_unchanged = "c.account = rows.account AND c.key = rows.key AND c.change_id = rows.change_id";
-    // Skipping locked rows rules out a deadlock with a shard's writer. Unlike `UPDATE … FROM`, the upsert has no join to plan.
+    // Skipping locked rows rules out a deadlock with a shard's writer. Unlike `UPDATE … FROM`, the upsert has no join
+    // to plan.
     let postgres = format!(
         "INSERT INTO catalog_entries (account, key, domain, {names}) SELECT account, key, domain, {names} \
          FROM rows, LATERAL (SELECT domain FROM catalog_entries c WHERE {is_unchanged} FOR UPDATE SKIP LOCKED) entry \

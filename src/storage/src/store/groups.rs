@@ -1,7 +1,7 @@
 //! Reads the log of changed groups, the groups of members and viewers, and the values of many groups at once.
 //!
-//! Triggers write the log. PostgreSQL numbers a change by its transaction, and a reader's position is a snapshot. So writers never wait for
-//! each other, and a reader finds a change that commits after later ones.
+//! Triggers write the log. PostgreSQL numbers a change by its transaction, and a reader's position is a snapshot. So
+//! writers never wait for each other, and a reader finds a change that commits after later ones.
 
 use std::ops::Range;
 

@@ -1,7 +1,7 @@
 //! Reads and backfills the [inbox index](vesta_engine::inbox_index), which triggers maintain.
 //!
-//! Citus workers have no index, because it would add several statements to each message. An inbox is read whole there, once per load. Only
-//! an inbox that was loaded before the distribution still asks for parts.
+//! Citus workers have no index, because it would add several statements to each message. An inbox is read whole there,
+//! once per load. Only an inbox that was loaded before the distribution still asks for parts.
 
 use std::sync::LazyLock;
 
@@ -12,7 +12,8 @@ use vesta_xmpp::BareJid;
 use super::SqlStore;
 use crate::database::{BulkStatement, ColumnType, OPERATION_TIMEOUT, Profile, Row, Value};
 
-/// The backfill locks accounts in another order than the writers. It gives up long before PostgreSQL would abort one of them as deadlocked.
+/// The backfill locks accounts in another order than the writers. It gives up long before PostgreSQL would abort one of
+/// them as deadlocked.
 const YIELDS_TO_WRITERS: Profile = Profile { settings: &[("lock_timeout", "50")], timeout: OPERATION_TIMEOUT };
 
 static FIRE_TRIGGERS: LazyLock<BulkStatement> = LazyLock::new(|| {
@@ -99,7 +100,8 @@ impl SqlStore {
         self.reader.fetch_optional_row(sql, &values).await?.as_ref().map(read_chat).transpose()
     }
 
-    /// Indexes a batch of the conversations that are older than the index. Returns the next position, or `None` at the end.
+    /// Indexes a batch of the conversations that are older than the index. Returns the next position, or `None` at the
+    /// end.
     pub async fn backfill_inboxes(&self, position: &str) -> Result<Option<String>, StoreError> {
         let (account, key) = position.split_once(' ').unwrap_or(("", KEY_PREFIX));
         let sql = "SELECT key, account, (SELECT last_id FROM inbox_chats c WHERE c.key = d.key AND c.account = d.account) AS last_id \

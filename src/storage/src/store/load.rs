@@ -8,7 +8,8 @@ use crate::metrics;
 use crate::writes::queue::WriteQueue;
 
 impl SqlStore {
-    /// The number of writes awaiting commit, for the metric. The limit is 65,536 per writer. SQLite has one writer and PostgreSQL two.
+    /// The number of writes awaiting commit, for the metric. The limit is 65,536 per writer. SQLite has one writer and
+    /// PostgreSQL two.
     pub fn queued_writes(&self) -> usize {
         self.writers.iter().map(WriteQueue::queued_writes).sum()
     }

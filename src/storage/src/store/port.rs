@@ -344,7 +344,8 @@ impl Store for SqlStore {
 
     async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError> {
         let sql = "SELECT key, value FROM account_data WHERE account = $1 AND key >= $2 AND key < $3 ORDER BY key";
-        // `0` follows `/` and `;` follows `:` in ASCII, so `end` is the exclusive upper bound of all keys with the prefix.
+        // `0` follows `/` and `;` follows `:` in ASCII, so `end` is the exclusive upper bound of all keys with the
+        // prefix.
         let end = prefix.strip_suffix('/').map_or([prefix.trim_end_matches(':'), ";"], |start| [start, "0"]).concat();
         let values = [Value::Text(account.as_str()), Value::Text(prefix), Value::Text(&end)];
         self.with_worker_values(account, prefix..&end, self.read_values(sql, &values)).await
@@ -512,7 +513,8 @@ impl Store for SqlStore {
 }
 
 impl SqlStore {
-    /// Deletes a secret that all nodes share, so that the next request for it creates a new one. Meant for operators' commands.
+    /// Deletes a secret that all nodes share, so that the next request for it creates a new one. Meant for operators'
+    /// commands.
     ///
     /// # Errors
     /// The database is unavailable.

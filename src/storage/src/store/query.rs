@@ -5,7 +5,8 @@ use vesta_engine::StoreError;
 use super::SqlStore;
 use crate::database::{Database, Profile, Row, Value};
 
-/// GIN supports only bitmap scans. If a bitmap exceeded `work_mem`, PostgreSQL would compute the trigrams of its pages' rows again.
+/// GIN supports only bitmap scans. If a bitmap exceeded `work_mem`, PostgreSQL would compute the trigrams of its pages'
+/// rows again.
 pub(crate) const SUBSTRING_SEARCH: Profile = Profile {
     settings: &[("enable_bitmapscan", "on"), ("work_mem", "32MB"), ("max_parallel_workers_per_gather", "0")],
     ..Profile::DEFAULT
@@ -79,7 +80,8 @@ impl SqlStore {
         Ok(self.reader.ready_database()?.fetch_rows(sql, values).await?)
     }
 
-    /// Like [`SqlStore::query`], for an expensive `SELECT`. See [`Reader::prefer_replica`](crate::database::reads::Reader::prefer_replica).
+    /// Like [`SqlStore::query`], for an expensive `SELECT`. See
+    /// [`Reader::prefer_replica`](crate::database::reads::Reader::prefer_replica).
     pub(crate) async fn query_replica(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, StoreError> {
         match self.reader.prefer_replica().try_replica(|database| database.fetch_rows(sql, values)).await {
             Some(rows) => Ok(rows),
@@ -93,8 +95,8 @@ impl SqlStore {
     }
 }
 
-/// Encodes numbers as one parameter, such as `[1,2]`. SQLite reads it with `json_each`, and PostgreSQL translates it into an array. A
-/// statement on the archive names its owners in this way, because on Citus it cannot join `logs`.
+/// Encodes numbers as one parameter, such as `[1,2]`. SQLite reads it with `json_each`, and PostgreSQL translates it
+/// into an array. A statement on the archive names its owners in this way, because on Citus it cannot join `logs`.
 pub(crate) fn number_list(numbers: impl IntoIterator<Item = u64>) -> String {
     serde_json::Value::from_iter(numbers).to_string()
 }

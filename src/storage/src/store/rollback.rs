@@ -1,7 +1,9 @@
-//! The rows that reveal a *rollback*: the loss of committed writes, through a restore or a failover to a lagging standby.
+//! The rows that reveal a *rollback*: the loss of committed writes, through a restore or a failover to a lagging
+//! standby.
 //!
-//! Each router keeps raising its own *progress* row, and remembers the value. A lower value in the database proves a rollback. The rows
-//! are deployment secrets, because a backup of any release has that table. No statement here is retried.
+//! Each router keeps raising its own *progress* row, and remembers the value. A lower value in the database proves a
+//! rollback. The rows are deployment secrets, because a backup of any release has that table. No statement here is
+//! retried.
 
 use vesta_engine::{StoreError, Timestamp};
 
@@ -91,8 +93,8 @@ impl SqlStore {
         if self.reader.is_archive_distributed().await? {
             self.retire_lost_owner_numbers().await?;
         }
-        // A writer may have cached rows of `message_holders` that are lost, so the backfill starts again. A dump of an earlier
-        // release has no `backfills` table until the routers restart and migrate it.
+        // A writer may have cached rows of `message_holders` that are lost, so the backfill starts again. A dump of an
+        // earlier release has no `backfills` table until the routers restart and migrate it.
         let find_table = self.for_dialect("SELECT 1 WHERE to_regclass('backfills') IS NOT NULL", "SELECT 1");
         if !self.query(find_table, &[]).await?.is_empty() {
             self.query(RESTART_BACKFILL, &[]).await?;
@@ -100,8 +102,9 @@ impl SqlStore {
         self.replace_deployment_secret(ROLLBACK_KEY, previous.map(Rollback::encode).as_deref(), &new.encode()).await
     }
 
-    /// Citus workers keep the messages of accounts that the coordinator has lost. A new account must not get such an owner number, so this
-    /// lists them as the message stores of removed accounts, which are then pruned. `setval` would need more rights than `nextval`.
+    /// Citus workers keep the messages of accounts that the coordinator has lost. A new account must not get such an
+    /// owner number, so this lists them as the message stores of removed accounts, which are then pruned. `setval`
+    /// would need more rights than `nextval`.
     async fn retire_lost_owner_numbers(&self) -> Result<(), StoreError> {
         let sql = "SELECT CAST(COALESCE(MAX(owner), 0) AS BIGINT) AS last FROM log_entries";
         let rows = self.reader.fetch_archive_rows(sql, &[]).await?;
@@ -139,7 +142,8 @@ impl SqlStore {
         matches!(*self.database, Database::Postgres(_))
     }
 
-    /// Returns once this process has written accounts' data or run an audited command since the last call. Only one task may wait.
+    /// Returns once this process has written accounts' data or run an audited command since the last call. Only one
+    /// task may wait.
     pub async fn wait_for_change(&self) {
         self.changed.notified().await;
     }

@@ -28,11 +28,12 @@ use crate::writes::citus_lanes::dispatcher::{self, LaneContext};
 use crate::writes::queue::{ByteBudget, WriteQueue};
 use crate::writes::writer::Writer;
 
-/// The number of writers on PostgreSQL. Two writers overlap their round trips. Four gave no more throughput under load, and used 50% more
-/// CPU at 2,000 messages per second, in smaller transactions. SQLite allows only one writer.
+/// The number of writers on PostgreSQL. Two writers overlap their round trips. Four gave no more throughput under load,
+/// and used 50% more CPU at 2,000 messages per second, in smaller transactions. SQLite allows only one writer.
 const POSTGRES_WRITER_COUNT: usize = 2;
-/// On a large router, two writers' tasks would limit the other threads. So it has one writer for this many threads. The further ones take
-/// their connections from the read pool, up to a third of it, so that the total does not depend on the machine.
+/// On a large router, two writers' tasks would limit the other threads. So it has one writer for this many threads. The
+/// further ones take their connections from the read pool, up to a third of it, so that the total does not depend on
+/// the machine.
 const THREADS_PER_WRITER: usize = 4;
 /// How long SQLite operations are retried. It is short, because a full or failing disk seldom recovers by itself.
 const SQLITE_RETRY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -65,7 +66,8 @@ pub struct SqlStore {
 }
 
 impl SqlStore {
-    /// Opens a SQLite file, creating it if it is missing. The directory must exist. Only one process at a time may open the file.
+    /// Opens a SQLite file, creating it if it is missing. The directory must exist. Only one process at a time may open
+    /// the file.
     ///
     /// # Errors
     /// The file cannot be opened or written, or the schema migration fails.
@@ -86,9 +88,9 @@ impl SqlStore {
         }
     }
 
-    /// Opens a PostgreSQL database by its URL (`postgres://user:password@host:5432/database?sslmode=verify-full`). If the database is
-    /// unavailable, the store returns [`StoreError::Unavailable`] until it becomes available. Waits for migrations, however long they
-    /// take, so that a router does not lead shards that it cannot serve.
+    /// Opens a PostgreSQL database by its URL (`postgres://user:password@host:5432/database?sslmode=verify-full`). If
+    /// the database is unavailable, the store returns [`StoreError::Unavailable`] until it becomes available. Waits for
+    /// migrations, however long they take, so that a router does not lead shards that it cannot serve.
     ///
     /// # Errors
     /// Failures that waiting cannot fix: a bad URL, wrong credentials or a failed migration.
@@ -128,8 +130,8 @@ impl SqlStore {
         HostList::parse(url, None)?.check_allows_writes()
     }
 
-    /// Uses another URL and password for new connections to PostgreSQL. Open connections stay while their host is listed.
-    /// Does nothing on SQLite.
+    /// Uses another URL and password for new connections to PostgreSQL. Open connections stay while their host is
+    /// listed. Does nothing on SQLite.
     ///
     /// # Errors
     /// The URL is invalid. The old credentials stay in use.
@@ -238,15 +240,16 @@ impl SqlStore {
         self.database.close().await;
     }
 
-    /// Sets the number of connections for reads to each Citus worker. With 0, the default, all statements go through the coordinator.
+    /// Sets the number of connections for reads to each Citus worker. With 0, the default, all statements go through
+    /// the coordinator.
     pub fn set_worker_pool_size(&self, size: u32) {
         if let Database::Postgres(server) = &*self.database {
             server.archive.workers.pool_size.store(size, Ordering::Relaxed);
         }
     }
 
-    /// Replaces the read replicas with the hosts of `url`, without connecting. `password` takes precedence over a password in the URL.
-    /// Does nothing on SQLite.
+    /// Replaces the read replicas with the hosts of `url`, without connecting. `password` takes precedence over a
+    /// password in the URL. Does nothing on SQLite.
     ///
     /// # Errors
     /// The URL is invalid. The old replicas stay in use.

@@ -1,7 +1,7 @@
 //! Reads the inbox's values on Citus, where they [live](Home) on their account's worker from its first claim on.
 //!
-//! A claim commits its values on the worker before it deletes them on the coordinator. So the coordinator is read first, and the worker's
-//! copy of a key takes precedence.
+//! A claim commits its values on the worker before it deletes them on the coordinator. So the coordinator is read
+//! first, and the worker's copy of a key takes precedence.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -86,7 +86,8 @@ impl SqlStore {
         worker.read_briefly(self.data(account, key)).await
     }
 
-    /// Adds other inboxes' conversations with `peer` to a page of the coordinator's grants. An empty page gets all remaining ones.
+    /// Adds other inboxes' conversations with `peer` to a page of the coordinator's grants. An empty page gets all
+    /// remaining ones.
     pub(super) async fn add_worker_grants(
         &self,
         page: &mut Vec<Grant>,

@@ -13,8 +13,8 @@ use crate::fault::{DatabaseFault, OpenError};
 use crate::store::SqlStore;
 use crate::store::message_holders::backfill::RESTART_BACKFILL;
 
-/// The tables to copy, in an order that satisfies their foreign keys. `fences` is left out, because its fencing tokens apply only to the
-/// old cluster's shard leaders.
+/// The tables to copy, in an order that satisfies their foreign keys. `fences` is left out, because its fencing tokens
+/// apply only to the old cluster's shard leaders.
 const COPIED_TABLES: &[&str] = &[
     "accounts",
     "account_ids",
@@ -174,8 +174,8 @@ impl SqliteCopy {
         }
         // The source may have messages that an earlier release has written.
         target.execute(RESTART_BACKFILL).await?;
-        // Counters only rise. For example, temporary rooms record the generation of the Raft group that they were created in, so the new
-        // cluster must continue with a higher one.
+        // Counters only rise. For example, temporary rooms record the generation of the Raft group that they were
+        // created in, so the new cluster must continue with a higher one.
         let counters: Vec<(String, i64)> =
             sqlx::query_as("SELECT name, value FROM deployment_counters").fetch_all(&mut self.source).await?;
         for (name, value) in counters {
@@ -223,8 +223,8 @@ async fn copy_table(
     copy.finish().await.map(drop)
 }
 
-/// Appends a value in the text format of PostgreSQL's `COPY`. SQLite's 0 and 1 are valid booleans there, and the search index's word lists
-/// are valid `tsvector`s.
+/// Appends a value in the text format of PostgreSQL's `COPY`. SQLite's 0 and 1 are valid booleans there, and the search
+/// index's word lists are valid `tsvector`s.
 fn write_value(out: &mut String, row: &SqliteRow, index: usize, kind: &str) -> Result<(), sqlx::Error> {
     match row.try_get_unchecked::<Option<&[u8]>, _>(index)? {
         None => out.push_str("\\N"),

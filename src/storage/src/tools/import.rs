@@ -1,7 +1,7 @@
 //! The bulk writes of imports. They are not fenced, because they fill accounts that no shard has loaded.
 //!
-//! An imported account has a value under [`UNFINISHED_IMPORT_KEY`] until its import ends. All rows except [`Row::Account`] are idempotent,
-//! so an interrupted import resumes by writing all rows of those accounts again.
+//! An imported account has a value under [`UNFINISHED_IMPORT_KEY`] until its import ends. All rows except
+//! [`Row::Account`] are idempotent, so an interrupted import resumes by writing all rows of those accounts again.
 
 use std::sync::{Arc, LazyLock};
 
@@ -45,7 +45,8 @@ pub enum Row {
     Credentials(Credentials),
     /// Locks the account.
     Locked,
-    /// Grants the account a role. The fields are the role's name and the domain that it is limited to (empty for all domains).
+    /// Grants the account a role. The fields are the role's name and the domain that it is limited to (empty for all
+    /// domains).
     Role(String, String),
     /// Sets the account's properties, as JSON.
     Properties(String),
@@ -172,13 +173,15 @@ pub struct Writer {
     database: Arc<Database>,
     connection: Connection,
     source: String,
-    /// The roster version of imported accounts. It differs from any version that a client may have cached from the old server.
+    /// The roster version of imported accounts. It differs from any version that a client may have cached from the old
+    /// server.
     roster_version: u64,
     ignores_duplicates: bool,
 }
 
 impl SqlStore {
-    /// Opens a connection for an import. `source` names the import, and must stay the same when the import is run again.
+    /// Opens a connection for an import. `source` names the import, and must stay the same when the import is run
+    /// again.
     pub async fn import_writer(&self, source: String, now: Timestamp) -> Result<Writer, StoreError> {
         let connection = self.reader.ready_database()?.connect().await?;
         Ok(Writer {

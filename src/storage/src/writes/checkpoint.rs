@@ -1,8 +1,10 @@
-//! Runs SQLite checkpoints in the background, copying committed pages from the write-ahead log to the database in small steps.
+//! Runs SQLite checkpoints in the background, copying committed pages from the write-ahead log to the database in small
+//! steps.
 //!
-//! By default, SQLite checkpoints inside the commit that makes the log too long. At 2,000 messages per second, that blocks all writes for
-//! about 25 ms twice a second. SQLite still runs that checkpoint to restart the log, but finds little left to copy and sync. Measured
-//! 99th-percentile delivery latency is 14 ms with background checkpoints and 31 ms without.
+//! By default, SQLite checkpoints inside the commit that makes the log too long. At 2,000 messages per second, that
+//! blocks all writes for about 25 ms twice a second. SQLite still runs that checkpoint to restart the log, but finds
+//! little left to copy and sync. Measured 99th-percentile delivery latency is 14 ms with background checkpoints and 31
+//! ms without.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,12 +17,13 @@ use tracing::debug;
 
 use crate::database::Database;
 
-/// The number of writes between checkpoints. Under load, this many writes take a few milliseconds. An idle server runs no
-/// checkpoints.
+/// The number of writes between checkpoints. Under load, this many writes take a few milliseconds. An idle server runs
+/// no checkpoints.
 pub(crate) const WRITES_PER_CHECKPOINT: usize = 128;
 
-/// The pause after each checkpoint, which leaves the disk to the writer. The last index pages of busy accounts change in nearly every
-/// transaction, so the pause amortizes the cost of copying a page over all the messages that changed it.
+/// The pause after each checkpoint, which leaves the disk to the writer. The last index pages of busy accounts change
+/// in nearly every transaction, so the pause amortizes the cost of copying a page over all the messages that changed
+/// it.
 const CHECKPOINT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Runs a checkpoint whenever the writer signals `due`, until `stop` is cancelled.
@@ -50,7 +53,8 @@ pub(crate) async fn run(database: Arc<Database>, due: Arc<Notify>, stop: Cancell
     }
 }
 
-/// Syncs the database file. Restarting the write-ahead log blocks until all copied pages are on disk, so syncing early shortens that wait.
+/// Syncs the database file. Restarting the write-ahead log blocks until all copied pages are on disk, so syncing early
+/// shortens that wait.
 async fn sync_to_disk(database: Arc<Database>) {
     match spawn_blocking(move || database.sync()).await {
         Ok(Ok(())) => {}

@@ -10,15 +10,17 @@ use super::queue::QueuedWrite;
 
 /// The maximum number of writes per transaction.
 pub(crate) const WRITES_PER_BATCH_MAX: usize = 1024;
-/// A batch with this many urgent (not deferrable) writes suggests that more writes are coming, so the next batch waits briefly to fill.
+/// A batch with this many urgent (not deferrable) writes suggests that more writes are coming, so the next batch waits
+/// briefly to fill.
 const BUSY_BATCH_WRITES_MIN: usize = 2;
-/// The minimum interval between transaction starts under load, which amortizes a transaction's fixed cost over more writes. Timers have
-/// millisecond resolution, so the actual wait is 1 ms longer.
+/// The minimum interval between transaction starts under load, which amortizes a transaction's fixed cost over more
+/// writes. Timers have millisecond resolution, so the actual wait is 1 ms longer.
 const BUSY_COMMIT_INTERVAL: Duration = Duration::from_millis(2);
-/// How long deferrable writes (receipts, read markers and senders' copies of messages) wait to share the commit of an urgent write. They
-/// make up five sixths of a conversation's rows.
+/// How long deferrable writes (receipts, read markers and senders' copies of messages) wait to share the commit of an
+/// urgent write. They make up five sixths of a conversation's rows.
 const DEFERRAL_MAX: Duration = Duration::from_millis(25);
-/// If no urgent write has arrived for this long, deferrable writes are committed without waiting to share a commit with one.
+/// If no urgent write has arrived for this long, deferrable writes are committed without waiting to share a commit with
+/// one.
 const URGENT_WRITE_INTERVAL_MAX: Duration = Duration::from_millis(100);
 /// Once this many deferrable writes are waiting, they are committed without waiting for an urgent write.
 const DEFERRED_WRITES_MAX: usize = 16;
@@ -50,8 +52,8 @@ impl Batches {
         if batch.iter().any(|write| !write.is_deferrable) {
             self.defers_until = Instant::now() + URGENT_WRITE_INTERVAL_MAX;
         }
-        // The sort is stable, so each shard's writes keep their order. All writers lock shards in the same order, so they cannot
-        // deadlock. Sorting cached keys avoids most moves of the writes.
+        // The sort is stable, so each shard's writes keep their order. All writers lock shards in the same order, so
+        // they cannot deadlock. Sorting cached keys avoids most moves of the writes.
         batch.sort_by_cached_key(|write| write.fence.shard);
         Some(batch)
     }

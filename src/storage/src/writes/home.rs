@@ -7,7 +7,8 @@ use vesta_engine::store::Change;
 pub(crate) enum Home {
     Coordinator,
     Worker,
-    /// A reader's position in a room. The coordinator's row lists the room for that reader, and the worker's has the current value.
+    /// A reader's position in a room. The coordinator's row lists the room for that reader, and the worker's has the
+    /// current value.
     Both,
 }
 

@@ -1,6 +1,6 @@
-//! Group commit. An `operation` waits in a `queue` and joins one of the `commit_batches`, which a `writer` runs as one fenced transaction.
-//! `rounds` orders its writes so that they share statements, and `apply` runs those.
-//! On a distributed archive, the writers forward to `citus_lanes`, and each change has a `home`.
+//! Group commit. An `operation` waits in a `queue` and joins one of the `commit_batches`, which a `writer` runs as one
+//! fenced transaction. `rounds` orders its writes so that they share statements, and `apply` runs those. On a
+//! distributed archive, the writers forward to `citus_lanes`, and each change has a `home`.
 
 mod apply;
 pub(crate) mod checkpoint;

@@ -1,5 +1,5 @@
-//! The operations that a writer runs for an account within its transaction. Each statement is idempotent, so a transaction with an unknown
-//! outcome can be retried.
+//! The operations that a writer runs for an account within its transaction. Each statement is idempotent, so a
+//! transaction with an unknown outcome can be retried.
 
 use vesta_engine::Timestamp;
 use vesta_engine::account_id::AccountId;
@@ -15,8 +15,8 @@ pub(crate) enum Operation {
     Create { credentials: Credentials, id: Option<AccountId>, now: Timestamp },
     /// Replaces the verifiers: `false` if there is no account.
     SetCredentials(Credentials),
-    /// Stores a change to an account's access, and increments its credential generation to invalidate earlier logins: `false` if there is
-    /// no account.
+    /// Stores a change to an account's access, and increments its credential generation to invalidate earlier logins:
+    /// `false` if there is no account.
     IncrementGeneration(Box<AccessChange>),
     /// Removes the account and all its data: `false` if there is no account.
     Remove,
@@ -32,8 +32,8 @@ pub(crate) enum Operation {
     MoveMessages { new: Box<BareJid>, changes: Vec<Change> },
     /// Changes the account's data.
     Change(Vec<Change>),
-    /// Reads the message store state that is needed before writing, with this many recent deduplication keys. It runs as a write operation,
-    /// so that fencing rejects a stale leader.
+    /// Reads the message store state that is needed before writing, with this many recent deduplication keys. It runs
+    /// as a write operation, so that fencing rejects a stale leader.
     ReadMessageStoreState(u32),
 }
 
@@ -125,7 +125,8 @@ impl Operation {
         }
     }
 
-    /// The data changes that follow if the operation has an effect. After a rename or a move, they apply to the new name.
+    /// The data changes that follow if the operation has an effect. After a rename or a move, they apply to the new
+    /// name.
     pub(crate) fn data_changes(&self) -> &[Change] {
         match self {
             Operation::Change(changes)

@@ -11,8 +11,8 @@ use vesta_xmpp::BareJid;
 
 use super::operation::{Operation, OperationOutput};
 
-/// The maximum number of queued writes per writer. Further ones fail as `Unavailable` (P7). This covers all clients' writes in flight
-/// during a database outage of a few seconds.
+/// The maximum number of queued writes per writer. Further ones fail as `Unavailable` (P7). This covers all clients'
+/// writes in flight during a database outage of a few seconds.
 const QUEUED_WRITES_MAX: usize = 65_536;
 /// The maximum number of bytes queued across all writers of a store. Further writes fail as `Unavailable` (P7).
 pub(crate) const QUEUED_BYTES_MAX: usize = 128 * 1024 * 1024;
@@ -44,7 +44,8 @@ pub(crate) struct Reply(Option<ReplyTarget>);
 
 enum ReplyTarget {
     Task(oneshot::Sender<WriteOutcome>),
-    /// A completion callback. The mutex is never locked: it only makes [`QueuedWrite`] `Sync`, so that a batch can be borrowed across awaits.
+    /// A completion callback. The mutex is never locked: it only makes [`QueuedWrite`] `Sync`, so that a batch can be
+    /// borrowed across awaits.
     Callback(Mutex<Callback>),
 }
 
@@ -160,7 +161,8 @@ impl WriteQueue {
         }
     }
 
-    /// The queue's fill level: the higher of its write count and the byte budget that all queues share, each relative to its limit.
+    /// The queue's fill level: the higher of its write count and the byte budget that all queues share, each relative
+    /// to its limit.
     pub(crate) fn queue_level(&self) -> QueueLevel {
         let bytes = QueueLevel::new(self.budget.0.load(Ordering::Relaxed), QUEUED_BYTES_MAX);
         QueueLevel::new(self.queued_writes(), QUEUED_WRITES_MAX).merge(QueueLevel { item_count: 0, ..bytes })

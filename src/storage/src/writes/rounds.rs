@@ -1,7 +1,8 @@
 //! Orders a transaction's writes so that all accounts share their statements.
 //!
-//! A *round* runs each kind of statement at most once, in the order of [`Phase`]. If an account needs another order, its remaining steps move
-//! to the next round. So the number of rounds depends on the busiest account, and not on the number of accounts. It is usually one.
+//! A *round* runs each kind of statement at most once, in the order of [`Phase`]. If an account needs another order,
+//! its remaining steps move to the next round. So the number of rounds depends on the busiest account, and not on the
+//! number of accounts. It is usually one.
 
 use vesta_engine::store::Change;
 use vesta_xmpp::BareJid;

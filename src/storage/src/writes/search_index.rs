@@ -42,7 +42,8 @@ pub(crate) fn domain_key(domain: &str) -> i64 {
     peer::hash_text(domain) | i64::from(i32::MIN)
 }
 
-/// Splits text into lower-case runs of letters and digits. In Chinese and Japanese, which have no spaces, each character is a word.
+/// Splits text into lower-case runs of letters and digits. In Chinese and Japanese, which have no spaces, each
+/// character is a word.
 pub(crate) fn extract_words(text: &str) -> BTreeSet<String> {
     let mut spaced = String::with_capacity(text.len());
     for character in text.chars().flat_map(char::to_lowercase) {

@@ -1,11 +1,13 @@
-//! Writes to the database with group commit. A writer takes all queued writes, runs them in one transaction, and answers them once it is
-//! on disk. The next batch accumulates during the commit, so batches grow with the load.
+//! Writes to the database with group commit. A writer takes all queued writes, runs them in one transaction, and
+//! answers them once it is on disk. The next batch accumulates during the commit, so batches grow with the load.
 //!
-//! One write must neither fail nor delay the others. A write from a stale leader is left out of the transaction. A transaction that the
-//! database refuses is retried once: the retry omits writes for missing accounts, and tolerates messages that are already stored. If it is
-//! refused again, it is split by shard and then in halves until the refused write is alone.
+//! One write must neither fail nor delay the others. A write from a stale leader is left out of the transaction. A
+//! transaction that the database refuses is retried once: the retry omits writes for missing accounts, and tolerates
+//! messages that are already stored. If it is refused again, it is split by shard and then in halves until the refused
+//! write is alone.
 //!
-//! The first attempt assumes that every row is new, because checking would cost PostgreSQL a lookup, a lock and a WAL record for each row.
+//! The first attempt assumes that every row is new, because checking would cost PostgreSQL a lookup, a lock and a WAL
+//! record for each row.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -41,8 +43,8 @@ pub(crate) struct Writer {
     /// The fencing token that the database holds for each shard, as far as this writer knows.
     stored_fences: vesta_xmpp::hash::HashMap<u32, Fence>,
     holders: HolderCache,
-    /// Whether the database has already rejected the current batch once. The retry tolerates message store entries that already exist,
-    /// as they may after a commit with an unknown outcome.
+    /// Whether the database has already rejected the current batch once. The retry tolerates message store entries that
+    /// already exist, as they may after a commit with an unknown outcome.
     is_retry: bool,
     /// The number of writes since `checkpoint_due` was last notified.
     writes_since_checkpoint: usize,
@@ -85,8 +87,8 @@ impl Writer {
         )
     }
 
-    /// Commits batches of queued writes until the writer is stopped. Notifies `changed` after each batch. Once the archive is
-    /// distributed, forwards all writes to `dispatcher` instead.
+    /// Commits batches of queued writes until the writer is stopped. Notifies `changed` after each batch. Once the
+    /// archive is distributed, forwards all writes to `dispatcher` instead.
     pub(crate) async fn run(mut self, changed: Arc<Notify>, dispatcher: mpsc::Sender<QueuedWrite>) {
         let mut unwritten = None;
         while unwritten.is_none()
@@ -207,7 +209,8 @@ impl Writer {
                 [Change::Log(entry)] if entry.archived && self.stored_fences.get(&fence.shard) == Some(fence) => {
                     entries.push((*fence, account, entry));
                 }
-                // A write without changes needs only its fencing token checked, and the previous entry has the same token.
+                // A write without changes needs only its fencing token checked, and the previous entry has the same
+                // token.
                 [] if entries.last().is_some_and(|(checked, ..)| checked == fence) => {}
                 _ => return None,
             }
@@ -300,8 +303,8 @@ async fn execute_batch(
     Ok(batch.outcomes)
 }
 
-/// Splits a failed batch if smaller batches may succeed: by shard, because shards' locks are independent, and within a shard in halves, if
-/// the database refuses one of the writes. Returns the batch as the error if splitting cannot help.
+/// Splits a failed batch if smaller batches may succeed: by shard, because shards' locks are independent, and within a
+/// shard in halves, if the database refuses one of the writes. Returns the batch as the error if splitting cannot help.
 pub(crate) fn split_failed_batch(
     mut sub_batch: Vec<QueuedWrite>,
     fault: &DatabaseFault,

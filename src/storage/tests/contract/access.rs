@@ -1,5 +1,5 @@
-//! Contract tests for account access: credential generations, which identity provider owns an account, and finding the rights granted to an
-//! account.
+//! Contract tests for account access: credential generations, which identity provider owns an account, and finding the
+//! rights granted to an account.
 
 use vesta_engine::Store;
 use vesta_engine::login::identity_key;

@@ -1,4 +1,5 @@
-//! The message path on Citus. `VESTA_TEST_POSTGRES` must name a coordinator with at least two workers. Run one test at a time.
+//! The message path on Citus. `VESTA_TEST_POSTGRES` must name a coordinator with at least two workers. Run one test at
+//! a time.
 
 use std::time::Duration;
 

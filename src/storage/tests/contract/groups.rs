@@ -63,7 +63,8 @@ pub async fn indexes_follow_members_and_sharing(store: &SqlStore) {
     assert_eq!(store.group_size(&group).await, Ok(0));
 }
 
-/// The even ones of 60 users are members, and so is one user of another domain. Their names have the opposite order of their addresses.
+/// The even ones of 60 users are members, and so is one user of another domain. Their names have the opposite order of
+/// their addresses.
 async fn create_half_of_domain(store: &SqlStore) -> BareJid {
     let group = create_account(store, &format!("{:032}@{SERVICE}", 0)).await;
     let mut members = vec!["z@other.example".to_owned()];

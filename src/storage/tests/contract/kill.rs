@@ -1,4 +1,5 @@
-//! Kills and restarts a PostgreSQL server: acknowledged writes survive, and writes during the outage fail as unavailable.
+//! Kills and restarts a PostgreSQL server: acknowledged writes survive, and writes during the outage fail as
+//! unavailable.
 
 use std::path::PathBuf;
 use std::process::Command;

@@ -1,7 +1,7 @@
 //! Contract tests for the store. Each test is a function that runs on both SQLite and PostgreSQL.
 //!
-//! `VESTA_TEST_POSTGRES` holds the URL of the PostgreSQL server (`tests/postgres start` starts one), and each test gets its own schema
-//! there.
+//! `VESTA_TEST_POSTGRES` holds the URL of the PostgreSQL server (`tests/postgres start` starts one), and each test gets
+//! its own schema there.
 
 mod access;
 mod account_lists;
@@ -30,7 +30,8 @@ mod writes;
 
 use support::TestDatabase;
 
-/// Generates one test per database for each contract function. A function takes either an open store or the empty database.
+/// Generates one test per database for each contract function. A function takes either an open store or the empty
+/// database.
 macro_rules! contract_tests {
     (@run store, $function:path, $database:ident) => {
         let store = $database.open().await;

@@ -65,7 +65,8 @@ pub const OFFLINE_QUERY: StoredQuery = StoredQuery { view: View::Waiting, ..ARCH
 /// An empty list of entry numbers.
 pub const NO_ENTRIES: [u64; 0] = [];
 
-/// Returns the numbers of the entries that `query` selects. Also asserts that `log_count` agrees with an unlimited page.
+/// Returns the numbers of the entries that `query` selects. Also asserts that `log_count` agrees with an unlimited
+/// page.
 pub async fn query_entry_numbers(store: &SqlStore, account: &BareJid, query: &StoredQuery) -> Vec<u64> {
     let found = store.log_page(account, query).await.expect("reads");
     let all = StoredQuery { limit: u32::MAX, ..query.clone() };

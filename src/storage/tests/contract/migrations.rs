@@ -33,7 +33,8 @@ const LOG_IN_AND_WRITE: &str = "
 
 const WAITING_BUILD: &str = "pg_stat_activity WHERE datname = current_database() AND wait_event = 'virtualxid'";
 
-/// A filled database of an earlier release. It is no mere schema, because an index build waits for the whole database's transactions.
+/// A filled database of an earlier release. It is no mere schema, because an index build waits for the whole database's
+/// transactions.
 struct OldDatabase {
     name: String,
     database: TestDatabase,

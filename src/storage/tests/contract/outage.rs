@@ -167,8 +167,8 @@ async fn requests_made_during_an_outage_complete_after_recovery() {
     database.remove().await;
 }
 
-/// After a failover, the database's address may lead to a standby that is not yet the primary and has not applied everything that it
-/// received (F12).
+/// After a failover, the database's address may lead to a standby that is not yet the primary and has not applied
+/// everything that it received (F12).
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn read_only_standby_is_treated_as_unavailable() {

@@ -40,7 +40,8 @@ fn every_kind_of_change() -> Vec<Change> {
     ]
 }
 
-/// Creates, changes and removes accounts, each in its own shard of one writer. On a single thread, each of the steps is one batch.
+/// Creates, changes and removes accounts, each in its own shard of one writer. On a single thread, each of the steps is
+/// one batch.
 pub async fn serve_accounts(store: &SqlStore, count: u32) -> Result<(), StoreError> {
     let credentials = &credentials(&[Hash::Sha256], 1);
     let accounts =

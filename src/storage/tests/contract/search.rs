@@ -168,7 +168,8 @@ const LARGE_ARCHIVE: &str = "ANALYZE search_entries; \
     INSERT INTO search_entries (owner, id, words) SELECT 1 + n % 3, (1767225600000 + n * 1000) << 20, \
     array_to_tsvector(ARRAY['all', 'a' || n % 50, 'c' || n]) FROM generate_series(1, 30000) n";
 
-/// The rows read from `search_entries`. Waits until a backend has reported an index scan, which it does when it exits at the latest.
+/// The rows read from `search_entries`. Waits until a backend has reported an index scan, which it does when it exits
+/// at the latest.
 async fn rows_read(connection: &mut PgConnection) -> i64 {
     let sql = "SELECT SUM(seq_tup_read + idx_tup_fetch)::bigint FROM pg_stat_user_tables \
                WHERE schemaname = current_schema() AND relname LIKE 'search_entries%' HAVING SUM(idx_tup_fetch) > 1000";
@@ -197,7 +198,8 @@ async fn search_reads_few_rows_of_a_large_archive_with_stale_statistics() {
     }
     store.close().await;
     if crate::support::pooler_address().is_some() {
-        // The pooler keeps its backends, and on PostgreSQL 14 an idle one does not report. The database is this test's own.
+        // The pooler keeps its backends, and on PostgreSQL 14 an idle one does not report. The database is this test's
+        // own.
         let sql = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
                    WHERE datname = current_database() AND pid <> pg_backend_pid()";
         database.execute(sql).await;

@@ -141,7 +141,8 @@ pub fn pooler_address() -> Option<String> {
     std::env::var("VESTA_TEST_POOLER").ok()
 }
 
-/// Creates a database whose `search_path` is its name, and returns its URL. PgBouncer refuses a URL that sets `search_path`.
+/// Creates a database whose `search_path` is its name, and returns its URL. PgBouncer refuses a URL that sets
+/// `search_path`.
 pub async fn create_database(server: &str, name: &str) -> String {
     execute_on_postgres(server, format!("DROP DATABASE IF EXISTS {name}")).await;
     execute_on_postgres(server, format!("CREATE DATABASE {name}")).await;

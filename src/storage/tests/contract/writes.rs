@@ -104,7 +104,8 @@ pub async fn refused_write_does_not_fail_the_rest_of_its_batch(store: &SqlStore)
     assert_eq!(store.data(&romeo, "c").await, Ok(Some("1".into())));
 }
 
-/// The error shows that the write was left out of the batch, rather than refused by the database in a transaction of its own.
+/// The error shows that the write was left out of the batch, rather than refused by the database in a transaction of
+/// its own.
 pub async fn writes_for_a_removed_account_are_refused_within_their_batch(store: &SqlStore) {
     let romeo = create_account(store, "romeo@montague.example").await;
     let tybalt = create_account(store, "tybalt@capulet.example").await;
@@ -246,7 +247,8 @@ pub async fn closing_the_store_calls_back_every_pending_write(database: &TestDat
     assert_eq!(written, 100);
 }
 
-/// Runs the futures concurrently. The first poll is in iteration order, which fixes the order in which the writes are queued.
+/// Runs the futures concurrently. The first poll is in iteration order, which fixes the order in which the writes are
+/// queued.
 async fn join_in_order<T>(futures: impl Iterator<Item = impl Future<Output = T>>) -> Vec<T> {
     let mut pending: Vec<_> = futures.map(|future| (Box::pin(future), None)).collect();
     std::future::poll_fn(|context| {

@@ -1,7 +1,7 @@
 //! Changes the schema without stalling other sessions.
 //!
-//! While a statement waits for a table lock, all later statements on that table queue behind it. The editor therefore gives up quickly,
-//! and waits outside the queue until the blocking transactions have ended.
+//! While a statement waits for a table lock, all later statements on that table queue behind it. The editor therefore
+//! gives up quickly, and waits outside the queue until the blocking transactions have ended.
 
 use std::time::Duration;
 
@@ -29,8 +29,8 @@ const LOCK_NOT_AVAILABLE: &str = "55P03";
 const DEADLOCK_DETECTED: &str = "40P01";
 const QUERY_CANCELED: &str = "57014";
 
-/// Holds the migration lock and runs schema changes: call [`lock`](Self::lock), [`transaction`](Self::transaction) for each step, and
-/// [`unlock`](Self::unlock). The lock expires after 30 s between two calls.
+/// Holds the migration lock and runs schema changes: call [`lock`](Self::lock), [`transaction`](Self::transaction) for
+/// each step, and [`unlock`](Self::unlock). The lock expires after 30 s between two calls.
 pub(crate) struct SchemaEditor {
     /// `None` while a new schema is created. `connection` then holds the lock, and runs all steps in one transaction.
     lock: Option<MigrationLock>,
@@ -105,9 +105,11 @@ impl SchemaEditor {
         }
     }
 
-    /// Runs statements in one transaction, retries until it gets its locks, and returns its rows. `purpose` names it in the log.
+    /// Runs statements in one transaction, retries until it gets its locks, and returns its rows. `purpose` names it in
+    /// the log.
     ///
-    /// The whole transaction is one message, so its locks never wait for this process. Citus passes the lock timeout to its workers.
+    /// The whole transaction is one message, so its locks never wait for this process. Citus passes the lock timeout to
+    /// its workers.
     pub(crate) async fn transaction(&mut self, purpose: &str, sql: &str) -> Result<Vec<PgRow>, DatabaseFault> {
         if self.lock.is_none() {
             return fetch(&mut self.connection, sql).await;
@@ -211,8 +213,8 @@ impl SchemaEditor {
     }
 }
 
-/// Opens the connection for the changes. A concurrent index build runs outside a transaction, so only session settings can lift the
-/// role's time limits for it. A pooler in transaction mode would leak those to its other clients.
+/// Opens the connection for the changes. A concurrent index build runs outside a transaction, so only session settings
+/// can lift the role's time limits for it. A pooler in transaction mode would leak those to its other clients.
 async fn connect_again(server: &Server) -> Result<PgConnection, DatabaseFault> {
     let sql = match server.session.pool_mode {
         PoolMode::Session => {

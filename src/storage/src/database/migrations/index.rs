@@ -26,7 +26,8 @@ pub(super) async fn build(editor: &mut SchemaEditor, index: &Index) -> Result<()
     }
 }
 
-/// PostgreSQL cannot index a partitioned table concurrently. The parent's index becomes valid once each partition's is attached to it.
+/// PostgreSQL cannot index a partitioned table concurrently. The parent's index becomes valid once each partition's is
+/// attached to it.
 async fn build_on_partitions(editor: &mut SchemaEditor, index: &Index) -> Result<(), DatabaseFault> {
     let Index { name, table, definition } = index;
     let purpose = format!("building the index {name}");
@@ -72,7 +73,8 @@ async fn build_on_table(editor: &mut SchemaEditor, index: &Index) -> Result<(), 
     }
 }
 
-/// The backend of a killed migrator may still be building the index. The table lock waits for that build, and blocks no reads or writes.
+/// The backend of a killed migrator may still be building the index. The table lock waits for that build, and blocks no
+/// reads or writes.
 async fn inspect(editor: &mut SchemaEditor, purpose: &str, index: &Index) -> Result<State, DatabaseFault> {
     let Index { name, table, .. } = index;
     let sql = format!(

@@ -1,7 +1,7 @@
 //! The migration lock: an advisory lock in an open transaction, on a connection of its own.
 //!
-//! A pooler keeps an open transaction on one backend, which it does not promise for a session lock. Between its statements the transaction
-//! has no snapshot, so it does not delay vacuum. Waiting nodes poll for the same reason.
+//! A pooler keeps an open transaction on one backend, which it does not promise for a session lock. Between its
+//! statements the transaction has no snapshot, so it does not delay vacuum. Waiting nodes poll for the same reason.
 
 use std::time::Duration;
 
@@ -13,7 +13,8 @@ use tracing::{debug, info};
 use crate::database::{OPERATION_TIMEOUT, with_timeout};
 use crate::fault::DatabaseFault;
 
-/// Begins a transaction without the role's time limits. `transaction_timeout` exists from PostgreSQL 17 on. Returns no rows.
+/// Begins a transaction without the role's time limits. `transaction_timeout` exists from PostgreSQL 17 on. Returns no
+/// rows.
 pub(super) const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED; \
     SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = 0; SET LOCAL client_min_messages = warning; SET LOCAL jit = off; \
     SELECT WHERE CASE WHEN current_setting('transaction_timeout', true) <> '0' \
@@ -27,7 +28,8 @@ const SCHEMA_OID: &str = "COALESCE((SELECT oid FROM pg_namespace WHERE nspname =
 const LEASE: &str = "30s";
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Describes the session `holder`, without its statement, which may contain users' data. Other roles' addresses and times may be hidden.
+/// Describes the session `holder`, without its statement, which may contain users' data. Other roles' addresses and
+/// times may be hidden.
 const DESCRIBE_HOLDER: &str = "concat_ws(', ', 'pid ' || holder.pid, \
     COALESCE(NULLIF(holder.application_name, ''), NULLIF(holder.backend_type, 'client backend')), \
     COALESCE('role ' || holder.usename, 'autovacuum'), 'from ' || host(holder.client_addr), \
@@ -110,8 +112,9 @@ impl MigrationLock {
 
     /// Renews the lease. Fails if the lock is lost.
     ///
-    /// An index build that has seen the snapshot of one of this transaction's statements waits for the transaction's end. The lock
-    /// therefore moves to a new transaction. A session lock bridges the gap within one message, which a pooler does not split.
+    /// An index build that has seen the snapshot of one of this transaction's statements waits for the transaction's
+    /// end. The lock therefore moves to a new transaction. A session lock bridges the gap within one message, which a
+    /// pooler does not split.
     pub(super) async fn renew(&mut self) -> Result<(), DatabaseFault> {
         let key = format!("{LOCK_CLASS}, {SCHEMA_OID}::int");
         let sql = format!(

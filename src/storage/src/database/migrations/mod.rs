@@ -1,12 +1,13 @@
-//! Migrates PostgreSQL's schema while other nodes use it. `docs/developers/migrations.md` describes how to write a migration.
+//! Migrates PostgreSQL's schema while other nodes use it. `docs/developers/migrations.md` describes how to write a
+//! migration.
 //!
 //! - [`steps`] splits a migration into transactions, index builds and backfills.
 //! - [`lock`] admits one migrator at a time, and finds the sessions that block it.
 //! - [`editor`] runs a transaction with a short lock timeout until it succeeds.
 //! - [`index`] builds an index concurrently.
 //!
-//! Applied migrations are recorded in sqlx's table, which earlier releases read. All statements use the simple query protocol, so they
-//! pass any connection pooler.
+//! Applied migrations are recorded in sqlx's table, which earlier releases read. All statements use the simple query
+//! protocol, so they pass any connection pooler.
 
 mod editor;
 mod index;
@@ -38,7 +39,8 @@ const CREATE_HISTORY: &str = "CREATE TABLE _sqlx_migrations (version BIGINT PRIM
     description TEXT NOT NULL, installed_on TIMESTAMPTZ NOT NULL DEFAULT now(), success BOOLEAN NOT NULL, \
     checksum BYTEA NOT NULL, execution_time BIGINT NOT NULL)";
 
-/// Returns a row while `pg_restore` is connected or the schema is incomplete. A dump adds its foreign keys after all rows and indexes.
+/// Returns a row while `pg_restore` is connected or the schema is incomplete. A dump adds its foreign keys after all
+/// rows and indexes.
 pub(crate) const SELECT_IF_BEING_RESTORED: &str = "SELECT 1 \
     WHERE NOT EXISTS (SELECT 1 FROM pg_constraint WHERE conrelid = to_regclass('roster_items') AND contype = 'f') \
     OR EXISTS (SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'pg_restore')";
@@ -47,8 +49,8 @@ pub const INCOMPLETE: &str = "the database is empty or being restored. Complete 
     or run `vesta migrate` to continue without data";
 
 impl Database {
-    /// Migrates the schema to this version. Several nodes may do so at once: on PostgreSQL an advisory lock serializes them. Migrations
-    /// applied by a newer version are ignored, so that old and new nodes can run together.
+    /// Migrates the schema to this version. Several nodes may do so at once: on PostgreSQL an advisory lock serializes
+    /// them. Migrations applied by a newer version are ignored, so that old and new nodes can run together.
     pub(crate) async fn migrate(&self) -> Result<(), DatabaseFault> {
         self.migrate_announced(|| ()).await
     }
@@ -66,8 +68,8 @@ impl Database {
 }
 
 impl Server {
-    /// Checks that the database is usable, and applies the missing migrations. If none is missing, the role needs no right to change the
-    /// schema.
+    /// Checks that the database is usable, and applies the missing migrations. If none is missing, the role needs no
+    /// right to change the schema.
     pub(crate) async fn migrate(&self, announce: impl FnOnce()) -> Result<(), DatabaseFault> {
         let mut connection = self.connect_checked().await?;
         if missing(&mut connection).await?.is_empty() {
@@ -109,7 +111,8 @@ pub(crate) async fn missing(connection: &mut PgConnection) -> Result<Vec<&'stati
     Ok(missing)
 }
 
-/// Applies the missing migrations, however long they take. Several nodes may call this at once, and any of them may be killed.
+/// Applies the missing migrations, however long they take. Several nodes may call this at once, and any of them may be
+/// killed.
 async fn run(server: &Server) -> Result<(), DatabaseFault> {
     match create_or_upgrade(server).await {
         Err(DatabaseFault::Refused(reason)) => Err(DatabaseFault::Unsuitable(format!(
@@ -170,8 +173,8 @@ async fn upgrade(editor: &mut SchemaEditor, sqlx_lock: &str) -> Result<(), Datab
     Ok(())
 }
 
-/// Excludes the migrators of earlier releases for one transaction. They hold a snapshot while they wait for this lock, and a concurrent
-/// index build waits for older snapshots, so holding the lock during a build would deadlock.
+/// Excludes the migrators of earlier releases for one transaction. They hold a snapshot while they wait for this lock,
+/// and a concurrent index build waits for older snapshots, so holding the lock during a build would deadlock.
 async fn sqlx_lock_statement(connection: &mut PgConnection) -> Result<String, DatabaseFault> {
     let database: String = connection.fetch_one("SELECT current_database()::text").await?.try_get(0)?;
     let key = SQLX_LOCK_FACTOR * i64::from(crc32fast::hash(database.as_bytes()));

@@ -4,8 +4,8 @@ use super::steps::{Step, parse};
 
 /// The schema of the first release. Only a new database lacks the migrations up to it.
 const FIRST_RELEASED_VERSION: u32 = 3;
-/// Migrations that run PL/pgSQL, which these rules cannot judge. The contract test `no_step_scans_a_table_while_it_blocks_writes` must
-/// fill the tables that they change.
+/// Migrations that run PL/pgSQL, which these rules cannot judge. The contract test
+/// `no_step_scans_a_table_while_it_blocks_writes` must fill the tables that they change.
 const PROCEDURAL_VERSIONS: &[u32] = &[16, 18, 27, 32];
 
 /// The beginnings of statements that change only the catalog.
@@ -21,7 +21,8 @@ const CATALOG_CHANGES: &[&str] = &[
     "GRANT ",
     "REVOKE ",
 ];
-/// A new column with one of these makes PostgreSQL scan or rewrite the table. A parenthesis stands for checks and computed defaults.
+/// A new column with one of these makes PostgreSQL scan or rewrite the table. A parenthesis stands for checks and
+/// computed defaults.
 const SLOW_COLUMN_CLAUSES: &[&str] = &["(", "SERIAL", " GENERATED ", " UNIQUE", " PRIMARY KEY", " REFERENCES "];
 
 /// The statements in upper case with single spaces, without function bodies, comments, strings and optional keywords.

@@ -1,6 +1,7 @@
 //! Splits a migration file at its `-- step` lines.
 
-/// Blocking statements of released migrations, whose files cannot change. They are skipped, and a later migration builds the index.
+/// Blocking statements of released migrations, whose files cannot change. They are skipped, and a later migration
+/// builds the index.
 const DEFERRED_STATEMENTS: &[&str] = &["CREATE INDEX accounts_by_creation ON accounts (domain, created_at);"];
 
 /// A part of a migration that commits on its own.
@@ -62,8 +63,8 @@ fn step(marker: &str, sql: String) -> Result<Option<Step>, String> {
 /// The start and the end of text in which a semicolon ends no statement.
 const QUOTES: [(&str, &str); 4] = [("'", "'"), ("\"", "\""), ("$$", "$$"), ("--", "\n")];
 
-/// Gives each statement a text of its own, and discards its rows. For some schema changes, Citus sends its workers the whole text that
-/// contains them.
+/// Gives each statement a text of its own, and discards its rows. For some schema changes, Citus sends its workers the
+/// whole text that contains them.
 pub(super) fn isolated(mut sql: &str) -> String {
     let mut block = String::new();
     while !sql.trim().is_empty() {

@@ -1,8 +1,8 @@
-//! Combines concurrent reads of one kind into one statement. When many clients log in, the round trip to the database is most of a read's
-//! cost.
+//! Combines concurrent reads of one kind into one statement. When many clients log in, the round trip to the database
+//! is most of a read's cost.
 //!
-//! Each kind of read has at most one SQL statement in flight, and the next batch accumulates meanwhile. So a lone read never waits, and a
-//! login storm takes only one connection per kind.
+//! Each kind of read has at most one SQL statement in flight, and the next batch accumulates meanwhile. So a lone read
+//! never waits, and a login storm takes only one connection per kind.
 
 use std::sync::LazyLock;
 
@@ -22,9 +22,9 @@ const QUEUED_READS_MAX: usize = 8_192;
 /// The maximum number of reads per statement.
 const READS_PER_BATCH_MAX: usize = 32;
 
-/// Builds an SQL statement that reads `columns` for each request in a batch. The requests form the table `rows`, whose columns `account`
-/// and `argument` are the parameters of [`BatchedRead::fetch_rows`]. `joins` follows `FROM rows`. Outer joins make SQLite and PostgreSQL
-/// start from the requests, whatever their planner statistics say.
+/// Builds an SQL statement that reads `columns` for each request in a batch. The requests form the table `rows`, whose
+/// columns `account` and `argument` are the parameters of [`BatchedRead::fetch_rows`]. `joins` follows `FROM rows`.
+/// Outer joins make SQLite and PostgreSQL start from the requests, whatever their planner statistics say.
 pub(crate) fn batched_read_statement(columns: &str, joins: &str) -> BulkStatement {
     let request = [("request", ColumnType::Integer), ("account", ColumnType::Text), ("argument", ColumnType::Text)];
     BulkStatement::new(
@@ -43,7 +43,8 @@ struct Request {
 pub(crate) struct BatchedRead(mpsc::Sender<Request>);
 
 impl BatchedRead {
-    /// Starts the task that runs a [`batched_read_statement`] until `stop` is cancelled. Reads that are still queued then fail.
+    /// Starts the task that runs a [`batched_read_statement`] until `stop` is cancelled. Reads that are still queued
+    /// then fail.
     pub(crate) fn start(
         statement: &'static LazyLock<BulkStatement>,
         reader: Reader,
@@ -55,8 +56,8 @@ impl BatchedRead {
         Self(sender)
     }
 
-    /// Queues a read for one account, and returns its result rows. The caller decodes them, so an unreadable row does not fail the rest of
-    /// the batch.
+    /// Queues a read for one account, and returns its result rows. The caller decodes them, so an unreadable row does
+    /// not fail the rest of the batch.
     pub(crate) async fn fetch_rows(&self, account: &BareJid, argument: &str) -> Result<Vec<Row>, StoreError> {
         let closed = || StoreError::Unavailable("the store is closed".into());
         let (reply, answer) = oneshot::channel();

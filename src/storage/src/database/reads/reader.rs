@@ -33,8 +33,8 @@ impl Reader {
         Self { database, retry_policy, readiness, replicas: Arc::default(), replica: None }
     }
 
-    /// A reader for expensive `SELECT`s, which tries a replica before the primary. It sees every earlier commit, at the cost of two more
-    /// round trips and a short wait, so logins and deliveries must not use it.
+    /// A reader for expensive `SELECT`s, which tries a replica before the primary. It sees every earlier commit, at the
+    /// cost of two more round trips and a short wait, so logins and deliveries must not use it.
     pub(crate) fn prefer_replica(&self) -> Self {
         Self { replica: self.replicas.choose(), ..self.clone() }
     }
@@ -128,7 +128,8 @@ impl Reader {
         Ok(self.fetch_rows(sql, values).await?.into_iter().next())
     }
 
-    /// Checks the database once, without retries, so that a health check does not wait out an outage. Also fails while writes keep failing.
+    /// Checks the database once, without retries, so that a health check does not wait out an outage. Also fails while
+    /// writes keep failing.
     pub(crate) async fn ping(&self) -> Result<(), StoreError> {
         let retry_state = self.retry_policy.begin_operation();
         let answer = self.ready_database()?.fetch_optional_row("SELECT 1 AS one", &[]).await;

@@ -1,6 +1,8 @@
-//! Optional read replicas, for searches, analytics and exports. See [`Reader::prefer_replica`](super::reader::Reader::prefer_replica).
+//! Optional read replicas, for searches, analytics and exports. See
+//! [`Reader::prefer_replica`](super::reader::Reader::prefer_replica).
 //!
-//! Each read checks that its replica has caught up. The periodic check here only keeps reads from waiting for one that is down or lags.
+//! Each read checks that its replica has caught up. The periodic check here only keeps reads from waiting for one that
+//! is down or lags.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -45,7 +47,8 @@ impl Replica {
     /// Keeps reads away until the next successful check.
     pub(crate) fn exclude(&self, reason: &Unusable) {
         self.is_usable.store(false, Ordering::Relaxed);
-        // The URL may list all hosts of a cluster. If a read finds a host unsuitable, the next check decides whether to warn.
+        // The URL may list all hosts of a cluster. If a read finds a host unsuitable, the next check decides whether to
+        // warn.
         let is_expected = matches!(reason, Unusable::Primary | Unusable::Fault(DatabaseFault::Unsuitable(_)));
         if !is_expected {
             self.has_failed.store(true, Ordering::Relaxed);

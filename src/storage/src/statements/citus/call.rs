@@ -1,8 +1,9 @@
-//! Sends several statements to the SQL function `archive_write`, which runs them atomically on a worker or on the coordinator.
+//! Sends several statements to the SQL function `archive_write`, which runs them atomically on a worker or on the
+//! coordinator.
 //!
-//! Each statement must name its owners by value, and they must share a Citus shard. `INSERT … SELECT`, and any statement that spans shards,
-//! would make the coordinator use a two-phase commit, even for one worker. Users' texts are parameters, which keeps them out of the
-//! server's log.
+//! Each statement must name its owners by value, and they must share a Citus shard. `INSERT … SELECT`, and any
+//! statement that spans shards, would make the coordinator use a two-phase commit, even for one worker. Users' texts
+//! are parameters, which keeps them out of the server's log.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -44,7 +45,8 @@ impl<'a> Call<'a> {
         self.statements.push(sql);
     }
 
-    /// `target` is a table with its columns. `last_value` is the SQL for the last column, with `$` for the row's parameter.
+    /// `target` is a table with its columns. `last_value` is the SQL for the last column, with `$` for the row's
+    /// parameter.
     pub(crate) fn insert(
         &mut self,
         target: &str,

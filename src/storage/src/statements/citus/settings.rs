@@ -1,5 +1,5 @@
-//! The settings of transactions on a distributed archive. A session's settings do not reach the workers. Citus forwards only `SET LOCAL`,
-//! together with its own `BEGIN`.
+//! The settings of transactions on a distributed archive. A session's settings do not reach the workers. Citus forwards
+//! only `SET LOCAL`, together with its own `BEGIN`.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,8 @@ const COORDINATOR_SETTINGS: Settings = &[
     (PLAN_CACHE_MODE, "auto"),
     // The default of 30 s would hold the locks on fences until `statement_timeout`.
     ("citus.node_connection_timeout", "2000"),
-    // By default, a statement on all shards opens up to 16 connections to each worker, and closes all but one afterwards.
+    // By default, a statement on all shards opens up to 16 connections to each worker, and closes all but one
+    // afterwards.
     ("citus.max_adaptive_executor_pool_size", "1"),
     // Forwards the settings that follow this one.
     ("citus.propagate_set_commands", "local"),

@@ -13,8 +13,8 @@ use crate::statements::citus::location::Locations;
 
 /// Inserts entries known to be new. Fails if one already exists.
 static APPEND_STATEMENT: LazyLock<IndexedInsert> = LazyLock::new(|| insert_statement(""));
-/// Inserts message entries that may already exist. This costs more than a plain insert: PostgreSQL looks up each entry first, takes an
-/// insertion lock, and writes an extra WAL record.
+/// Inserts message entries that may already exist. This costs more than a plain insert: PostgreSQL looks up each entry
+/// first, takes an insertion lock, and writes an extra WAL record.
 static APPEND_IF_MISSING: LazyLock<IndexedInsert> = LazyLock::new(|| insert_statement("ON CONFLICT DO NOTHING"));
 
 static APPEND_ON_WORKERS: LazyLock<BulkStatement> = LazyLock::new(|| {
@@ -40,8 +40,8 @@ fn insert_statement(on_conflict: &str) -> IndexedInsert {
     IndexedInsert::in_transaction(&ENTRY_COLUMNS, &format!("{} {on_conflict}", insert_sql("TRUE")))
 }
 
-/// Builds the SQL that inserts message entries. A row's `owner` becomes NULL if its account does not exist or `condition` is false, which
-/// makes the database reject the statement.
+/// Builds the SQL that inserts message entries. A row's `owner` becomes NULL if its account does not exist or
+/// `condition` is false, which makes the database reject the statement.
 pub(super) fn insert_sql(condition: &str) -> String {
     format!(
         "INSERT INTO log_entries (owner, id, peer_hash, peer, ingress, origin, archived, waiting, stanza) \
@@ -69,7 +69,8 @@ impl<'a> PendingEntries<'a> {
 
     /// Writes the whole batch.
     pub(crate) async fn flush(self, connection: &mut Connection, cache: &mut HolderCache) -> Result<(), DatabaseFault> {
-        // The engine may resubmit an unarchived entry (see `Change::Log`), so only archived entries are known to be new.
+        // The engine may resubmit an unarchived entry (see `Change::Log`), so only archived entries are known to be
+        // new.
         let is_new = |(_, entry): &(&BareJid, &MessageEntry)| entry.archived && !self.is_retry;
         let (new, others): (Vec<_>, Vec<_>) = self.entries.into_iter().partition(is_new);
         insert_entries(connection, &APPEND_STATEMENT, &new, cache).await?;

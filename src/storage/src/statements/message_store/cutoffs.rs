@@ -1,7 +1,7 @@
 //! Shares what has expired in each domain.
 //!
-//! The router that prunes a domain stores its cutoff in `archive_cutoffs`. Maintenance reads only that table, so it drops no message that
-//! this router would have kept, whatever the settings of the node on which it runs.
+//! The router that prunes a domain stores its cutoff in `archive_cutoffs`. Maintenance reads only that table, so it
+//! drops no message that this router would have kept, whatever the settings of the node on which it runs.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,8 +21,8 @@ const UPSERT_CUTOFF: &str = "INSERT INTO archive_cutoffs AS c (domain, before_id
     ON CONFLICT (domain) DO UPDATE SET before_id = $2, retention_hours = $3, reported_at = now(), \
     changed_at = CASE c.retention_hours WHEN $3 THEN c.changed_at ELSE now() END";
 
-/// Returns a row if the partition at a domain's cutoff will soon be dropped. After a change of the retention, maintenance gets three
-/// minutes to adopt it.
+/// Returns a row if the partition at a domain's cutoff will soon be dropped. After a change of the retention,
+/// maintenance gets three minutes to adopt it.
 const SELECT_IF_DROPPED_SOON: &str = "SELECT m.expired_until \
     FROM archive_cutoffs c, archive_maintenance m, archive_partitions('log_entries') p \
     WHERE c.domain = $1 AND p.lower_id <= c.before_id AND c.before_id < p.upper_id AND p.upper_id - $2 <= p.lower_id \

@@ -1,7 +1,7 @@
 //! Finds the message stores that may have expired entries, without an index entry for each message.
 //!
-//! `logs.oldest_id` is a lower bound of a store's ids, except those of offline messages past their retention. A store is *due* when its
-//! cutoff passes that bound. New messages have larger ids, so storing one does not touch the bound.
+//! `logs.oldest_id` is a lower bound of a store's ids, except those of offline messages past their retention. A store
+//! is *due* when its cutoff passes that bound. New messages have larger ids, so storing one does not touch the bound.
 //!
 //! | event | bound |
 //! |---|---|
@@ -11,11 +11,12 @@
 //! | messages survive the drop of their partition | 0 |
 //! | an import adds messages | a new negative value |
 //!
-//! Every store is thus examined at least once per retention period. That also finds entries below the bound, which a late clock, a router
-//! of an earlier release, or a delivery during the examination can leave.
+//! Every store is thus examined at least once per retention period. That also finds entries below the bound, which a
+//! late clock, a router of an earlier release, or a delivery during the examination can leave.
 //!
-//! Dropping a partition outdates the bounds of all its owners, and examining them would find nothing. So while maintenance drops a domain's
-//! messages in time, only the stores without a positive bound are due, and `store/partitions/survivors` resets the bounds that matter.
+//! Dropping a partition outdates the bounds of all its owners, and examining them would find nothing. So while
+//! maintenance drops a domain's messages in time, only the stores without a positive bound are due, and
+//! `store/partitions/survivors` resets the bounds that matter.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -145,7 +146,8 @@ async fn oldest_on_workers(reader: &Reader, stores: &[DueStore]) -> Result<HashM
     let mut ids = HashMap::new();
     for store in stores {
         let values = [store.number, store.cutoff.0].map(Value::from_u64);
-        // A leader learns of the new bound with its next claim. It needs the bound only when it delivers an expired message.
+        // A leader learns of the new bound with its next claim. It needs the bound only when it delivers an expired
+        // message.
         let select_skipped = "SELECT 1 FROM log_entries WHERE owner = $1 AND id < $2 AND waiting LIMIT 1";
         if !reader.fetch_archive_rows(select_skipped, &values).await?.is_empty() {
             reader.fetch_archive_rows("UPDATE message_claims SET token = NULL WHERE owner = $1", &values[..1]).await?;

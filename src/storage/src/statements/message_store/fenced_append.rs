@@ -1,8 +1,9 @@
-//! Stores a small batch of archived messages with one SQL statement, which also checks the shard leaders' fencing tokens and commits.
+//! Stores a small batch of archived messages with one SQL statement, which also checks the shard leaders' fencing
+//! tokens and commits.
 //!
-//! At moderate rates few messages share a batch, and the four round trips of a transaction cost more than the rows. The single statement
-//! only compares the leaders' fencing tokens with the stored ones, and cannot advance them. If one differs, the database rejects the
-//! statement and the writer falls back to a transaction.
+//! At moderate rates few messages share a batch, and the four round trips of a transaction cost more than the rows. The
+//! single statement only compares the leaders' fencing tokens with the stored ones, and cannot advance them. If one
+//! differs, the database rejects the statement and the writer falls back to a transaction.
 
 use std::sync::LazyLock;
 
@@ -16,14 +17,14 @@ use crate::database::{BulkStatement, Connection};
 use crate::fault::DatabaseFault;
 use crate::statements::fence::{FENCE_COLUMNS, fence_values};
 
-/// The maximum number of messages that are written with a single SQL statement instead of a transaction. The statement checks the leader's
-/// fencing token once per message, and a transaction only once per shard.
+/// The maximum number of messages that are written with a single SQL statement instead of a transaction. The statement
+/// checks the leader's fencing token once per message, and a transaction only once per shard.
 pub(crate) const ENTRIES_PER_STATEMENT_MAX: usize = 32;
 const _: () = assert!(ENTRIES_PER_STATEMENT_MAX <= BulkStatement::ATOMIC_ROWS_MAX);
 
-/// Inserts messages if their leaders' fencing tokens equal the stored ones. On PostgreSQL, the lock on the shard's row in `fences` makes a
-/// newer leader wait for this commit. If that leader has the lock first, the comparison is repeated with its token. SQLite has only one
-/// writer.
+/// Inserts messages if their leaders' fencing tokens equal the stored ones. On PostgreSQL, the lock on the shard's row
+/// in `fences` makes a newer leader wait for this commit. If that leader has the lock first, the comparison is repeated
+/// with its token. SQLite has only one writer.
 static FENCED_APPEND_STATEMENT: LazyLock<IndexedInsert> = LazyLock::new(|| {
     let insert = |lock: &str| {
         insert_sql(&format!(
@@ -36,7 +37,8 @@ static FENCED_APPEND_STATEMENT: LazyLock<IndexedInsert> = LazyLock::new(|| {
 /// A new archived message, with its account and the fencing token of that account's shard leader.
 pub(crate) type FencedEntry<'a> = (Fence, &'a BareJid, &'a MessageEntry);
 
-/// Stores all entries durably, or none. They must be sorted by shard, so that all writers lock shards in the same order.
+/// Stores all entries durably, or none. They must be sorted by shard, so that all writers lock shards in the same
+/// order.
 pub(crate) async fn commit(
     connection: &mut Connection,
     entries: &[FencedEntry<'_>],

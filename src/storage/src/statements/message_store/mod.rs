@@ -1,8 +1,10 @@
-//! The SQL of the message store. `append` writes entries, `page` reads them, `offline` finds accounts with offline messages, and `prune`
-//! deletes expired entries. `updates` changes entries, and `state` loads the last id. `owners` adapts statements to a distributed archive.
-//! `cutoffs` and `partition_plan` decide which entries expire with their partition instead, and `due` finds the stores to prune. `holders` indexes whom the entries are about.
+//! The SQL of the message store. `append` writes entries, `page` reads them, `offline` finds accounts with offline
+//! messages, and `prune` deletes expired entries. `updates` changes entries, and `state` loads the last id. `owners`
+//! adapts statements to a distributed archive. `cutoffs` and `partition_plan` decide which entries expire with their
+//! partition instead, and `due` finds the stores to prune. `holders` indexes whom the entries are about.
 //!
-//! Deduplication keys have no unique index: the owner's shard is the only writer, and a new leader reloads the newest keys.
+//! Deduplication keys have no unique index: the owner's shard is the only writer, and a new leader reloads the newest
+//! keys.
 
 pub(crate) mod append;
 pub(crate) mod cutoffs;

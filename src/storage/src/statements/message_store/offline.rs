@@ -10,7 +10,8 @@ use crate::database::reads::Reader;
 use crate::database::{ArchiveLayout, Profile, Value};
 use crate::statements::citus::location::Locations;
 
-/// The supported batch sizes, in accounts per statement. Unused parameters repeat the last account, so that few statements are prepared.
+/// The supported batch sizes, in accounts per statement. Unused parameters repeat the last account, so that few
+/// statements are prepared.
 const BATCH_SIZES: [usize; 2] = [1, 64];
 
 static STATEMENTS: LazyLock<[String; 2]> = LazyLock::new(|| BATCH_SIZES.map(build_statement));
@@ -27,8 +28,8 @@ static SELECT_BY_OWNERS: LazyLock<String> = LazyLock::new(|| {
     )
 });
 
-/// Builds a statement that looks up each account's first offline message separately, to avoid scanning the far more numerous ones of other
-/// accounts.
+/// Builds a statement that looks up each account's first offline message separately, to avoid scanning the far more
+/// numerous ones of other accounts.
 fn build_statement(accounts: usize) -> String {
     let placeholders: Vec<_> = (1..=accounts).map(|number| format!("${number}")).collect();
     format!(
@@ -43,7 +44,8 @@ pub(crate) async fn accounts_with_messages(reader: &Reader, accounts: &[BareJid]
     reader.by_layout(find_locally(reader, accounts), |layout| find_on_workers(reader, layout, accounts)).await
 }
 
-/// Asks each Citus shard about its accounts. A failing worker is not waited for, so that the caller can go on with other accounts.
+/// Asks each Citus shard about its accounts. A failing worker is not waited for, so that the caller can go on with
+/// other accounts.
 async fn find_on_workers(
     reader: &Reader,
     layout: &ArchiveLayout,

@@ -1,8 +1,8 @@
 //! How a statement names the owner of archive rows.
 //!
-//! Write `owner = (SELECT number FROM logs WHERE account = $1)`, with any parameter number, and use that parameter for nothing else. Run
-//! the statement with [`Reader::fetch_owner_rows`]. SQLite and PostgreSQL get it unchanged. Citus can route only by value, so there the
-//! number replaces the subquery, and the statement goes to the owner's worker.
+//! Write `owner = (SELECT number FROM logs WHERE account = $1)`, with any parameter number, and use that parameter for
+//! nothing else. Run the statement with [`Reader::fetch_owner_rows`]. SQLite and PostgreSQL get it unchanged. Citus can
+//! route only by value, so there the number replaces the subquery, and the statement goes to the owner's worker.
 //!
 //! Statements that already name their owners by value, or that span all owners, use [`Reader::fetch_archive_rows`].
 
@@ -50,7 +50,8 @@ impl Reader {
         Ok(self.ready_database()?.check_distribution().await?)
     }
 
-    /// Runs a statement on one account's archive, and returns all rows. For a missing account, even an aggregate may have none.
+    /// Runs a statement on one account's archive, and returns all rows. For a missing account, even an aggregate may
+    /// have none.
     pub(crate) async fn fetch_owner_rows(
         &self,
         sql: &'static str,
@@ -90,7 +91,8 @@ impl Reader {
         self.by_layout(self.fetch_bulk_rows(bulk, values), distributed).await
     }
 
-    /// Runs the variant of a read that suits the archive. If `local` is rejected, the archive may just have been distributed.
+    /// Runs the variant of a read that suits the archive. If `local` is rejected, the archive may just have been
+    /// distributed.
     pub(crate) async fn by_layout<'a, T, F: Future<Output = Result<T, StoreError>>>(
         &'a self,
         local: impl Future<Output = Result<T, StoreError>>,

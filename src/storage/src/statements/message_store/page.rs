@@ -1,5 +1,5 @@
-//! Paged queries on an account's message store. Every query scans an index from the start of the page, so a page costs the same at any
-//! position.
+//! Paged queries on an account's message store. Every query scans an index from the start of the page, so a page costs
+//! the same at any position.
 
 use std::sync::LazyLock;
 
@@ -12,7 +12,8 @@ use crate::database::reads::Reader;
 use crate::database::{Row, Value};
 use crate::fault::DatabaseFault;
 
-/// The supported batch sizes, in ids per statement. Unused parameters are padded with [`NO_ID`], so that few statements are prepared.
+/// The supported batch sizes, in ids per statement. Unused parameters are padded with [`NO_ID`], so that few statements
+/// are prepared.
 const ID_BATCH_SIZES: [usize; 3] = [1, 8, 32];
 /// An id that matches no entry.
 const NO_ID: Value<'static> = Value::Integer(-1);
@@ -56,9 +57,9 @@ static STATEMENTS: LazyLock<Vec<(QueryShape, String)>> = LazyLock::new(|| {
 });
 
 impl QueryShape {
-    /// Builds the SQL. The parameters are, in order: the account; `after`, `before` and (except for a count) the limit, unless the query
-    /// lists ids; the peer's hash and JID; the ids. Each id is looked up separately, because both databases scan all of the account's
-    /// messages when given a list.
+    /// Builds the SQL. The parameters are, in order: the account; `after`, `before` and (except for a count) the limit,
+    /// unless the query lists ids; the peer's hash and JID; the ids. Each id is looked up separately, because both
+    /// databases scan all of the account's messages when given a list.
     fn statement(self) -> String {
         let mut sql = match self.selection {
             Selection::Count => "SELECT COUNT(*) AS count FROM log_entries".to_owned(),
@@ -78,8 +79,8 @@ impl QueryShape {
             let hash = parameter;
             let jid = parameter + 1;
             parameter += 2;
-            // Queries for offline messages or for given ids match few rows, so they should not use the index on `peer_hash`. A unary plus
-            // disables that index.
+            // Queries for offline messages or for given ids match few rows, so they should not use the index on
+            // `peer_hash`. A unary plus disables that index.
             let sign = if self.view == View::Waiting || self.id_batch_size_index.is_some() { "+" } else { "" };
             sql += &format!(" AND {sign}peer_hash = ${hash}");
             sql += &match kind {
@@ -155,8 +156,8 @@ impl<'a> MessageQuery<'a> {
         Ok(count)
     }
 
-    /// The requested ids that are within the query's range, in result order, in chunks that fit one statement. Returns a single `None` if
-    /// the query does not filter by id.
+    /// The requested ids that are within the query's range, in result order, in chunks that fit one statement. Returns
+    /// a single `None` if the query does not filter by id.
     fn id_chunks(&self) -> Vec<Option<Vec<StoredId>>> {
         let StoredQuery { ids: Some(ids), after, before, backwards, .. } = self.query else { return vec![None] };
         let is_in_range =

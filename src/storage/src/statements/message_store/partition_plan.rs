@@ -3,9 +3,11 @@
 pub(crate) const HOUR: i64 = 3_600_000 << 20;
 const DAY: i64 = 24 * HOUR;
 
-/// More partitions free expired messages sooner, but each costs an index lookup when an account's offline messages are read.
+/// More partitions free expired messages sooner, but each costs an index lookup when an account's offline messages are
+/// read.
 const PARTITIONS_PER_RETENTION: i64 = 12;
-/// The shortest interval of an archive that is kept forever. It then grows with the archive's age: 12 partitions hold ten years.
+/// The shortest interval of an archive that is kept forever. It then grows with the archive's age: 12 partitions hold
+/// ten years.
 const UNLIMITED_INTERVAL_MIN: i64 = 90 * DAY;
 /// A larger partition is not copied just to fit a shorter retention.
 const SPLIT_BYTES_MAX: u64 = 1 << 30;
@@ -87,7 +89,8 @@ impl Archive {
         Some(Rewrite { bounds: vec![first.lower, last.upper], expires: true })
     }
 
-    /// Splits the open-ended partition before messages reach it, and with it those that were cut for a longer retention.
+    /// Splits the open-ended partition before messages reach it, and with it those that were cut for a longer
+    /// retention.
     pub(crate) fn extension(&self) -> Option<Rewrite> {
         let (open_ended, others) = self.partitions.split_last()?;
         let interval = self.interval();
@@ -120,8 +123,8 @@ impl Archive {
     }
 }
 
-/// The index from which partitions of survivors are merged into the next one. Merging only similar sizes keeps both their number and the
-/// copies of each row logarithmic.
+/// The index from which partitions of survivors are merged into the next one. Merging only similar sizes keeps both
+/// their number and the copies of each row logarithmic.
 fn first_to_merge(kept: &[Partition]) -> usize {
     let Some((newest, older)) = kept.split_last() else { return 0 };
     let mut bytes = newest.bytes;

@@ -2,8 +2,8 @@
 
 use vesta_xmpp::Jid;
 
-/// The 32-bit FNV-1a hash of the bare JID. It is stored, so it must never change. The hash only narrows the search: queries also compare
-/// the JID itself.
+/// The 32-bit FNV-1a hash of the bare JID. It is stored, so it must never change. The hash only narrows the search:
+/// queries also compare the JID itself.
 pub(crate) fn hash(peer: &Jid) -> i64 {
     hash_text(peer.bare_str())
 }

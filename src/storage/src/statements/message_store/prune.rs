@@ -17,7 +17,8 @@ use crate::database::{Row, Value};
 
 /// A domain's first pass examines all its stores. It yields after this time, so that other domains are pruned too.
 const BATCH_DURATION_MAX: Duration = Duration::from_secs(20);
-/// After a page of stores with nothing to delete, a pass pauses for this multiple of the page's time, to leave the database to messages.
+/// After a page of stores with nothing to delete, a pass pauses for this multiple of the page's time, to leave the
+/// database to messages.
 const PAUSE_FACTOR: u32 = 5;
 
 /// Citus has no foreign keys from its workers' tables to `logs`.
@@ -33,12 +34,14 @@ type Pass = (String, Discriminant<Expiry>);
 /// The progress of the pruning passes.
 #[derive(Default)]
 pub(crate) struct Pruner {
-    /// The message stores that have filled a batch. They wait for the other due stores, so that one backlog does not delay those.
+    /// The message stores that have filled a batch. They wait for the other due stores, so that one backlog does not
+    /// delay those.
     deferred: Mutex<HashMap<Pass, HashSet<u64>>>,
 }
 
 impl Pruner {
-    /// Deletes at most `limit` entries and returns the count. A count below `limit` means that none are left, or that the time is up.
+    /// Deletes at most `limit` entries and returns the count. A count below `limit` means that none are left, or that
+    /// the time is up.
     pub(crate) async fn prune_batch(
         &self,
         reader: &Reader,
@@ -101,8 +104,8 @@ impl Pruner {
 async fn delete_expired(reader: &Reader, number: u64, before: StoredId, limit: u64) -> Result<u64, StoreError> {
     let number = Value::from_u64(number);
     record_last_id(reader, number, before).await?;
-    // Delete a range, so that the primary key finds it however large the store is. An entry that becomes an offline message meanwhile is
-    // kept.
+    // Delete a range, so that the primary key finds it however large the store is. An entry that becomes an offline
+    // message meanwhile is kept.
     let sql = "DELETE FROM log_entries WHERE owner = $1 AND NOT waiting AND id <= (SELECT MAX(id) FROM (SELECT id \
                FROM log_entries WHERE owner = $1 AND id < $2 AND NOT waiting ORDER BY id LIMIT $3) AS oldest) RETURNING id";
     let deleted = reader.fetch_archive_rows(sql, &[number, Value::from_u64(before.0), Value::from_u64(limit)]).await?;
@@ -110,7 +113,8 @@ async fn delete_expired(reader: &Reader, number: u64, before: StoredId, limit: u
     Ok(deleted.len() as u64)
 }
 
-/// Records the id of the newest entry if that has expired, to prevent its reuse. This is harmless if the deletion does not follow.
+/// Records the id of the newest entry if that has expired, to prevent its reuse. This is harmless if the deletion does
+/// not follow.
 async fn record_last_id(reader: &Reader, number: Value<'_>, before: StoredId) -> Result<(), StoreError> {
     let sql = "SELECT id FROM log_entries WHERE owner = $1 ORDER BY id DESC LIMIT 1";
     let Some(newest) = reader.fetch_archive_rows(sql, &[number]).await?.pop() else { return Ok(()) };
@@ -131,7 +135,8 @@ async fn remove_from_search_index(reader: &Reader, number: Value<'_>, deleted: &
     Ok(())
 }
 
-/// Removes an emptied message store from the search index. An interrupted or concurrent pruning step may have left index entries.
+/// Removes an emptied message store from the search index. An interrupted or concurrent pruning step may have left
+/// index entries.
 async fn clear_search_index(reader: &Reader, number: Value<'_>, batch_size: u64) -> Result<(), StoreError> {
     let sql = "DELETE FROM search_entries WHERE owner = $1 AND id IN \
                (SELECT id FROM search_entries WHERE owner = $1 ORDER BY id LIMIT $2) RETURNING id";

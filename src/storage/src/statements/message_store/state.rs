@@ -39,7 +39,8 @@ pub(crate) struct WorkerReader<'a> {
     pub(crate) reader: &'a Reader,
 }
 
-/// Creates the message stores of those accounts that exist. Accounts created by a node of an older version have none yet.
+/// Creates the message stores of those accounts that exist. Accounts created by a node of an older version have none
+/// yet.
 pub(crate) async fn create_stores(
     connection: &mut Connection,
     accounts: &[&BareJid],
@@ -53,10 +54,11 @@ pub(crate) async fn create_stores(
     Ok(())
 }
 
-/// Gives an account an unused owner number. A coordinator that has lost commits issues numbers again while the workers still hold the former
-/// accounts' data. Such a number gets a store without an account, which pruning then deletes.
+/// Gives an account an unused owner number. A coordinator that has lost commits issues numbers again while the workers
+/// still hold the former accounts' data. Such a number gets a store without an account, which pruning then deletes.
 ///
-/// The worker is asked on another connection. Giving up on a hung worker closes that connection, which would end the transaction.
+/// The worker is asked on another connection. Giving up on a hung worker closes that connection, which would end the
+/// transaction.
 async fn create_on_worker(
     connection: &mut Connection,
     WorkerReader { layout, reader }: WorkerReader<'_>,
@@ -88,7 +90,8 @@ async fn create_on_worker(
     Ok(())
 }
 
-/// Loads the states of distinct accounts, each with its number of recent deduplication keys. A missing account's state is empty.
+/// Loads the states of distinct accounts, each with its number of recent deduplication keys. A missing account's state
+/// is empty.
 pub(crate) async fn load(
     connection: &mut Connection,
     reads: &[(&BareJid, u32)],
@@ -164,7 +167,8 @@ fn read_state(log: &Row, entries: &[Row]) -> Result<MessageStoreState, DatabaseF
 /// An entry's id and deduplication keys, as in [`MessageStoreState::recent`].
 pub(crate) type EntryDedupKeys = (StoredId, Option<DedupHash>, Option<DedupHash>);
 
-/// Reads an entry's id and deduplication keys. Returns `None` for the single all-NULL row that an empty message store yields.
+/// Reads an entry's id and deduplication keys. Returns `None` for the single all-NULL row that an empty message store
+/// yields.
 fn read_dedup_keys(row: &Row) -> Result<Option<EntryDedupKeys>, DatabaseFault> {
     if row.get::<Option<i64>>("id")?.is_none() {
         return Ok(None);

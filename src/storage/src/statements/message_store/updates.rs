@@ -17,7 +17,8 @@ static MARK_OFFLINE: RepeatedStatement<2> = RepeatedStatement::new(
     [Text, Integer],
     "UPDATE log_entries SET waiting = TRUE WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2",
 );
-/// With a plain join, PostgreSQL would read all accounts' offline messages if there were none when it took its statistics.
+/// With a plain join, PostgreSQL would read all accounts' offline messages if there were none when it took its
+/// statistics.
 static DELETE_DELIVERED: RepeatedStatement<3> = RepeatedStatement::with_bulk_form(
     [Text, Integer, Integer],
     "DELETE FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) \

@@ -1,5 +1,5 @@
-//! The SQL for an account's access rights: its credential generation (a counter that rises to end earlier logins), its lock, its links to
-//! identity providers and its roles.
+//! The SQL for an account's access rights: its credential generation (a counter that rises to end earlier logins), its
+//! lock, its links to identity providers and its roles.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -18,8 +18,8 @@ use crate::statements::random_step::{VERSION_STEP_MAX, random_step};
 use crate::statements::verifiers::{hash_name, read_verifier};
 use crate::store::SqlStore;
 
-/// SQL that selects one row for each identity provider that an account in `$accounts` is linked to, and one row for each account without a
-/// provider.
+/// SQL that selects one row for each identity provider that an account in `$accounts` is linked to, and one row for
+/// each account without a provider.
 macro_rules! select_access {
     ($accounts:literal, $end:literal) => {
         concat!(
@@ -98,8 +98,8 @@ impl SqlStore {
         Ok(read_access_rows(&self.reader.fetch_rows(sql, &values).await?)?)
     }
 
-    /// Increments an account's credential generation, which invalidates earlier logins, and deletes its console sessions and API tokens.
-    /// Any router may call this, and must then notify the leader of the account's shard.
+    /// Increments an account's credential generation, which invalidates earlier logins, and deletes its console
+    /// sessions and API tokens. Any router may call this, and must then notify the leader of the account's shard.
     pub async fn revoke_derived_credentials(&self, account: &BareJid) -> Result<(), StoreError> {
         self.reader.fetch_rows(INCREMENT_GENERATION, &[Value::Jid(account), random_step(VERSION_STEP_MAX)?]).await?;
         self.reader.fetch_rows(DELETE_TOKENS, &[Value::Jid(account)]).await.map(drop)
@@ -115,7 +115,8 @@ impl SqlStore {
         self.reader.fetch_rows(sql, &[Value::Jid(account)]).await.map(drop)
     }
 
-    /// An account's verifier, even if the account is locked or belongs to another provider. For exports, never for logins.
+    /// An account's verifier, even if the account is locked or belongs to another provider. For exports, never for
+    /// logins.
     pub async fn stored_verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError> {
         let sql = "SELECT salt, iterations, stored_key, server_key, alternative_keys FROM credentials \
                    WHERE account = $1 AND hash = $2";

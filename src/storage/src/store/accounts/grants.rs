@@ -1,5 +1,5 @@
-//! Finds the [grants](vesta_engine::grants) to an account: other accounts' roster items for it, and their key-value entries whose keys end
-//! in its JID.
+//! Finds the [grants](vesta_engine::grants) to an account: other accounts' roster items for it, and their key-value
+//! entries whose keys end in its JID.
 
 use bytes::Bytes;
 use vesta_engine::StoreError;
@@ -26,8 +26,8 @@ const SELECT_ACCOUNTS_WITH_CONTACT: &str = "SELECT account FROM roster_items WHE
     AND (subscription <> 'none' OR pending_out OR pending_in IS NOT NULL OR approved OR item_groups <> '[]') \
     ORDER BY account LIMIT $3";
 
-/// The index `account_data_by_grantee` holds the text after a key's last colon, so this cuts the JID likewise. A bare JID contains colons
-/// only if its domain is an IPv6 address.
+/// The index `account_data_by_grantee` holds the text after a key's last colon, so this cuts the JID likewise. A bare
+/// JID contains colons only if its domain is an IPv6 address.
 fn indexed_suffix(account: &BareJid) -> Value<'_> {
     Value::Text(account.as_str().rsplit(':').next().unwrap_or_default())
 }
@@ -64,8 +64,8 @@ pub(crate) async fn find_for_grantee(
         let rosters =
             query_accounts(reader, SELECT_ACCOUNTS_WITH_CONTACT, &[Value::Text(account.as_str()), from, count]).await?;
         let values = query_accounts(reader, SELECT_GRANTING_ACCOUNTS, &[suffix, from, count]).await?;
-        // If `rosters` or `values` reached `limit`, the page ends at that list's last account. If both did, it ends at the smaller of the
-        // two JIDs.
+        // If `rosters` or `values` reached `limit`, the page ends at that list's last account. If both did, it ends at
+        // the smaller of the two JIDs.
         let ends = [&rosters, &values].into_iter().filter(|list| list.len() == limit).filter_map(|list| list.last());
         let last = || rosters.iter().chain(&values).map(|holder| holder.as_str()).max();
         let Some(end) = ends.map(|holder| holder.as_str()).min().or_else(last) else { return Ok(Vec::new()) };
@@ -91,8 +91,8 @@ async fn query_accounts(reader: &Reader, sql: &'static str, values: &[Value<'_>]
 }
 
 impl SqlStore {
-    /// Records a pending removal for a JID that has no account, so that the rights that others have granted to that JID, such as presence
-    /// subscriptions, are revoked.
+    /// Records a pending removal for a JID that has no account, so that the rights that others have granted to that
+    /// JID, such as presence subscriptions, are revoked.
     pub async fn mark_removal_pending(&self, account: &BareJid) -> Result<(), StoreError> {
         let sql = "INSERT INTO pending_removals (account) SELECT $1 \
                    WHERE NOT EXISTS (SELECT 1 FROM accounts WHERE account = $1) ON CONFLICT DO NOTHING";

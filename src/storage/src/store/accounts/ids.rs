@@ -34,8 +34,8 @@ impl SqlStore {
         rows.iter().map(|row| Ok(AccountId::new(&row.get::<String>("id")?))).collect()
     }
 
-    /// The id up to which the messages that name `address` are those of its removed owners. `name` is the current name of the account that
-    /// is being renamed or erased.
+    /// The id up to which the messages that name `address` are those of its removed owners. `name` is the current name
+    /// of the account that is being renamed or erased.
     pub async fn end_of_predecessors(&self, address: &BareJid, name: &BareJid) -> Result<StoredId, StoreError> {
         let sql = "SELECT COALESCE(MIN(COALESCE(since, 0)), 0) AS since FROM account_ids \
                    WHERE name = $2 AND (account IS NOT NULL OR is_being_erased) \
@@ -45,8 +45,8 @@ impl SqlStore {
         Ok(StoredId(StoredId::first_at_or_after(since).0.saturating_sub(1)))
     }
 
-    /// A lower bound for the ids of these accounts' messages. A name that is no stored id stands for its owners that are being erased, or
-    /// else for an account of any age.
+    /// A lower bound for the ids of these accounts' messages. A name that is no stored id stands for its owners that
+    /// are being erased, or else for an account of any age.
     pub(crate) async fn earliest_message_id(&self, accounts: &[AccountId]) -> Result<StoredId, StoreError> {
         let sql = "SELECT COALESCE((SELECT COALESCE(since, 0) FROM account_ids WHERE id = $1), \
                    (SELECT MIN(COALESCE(since, 0)) FROM account_ids WHERE name = $1 AND is_being_erased), 0) AS since";
@@ -72,8 +72,9 @@ impl SqlStore {
         self.reader.fetch_rows(sql, &[Value::Jid(old), Value::Jid(new)]).await.map(drop)
     }
 
-    /// Marks the id of the name's current owner for erasure. Without one, and unless an erasure was interrupted, it marks all its removed
-    /// owners. That erasure also covers owners without a stored id, so it has no lower bound in time.
+    /// Marks the id of the name's current owner for erasure. Without one, and unless an erasure was interrupted, it
+    /// marks all its removed owners. That erasure also covers owners without a stored id, so it has no lower bound in
+    /// time.
     pub async fn mark_ids_for_erasure(&self, name: &BareJid) -> Result<(), StoreError> {
         let sql = "UPDATE account_ids SET is_being_erased = TRUE, since = CASE WHEN account IS NULL THEN 0 ELSE since END \
                    WHERE name = $1 AND (account IS NOT NULL \

@@ -40,8 +40,8 @@ impl SqlStore {
         self.query_role("SELECT role, domain FROM admin_roles WHERE account = $1 AND source = ''", account).await
     }
 
-    /// Lists the roles of `account`, or of all accounts if `None`. A non-empty `domain` selects only roles limited to that domain. Each
-    /// role comes with the provider that manages it, or an empty string.
+    /// Lists the roles of `account`, or of all accounts if `None`. A non-empty `domain` selects only roles limited to
+    /// that domain. Each role comes with the provider that manages it, or an empty string.
     pub async fn roles(
         &self,
         account: Option<&BareJid>,
@@ -62,7 +62,8 @@ impl SqlStore {
         self.query(sql, &values).await?.iter().map(read_role_assignment).collect()
     }
 
-    /// Replaces or revokes the role that [`SqlStore::role`] returns. `source` is the identity provider that manages the role, or empty.
+    /// Replaces or revokes the role that [`SqlStore::role`] returns. `source` is the identity provider that manages the
+    /// role, or empty.
     pub async fn set_role(&self, account: &BareJid, role: Option<&StoredRole>, source: &str) -> Result<(), StoreError> {
         let Some(StoredRole { role, domain }) = role else {
             let sql = "DELETE FROM admin_roles WHERE account = $1";

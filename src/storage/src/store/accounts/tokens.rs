@@ -19,8 +19,8 @@ pub struct StoredToken {
     pub name: String,
     /// The account whose login created this token, directly or through a chain of parent tokens.
     pub account: Option<BareJid>,
-    /// The credential generation of `account` at the login that this token derives from. The generation rises to invalidate earlier logins.
-    /// `None` for tokens from earlier releases.
+    /// The credential generation of `account` at the login that this token derives from. The generation rises to
+    /// invalidate earlier logins. `None` for tokens from earlier releases.
     pub generation: Option<CredentialGeneration>,
     /// The hash of the token that created this one.
     pub parent: Option<String>,
@@ -93,7 +93,8 @@ impl SqlStore {
         Ok(!self.query(sql, &[hash.into()]).await?.is_empty())
     }
 
-    /// Deletes the API token whose hash begins with the 12 digits of `id`, and returns its name. An empty domain means any.
+    /// Deletes the API token whose hash begins with the 12 digits of `id`, and returns its name. An empty domain means
+    /// any.
     pub async fn delete_api_token(&self, id: &str, domain: &str) -> Result<Option<String>, StoreError> {
         let sql = "DELETE FROM admin_tokens WHERE kind = 'api' AND substr(hash, 1, 12) = $1 AND $2 IN ('', domain) RETURNING name";
         self.query(sql, &[id.into(), domain.into()]).await?.pop().map(|row| row.text("name")).transpose()

@@ -55,7 +55,8 @@ pub(super) async fn end_attempt(
     store.query(sql, &[request.key_digest.as_str().into(), request.message_id.as_str().into()]).await.map(drop)
 }
 
-/// Whether a sample of the keys is less than six standard deviations below its size at `keys_max`. Any `seed` selects a sample.
+/// Whether a sample of the keys is less than six standard deviations below its size at `keys_max`. Any `seed` selects a
+/// sample.
 async fn may_exceed(store: &SqlStore, domain: &str, keys_max: u64, seed: u64) -> Result<bool, StoreError> {
     let sql = "SELECT COUNT(*) FILTER (WHERE domain = $1) AS found FROM idempotency_keys \
                WHERE key_digest >= $2 AND key_digest < $2 || 'g'";
@@ -78,7 +79,8 @@ pub(super) async fn prune(
     {
         before = before.max(newest_surplus.number("created_at")? + 1);
     }
-    // The outer condition spares a key that a new request takes meanwhile. `+ 0` keeps the planner from scanning for it.
+    // The outer condition spares a key that a new request takes meanwhile. `+ 0` keeps the planner from scanning for
+    // it.
     let sql = store.for_dialect(
         "DELETE FROM idempotency_keys WHERE created_at + 0 < $2 AND key_digest = ANY (ARRAY (SELECT key_digest FROM idempotency_keys \
          WHERE domain = $1 AND created_at < $2 ORDER BY created_at LIMIT $3)) RETURNING attempts",

@@ -10,7 +10,8 @@ use crate::database::ColumnType::{Boolean, Integer, Text};
 use crate::database::{BulkStatement, Row, Value};
 use crate::store::SqlStore;
 
-/// An account keeps this many rows of successes and as many of failures, so that a flood of failures cannot hide a success.
+/// An account keeps this many rows of successes and as many of failures, so that a flood of failures cannot hide a
+/// success.
 const ROWS_PER_KIND_MAX: usize = 25;
 const SUCCESS: &str = "success";
 const HOUR_MS: u64 = 3_600_000;
@@ -74,7 +75,8 @@ static DELETE_SURPLUS_ROWS: LazyLock<BulkStatement> = LazyLock::new(|| {
 });
 
 impl SqlStore {
-    /// Adds attempts, and deletes their accounts' surplus rows. An attempt is ignored unless its account existed at the time.
+    /// Adds attempts, and deletes their accounts' surplus rows. An attempt is ignored unless its account existed at the
+    /// time.
     pub async fn add_logins(&self, logins: &[StoredLogin]) -> Result<(), StoreError> {
         if logins.is_empty() {
             return Ok(());

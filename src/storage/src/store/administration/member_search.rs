@@ -1,7 +1,7 @@
 //! Searches and sorts a group's members through the table `group_members`.
 //!
-//! A search first examines a window of the next members in its order. If that does not fill the page, it reads the substring indexes'
-//! matches or goes on through the group, whichever has fewer.
+//! A search first examines a window of the next members in its order. If that does not fill the page, it reads the
+//! substring indexes' matches or goes on through the group, whichever has fewer.
 
 use std::sync::LazyLock;
 

@@ -1,18 +1,17 @@
-//! SQL statements for administration, imports and exports. They are not fenced, because no shard owns their tables, and they are not
-//! retried while the database is unavailable.
+//! SQL statements for administration, imports and exports. They are not fenced, because no shard owns their tables, and
+//! they are not retried while the database is unavailable.
 //!
-//! | file | subject |
-//! |---|---|
-//! | [`users`], [`values`] | single accounts and their counts; queries of modules' values across accounts |
-//! | [`user_index`], [`user_search`], `user_statements` | the index of names and email addresses; the account lists, and their SQL |
-//! | `member_search`, `member_statements` | the lists of a large group's members, and their SQL |
-//! | [`logins`] | the login history |
-//! | [`recovery_emails`] | the addresses for password reset links |
-//! | `idempotency_keys` | the keys of requests that must take effect once |
-//! | `port` | the statements available to modules' commands |
-//! | [`settings`] | run-time settings, domains and bans |
-//! | [`webhooks`] | the webhooks' queue |
-//! | `statistics`, `counters`, `reports` | daily statistics; shared counters; the states of bridges and directories |
+//! - [`users`], [`values`]: single accounts and their counts; queries of modules' values across accounts
+//! - [`user_index`], [`user_search`], `user_statements`: the index of names and email addresses; the account lists, and
+//!   their SQL
+//! - `member_search`, `member_statements`: the lists of a large group's members, and their SQL
+//! - [`logins`]: the login history
+//! - [`recovery_emails`]: the addresses for password reset links
+//! - `idempotency_keys`: the keys of requests that must take effect once
+//! - `port`: the statements available to modules' commands
+//! - [`settings`]: run-time settings, domains and bans
+//! - [`webhooks`]: the webhooks' queue
+//! - `statistics`, `counters`, `reports`: daily statistics; shared counters; the states of bridges and directories
 
 pub mod access;
 mod counters;

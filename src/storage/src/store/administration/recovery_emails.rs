@@ -47,8 +47,8 @@ impl SqlStore {
         self.query(sql, &[account.as_str().into(), email.into()]).await.map(drop)
     }
 
-    /// Gives one batch of a domain's accounts that have no recovery address the one in the user index. Returns those accounts, which all
-    /// sort after `after`.
+    /// Gives one batch of a domain's accounts that have no recovery address the one in the user index. Returns those
+    /// accounts, which all sort after `after`.
     pub async fn adopt_profile_emails(&self, domain: &str, after: &str) -> Result<Vec<String>, StoreError> {
         let sql = "INSERT INTO recovery_emails (account, email, source) SELECT account, trim(email), 'profile' FROM user_index i \
                    WHERE (domain, account) > ($1, $2) AND domain <= $1 AND email LIKE '%@%' \

@@ -1,4 +1,5 @@
-//! Stores the last known state of each bridge and of each host's user directory synchronization. The contents are opaque to the store.
+//! Stores the last known state of each bridge and of each host's user directory synchronization. The contents are
+//! opaque to the store.
 
 use vesta_engine::StoreError;
 

@@ -13,11 +13,13 @@ use crate::store::query::number_list;
 
 /// The maximum number of rows that one statement writes.
 const ROWS_PER_STATEMENT: usize = 500;
-/// The maximum number of messages that one statement measures. A long statement would time out, and postpone partition maintenance.
+/// The maximum number of messages that one statement measures. A long statement would time out, and postpone partition
+/// maintenance.
 const MESSAGES_PER_STATEMENT: u64 = 2_000;
 
 impl SqlStore {
-    /// Adds to a day's statistics. Each tuple is a host, a metric, the metric's subject (such as a room) and the amount to add.
+    /// Adds to a day's statistics. Each tuple is a host, a metric, the metric's subject (such as a room) and the amount
+    /// to add.
     pub async fn add_daily_counts(&self, day: u64, counts: &[(String, &str, String, u64)]) -> Result<(), StoreError> {
         let sql = self.for_dialect(
         "INSERT INTO statistics AS s (domain, metric, day, subject, value) SELECT e ->> 0, e ->> 1, $2, e ->> 2, (e ->> 3)::bigint \
@@ -31,7 +33,8 @@ impl SqlStore {
         Ok(())
     }
 
-    /// Records that accounts were active at `now`. Each pair in `clients` is an account's JID and the name of its client.
+    /// Records that accounts were active at `now`. Each pair in `clients` is an account's JID and the name of its
+    /// client.
     pub async fn mark_active(&self, clients: &[(String, String)], now: u64) -> Result<(), StoreError> {
         let sql = self.for_dialect(
         "INSERT INTO account_activity (account, domain, seen_at, client) SELECT a.account, a.domain, $2, e ->> 1 \
@@ -71,8 +74,8 @@ impl SqlStore {
         Ok(())
     }
 
-    /// Sums the sizes of the messages, key-value data and collection items of a domain's next 100 accounts after `after`. Returns the last
-    /// account's JID and the total bytes, or `None` if no account follows.
+    /// Sums the sizes of the messages, key-value data and collection items of a domain's next 100 accounts after
+    /// `after`. Returns the last account's JID and the total bytes, or `None` if no account follows.
     pub async fn stored_bytes_after(&self, domain: &str, after: &str) -> Result<Option<(String, u64)>, StoreError> {
         self.estimated_bytes_after(domain, after, None).await
     }

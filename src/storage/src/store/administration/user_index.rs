@@ -1,4 +1,5 @@
-//! Updates the table `user_index`. It has an entry for each account, which triggers mark as stale when the account's vCard changes.
+//! Updates the table `user_index`. It has an entry for each account, which triggers mark as stale when the account's
+//! vCard changes.
 
 use std::sync::LazyLock;
 
@@ -12,7 +13,8 @@ use crate::store::SqlStore;
 
 /// The number of stale entries per read. Each vCard may have a photo.
 pub const BATCH_ENTRIES: u64 = 128;
-/// The most searchable characters of a profile. Folding can lengthen a text many times, and each character gets an index entry.
+/// The most searchable characters of a profile. Folding can lengthen a text many times, and each character gets an
+/// index entry.
 const SEARCH_TEXT_CHARS_MAX: usize = 2_048;
 
 /// An entry that is new, or older than the account's vCard.
@@ -44,7 +46,8 @@ static UPDATE_ENTRIES: LazyLock<BulkStatement> = LazyLock::new(|| {
         Vec::from_iter([("account", Text), ("change_id", Integer)].into_iter().chain(fields.map(|it| (it, Text))));
     let assign_from = |source: &str| fields.map(|it| format!("{it} = {source}.{it}")).join(", ");
     let is_unchanged = "u.account = rows.account AND u.change_id = rows.change_id";
-    // Skipping locked rows rules out a deadlock with a shard's writer. Unlike `UPDATE … FROM`, the upsert has no join to plan.
+    // Skipping locked rows rules out a deadlock with a shard's writer. Unlike `UPDATE … FROM`, the upsert has no join
+    // to plan.
     let postgres = format!(
         "INSERT INTO user_index (account, domain, {names}) SELECT account, domain, {names} \
          FROM rows, LATERAL (SELECT domain FROM user_index u WHERE {is_unchanged} FOR UPDATE SKIP LOCKED) entry \
@@ -104,7 +107,8 @@ impl SqlStore {
         self.query(sql, &params).await?.iter().map(read_entry).collect()
     }
 
-    /// The indexed profiles of those accounts that exist, without aliases. Each comes with its account, and with whether it is stale.
+    /// The indexed profiles of those accounts that exist, without aliases. Each comes with its account, and with
+    /// whether it is stale.
     pub async fn user_profiles(&self, accounts: &[&str]) -> Result<Vec<(String, IndexedProfile, bool)>, StoreError> {
         let sql = self.for_dialect(
             "SELECT u.* FROM (SELECT DISTINCT json_array_elements_text(CAST($1 AS JSON)) AS jid) k, \

@@ -1,7 +1,8 @@
 //! Lists, searches and sorts a domain's accounts.
 //!
-//! Each order has an index, and a cursor is a position in it. A filtered list first examines a window of the next accounts, which fills the
-//! page if matches are common. Otherwise it finds all matches through the filter's own index, and sorts them.
+//! Each order has an index, and a cursor is a position in it. A filtered list first examines a window of the next
+//! accounts, which fills the page if matches are common. Otherwise it finds all matches through the filter's own index,
+//! and sorts them.
 
 use std::cmp::Reverse;
 
@@ -30,7 +31,8 @@ const WORD_CHARS_MAX: usize = 32;
 pub struct UserQuery<'a> {
     /// The accounts' domain.
     pub domain: &'a str,
-    /// Words that must each be part of the user name or the indexed profile. A word with `@` is also matched against the whole JID.
+    /// Words that must each be part of the user name or the indexed profile. A word with `@` is also matched against
+    /// the whole JID.
     pub search: &'a str,
     /// Whether to list only locked accounts.
     pub only_locked: bool,
@@ -210,7 +212,8 @@ impl SqlStore {
         Ok(found)
     }
 
-    /// Counts the accounts that match `query`. With `accepts_bound`, the domain's size may stand in for a common term's many matches.
+    /// Counts the accounts that match `query`. With `accepts_bound`, the domain's size may stand in for a common term's
+    /// many matches.
     pub async fn count_matching_users(&self, query: UserQuery<'_>, accepts_bound: bool) -> Result<u64, StoreError> {
         let (users, locked) = self.count_users(query.domain).await?;
         let mut read = PageRead { store: self, query, order: UserOrder::default(), cursor: "", limit: COMMON_MATCHES };
@@ -231,7 +234,8 @@ impl SqlStore {
         read.fetch(source, 0).await?.first().map_or(Ok(0), |row| row.number("total"))
     }
 
-    /// Implements [`Store::search_accounts`](vesta_engine::Store::search_accounts). Any account with a stale entry may match.
+    /// Implements [`Store::search_accounts`](vesta_engine::Store::search_accounts). Any account with a stale entry may
+    /// match.
     pub(crate) async fn search_candidates(
         &self,
         domain: &str,

@@ -80,7 +80,8 @@ pub(super) struct Statement {
     pub(super) is_postgres: bool,
 }
 
-/// Evaluates an expression on the row that another table has for the account of `outer`. Unlike a join, this leaves the planner no choice.
+/// Evaluates an expression on the row that another table has for the account of `outer`. Unlike a join, this leaves the
+/// planner no choice.
 fn look_up(table: &str, expression: &str, outer: &str) -> String {
     format!("(SELECT {expression} FROM {table} WHERE account = {outer}.account)")
 }
@@ -102,7 +103,8 @@ impl Statement {
         let (from_start, order) = self.range(key.map(|_| "sort_key"));
         let page = if self.source == Source::Window {
             let (from_start, order) = match (self.order, self.is_descending) {
-                // With `domain = $1`, PostgreSQL would walk the index of all accounts for the largest domain, past every room.
+                // With `domain = $1`, PostgreSQL would walk the index of all accounts for the largest domain, past
+                // every room.
                 (Order::Account, false) => ("(domain, account) >= ($1, $11)".into(), "domain, account".into()),
                 (Order::Account, true) => ("(domain, account) <= ($1, $11)".into(), "domain DESC, account DESC".into()),
                 _ => self.range(key),

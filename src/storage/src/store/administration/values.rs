@@ -1,5 +1,5 @@
-//! Queries the key-value data that modules store for accounts and for service entities, such as rooms. The modules define the keys and
-//! formats.
+//! Queries the key-value data that modules store for accounts and for service entities, such as rooms. The modules
+//! define the keys and formats.
 
 use vesta_engine::StoreError;
 pub use vesta_management::database::AccountValue;
@@ -30,8 +30,8 @@ pub(super) fn read_account_value(row: &Row) -> Result<AccountValue, StoreError> 
 }
 
 impl SqlStore {
-    /// The next 10,000 accounts and service entities (such as rooms) after `after`, across all domains. Each comes with the value that it
-    /// stores under `key`, or an empty value.
+    /// The next 10,000 accounts and service entities (such as rooms) after `after`, across all domains. Each comes with
+    /// the value that it stores under `key`, or an empty value.
     pub async fn all_account_values_after(&self, key: &str, after: &str) -> Result<Vec<AccountValue>, StoreError> {
         let sql = "SELECT a.account, a.created_at, COALESCE((SELECT value FROM account_data d WHERE d.account = a.account AND d.key = $2), $3) AS value \
                FROM accounts a WHERE a.account > $1 ORDER BY a.account LIMIT 10000";
@@ -53,8 +53,8 @@ impl SqlStore {
         self.query(sql, &[owner.as_str().into()]).await?.iter().map(item).collect()
     }
 
-    /// Writes or deletes the value that `owner` stores under `key`. It bypasses the shard's leader, whose cache is not updated. Only for
-    /// imports, and for values that the leader never reads.
+    /// Writes or deletes the value that `owner` stores under `key`. It bypasses the shard's leader, whose cache is not
+    /// updated. Only for imports, and for values that the leader never reads.
     pub async fn put_value_unfenced(&self, owner: &BareJid, key: &str, value: Option<&[u8]>) -> Result<(), StoreError> {
         let Some(value) = value else {
             let sql = "DELETE FROM account_data WHERE account = $1 AND key = $2";

@@ -1,5 +1,5 @@
-//! The SQL of the webhook delivery queue. Any router may deliver any row, after claiming it. A status is `pending`, `delivered` or
-//! `failed`, and times are milliseconds since 1970.
+//! The SQL of the webhook delivery queue. Any router may deliver any row, after claiming it. A status is `pending`,
+//! `delivered` or `failed`, and times are milliseconds since 1970.
 
 use std::sync::LazyLock;
 
@@ -119,7 +119,8 @@ impl SqlStore {
         self.query(sql, &[webhook.into(), now.into(), until.into(), limit.into()]).await?.iter().map(claimed).collect()
     }
 
-    /// Records the outcome that some attempts share, and when the next ones are `due`. A delivered event's body is deleted.
+    /// Records the outcome that some attempts share, and when the next ones are `due`. A delivered event's body is
+    /// deleted.
     pub async fn finish_delivery_attempts(
         &self,
         webhook: &str,

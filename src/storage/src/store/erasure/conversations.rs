@@ -1,4 +1,5 @@
-//! Finds and deletes the data about one account that other accounts and rooms have stored. Each statement does a bounded amount of work.
+//! Finds and deletes the data about one account that other accounts and rooms have stored. Each statement does a
+//! bounded amount of work.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -31,7 +32,8 @@ impl SqlStore {
         rows.iter().map(|row| Ok((row.get("account")?, row.get("contact")?))).collect()
     }
 
-    /// Deletes other accounts' copies of their conversations with an account. Returns how many messages there were, and their owners.
+    /// Deletes other accounts' copies of their conversations with an account. Returns how many messages there were, and
+    /// their owners.
     pub async fn erase_conversations(&self, account: &BareJid) -> Result<(u64, Vec<BareJid>), StoreError> {
         let after = self.end_of_predecessors(account, account).await?;
         let mut first = 0;
@@ -87,7 +89,8 @@ impl SqlStore {
         }
     }
 
-    /// Scans one batch of a message store. Returns the entries after `after` that contain `text`, and the cursor for the next batch.
+    /// Scans one batch of a message store. Returns the entries after `after` that contain `text`, and the cursor for
+    /// the next batch.
     pub async fn messages_containing(
         &self,
         owner: &BareJid,
@@ -99,7 +102,8 @@ impl SqlStore {
         Ok((found, rest.map(|ids| StoredId(ids.start().0 - 1))))
     }
 
-    /// Scans one batch of a range of ids for the entries that contain one of two texts. The second is ignored if it is empty.
+    /// Scans one batch of a range of ids for the entries that contain one of two texts. The second is ignored if it is
+    /// empty.
     pub(crate) async fn search_range(
         &self,
         owner: &BareJid,
@@ -138,8 +142,8 @@ impl SqlStore {
         Ok((found, end.map(|end| StoredId(end + 1)..=last)))
     }
 
-    /// The hash, the other party and the newest id of the owner's conversation with the highest hash up to `hash_max`. Of two conversations
-    /// with the same 32-bit hash, it finds only the more recent one.
+    /// The hash, the other party and the newest id of the owner's conversation with the highest hash up to `hash_max`.
+    /// Of two conversations with the same 32-bit hash, it finds only the more recent one.
     pub async fn next_conversation(
         &self,
         owner: &BareJid,
@@ -168,7 +172,8 @@ impl SqlStore {
         }
         if !entries.is_empty() {
             let list = serde_json::json!(entries).to_string();
-            // Delete from the index first. Otherwise an interruption would leave index entries that a retry can no longer find.
+            // Delete from the index first. Otherwise an interruption would leave index entries that a retry can no
+            // longer find.
             for sql in [delete_from!("search_entries"), delete_from!("log_entries")] {
                 self.reader.fetch_archive_rows(sql, &[Value::Text(&list)]).await?;
             }

@@ -1,8 +1,9 @@
 //! Finds the pubsub items that an account has published on others' nodes, and those that others keep about it.
 //!
-//! `collection_items_by_publisher` has the address after `<item publisher='`, unless that is the item's owner. So a renamed account's own
-//! items are listed until they are rewritten. `collection_items_by_contact` has the localpart of the ids of read markers and notification
-//! settings. A setting's id can have any spelling, so one that SQL cannot prepare is listed under the empty name.
+//! `collection_items_by_publisher` has the address after `<item publisher='`, unless that is the item's owner. So a
+//! renamed account's own items are listed until they are rewritten. `collection_items_by_contact` has the localpart of
+//! the ids of read markers and notification settings. A setting's id can have any spelling, so one that SQL cannot
+//! prepare is listed under the empty name.
 
 use vesta_engine::StoreError;
 use vesta_management::database::Item;
@@ -80,7 +81,8 @@ impl SqlStore {
         self.reader.fetch_rows(sql, &values).await?.iter().map(read_item).collect()
     }
 
-    /// The next batch of items of all collections, each with the first `head_bytes` of its value. Empty if `after` was the last item.
+    /// The next batch of items of all collections, each with the first `head_bytes` of its value. Empty if `after` was
+    /// the last item.
     pub async fn items_after(&self, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError> {
         let sql = "SELECT account, collection, key, substr(value, 1, CAST($4 AS INTEGER)) AS head FROM collection_items \
                    WHERE (account, collection, key) > ($1, $2, $3) ORDER BY account, collection, key LIMIT 1000";

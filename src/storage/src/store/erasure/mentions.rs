@@ -32,8 +32,8 @@ pub enum DocumentTable {
 }
 
 impl SqlStore {
-    /// Deletes the value that `owner` stores under `key`, bypassing the shard's leader. This is safe only for a value that the leader never
-    /// caches.
+    /// Deletes the value that `owner` stores under `key`, bypassing the shard's leader. This is safe only for a value
+    /// that the leader never caches.
     pub async fn delete_uncached_value(&self, owner: &BareJid, key: &str) -> Result<(), StoreError> {
         let sql = "DELETE FROM account_data WHERE account = $1 AND key = $2";
         self.reader.fetch_rows(sql, &[Value::Jid(owner), Value::Text(key)]).await.map(drop)
@@ -87,8 +87,8 @@ impl SqlStore {
         Ok(self.reader.fetch_optional_row(sql, &values).await?.is_some())
     }
 
-    /// Deletes from a host's statistics the names of client applications that had only one user. The next roll-up restores those that are
-    /// still in use.
+    /// Deletes from a host's statistics the names of client applications that had only one user. The next roll-up
+    /// restores those that are still in use.
     pub async fn delete_single_user_client_names(&self, host: &str) -> Result<(), StoreError> {
         let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'client' AND value = 1";
         self.reader.fetch_rows(sql, &[Value::Text(host)]).await.map(drop)

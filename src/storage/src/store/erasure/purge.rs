@@ -1,14 +1,14 @@
 //! Removes deleted text from SQLite's files: from the full-text index, and from the write-ahead log.
 //!
-//! FTS5 records a deletion as a marker that repeats the deleted words. It drops the marker and the original entry only when it merges them
-//! into the index's last level. So a purge rewrites the whole index, unless nothing was deleted from it since the last one. The purges
-//! that begin during a rewrite share the next.
+//! FTS5 records a deletion as a marker that repeats the deleted words. It drops the marker and the original entry only
+//! when it merges them into the index's last level. So a purge rewrites the whole index, unless nothing was deleted
+//! from it since the last one. The purges that begin during a rewrite share the next.
 //!
 //! FTS5's option `secure-delete` is no alternative, as of SQLite 3.51:
 //!
 //! - A deleted word that began a page stays in `search_words_idx` as that page's key, and only a rewrite replaces keys.
-//! - It would have to stay on, because an erasure also covers messages that have expired or were retracted before. It makes each deletion
-//!   dozens of times slower, while the writer waits.
+//! - It would have to stay on, because an erasure also covers messages that have expired or were retracted before. It
+//!   makes each deletion dozens of times slower, while the writer waits.
 //! - With `detail = none`, it corrupts the index when one statement updates several rows.
 
 use std::time::Duration;
@@ -20,7 +20,8 @@ use crate::database::{Connection, Database, Value};
 use crate::fault::DatabaseFault;
 use crate::store::SqlStore;
 
-/// An index of at most this many messages is rebuilt in one statement. A larger index spans several pages and is merged in steps.
+/// An index of at most this many messages is rebuilt in one statement. A larger index spans several pages and is merged
+/// in steps.
 const REBUILD_MESSAGES_MAX: u64 = 5_000;
 /// The number of index pages that one merge statement writes.
 const PAGES_PER_MERGE_STEP: i64 = 256;
@@ -29,8 +30,9 @@ const STATEMENT_PAUSE: Duration = Duration::from_millis(50);
 const TRUNCATE_ATTEMPTS: usize = 20;
 
 impl SqlStore {
-    /// Removes the remains of deleted rows from SQLite's files. Returns `false` if a long-running reader, such as a backup, prevents
-    /// truncating the write-ahead log. Does nothing on PostgreSQL, whose autovacuum reclaims the space.
+    /// Removes the remains of deleted rows from SQLite's files. Returns `false` if a long-running reader, such as a
+    /// backup, prevents truncating the write-ahead log. Does nothing on PostgreSQL, whose autovacuum reclaims the
+    /// space.
     pub async fn purge_deleted(&self) -> Result<bool, StoreError> {
         let database @ Database::Sqlite { .. } = self.reader.ready_database()? else { return Ok(true) };
         let mut connection = database.connect().await?;
@@ -61,10 +63,12 @@ async fn purge_index(connection: &mut Connection) -> Result<(), DatabaseFault> {
         return connection.execute("INSERT INTO search_words (search_words) VALUES ('rebuild')", &[]).await.map(drop);
     }
     merge_index_segments(connection).await?;
-    // If all segments were on one level, the merge only moved them up a level. FTS5's structure record then ends with an empty level.
+    // If all segments were on one level, the merge only moved them up a level. FTS5's structure record then ends with
+    // an empty level.
     let sql = "SELECT 1 FROM search_words_data WHERE id = 10 AND substr(block, -2) = x'0000'";
     if !connection.fetch_rows(sql, &[]).await?.is_empty() {
-        // Add a small segment on the first level, so that the next merge ends on the last level and drops the deletion markers.
+        // Add a small segment on the first level, so that the next merge ends on the last level and drops the deletion
+        // markers.
         connection.execute("INSERT OR IGNORE INTO search_entries (owner, id, words) VALUES (0, 0, 'x')", &[]).await?;
         connection.execute("DELETE FROM search_entries WHERE owner = 0 AND id = 0", &[]).await?;
         merge_index_segments(connection).await?;
@@ -72,7 +76,8 @@ async fn purge_index(connection: &mut Connection) -> Result<(), DatabaseFault> {
     Ok(())
 }
 
-/// Runs FTS5's `optimize` in steps. A negative number of pages begins a merge of all segments, and a positive one continues it.
+/// Runs FTS5's `optimize` in steps. A negative number of pages begins a merge of all segments, and a positive one
+/// continues it.
 async fn merge_index_segments(connection: &mut Connection) -> Result<(), DatabaseFault> {
     let mut pages = -PAGES_PER_MERGE_STEP;
     loop {
@@ -80,7 +85,8 @@ async fn merge_index_segments(connection: &mut Connection) -> Result<(), Databas
         let started = Instant::now();
         let sql = "INSERT INTO search_words (search_words, rank) VALUES ('merge', $1)";
         connection.execute(sql, &[Value::Integer(pages)]).await?;
-        // Each written page counts as one changed row, so fewer changes than `PAGES_PER_MERGE_STEP` mean that the merge is complete.
+        // Each written page counts as one changed row, so fewer changes than `PAGES_PER_MERGE_STEP` mean that the merge
+        // is complete.
         if total_changes(connection).await? - before < PAGES_PER_MERGE_STEP {
             return Ok(());
         }

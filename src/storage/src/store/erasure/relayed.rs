@@ -1,4 +1,5 @@
-//! Finds the messages about an account in other conversations than those with it: servers' notices, and messages that a module has relayed.
+//! Finds the messages about an account in other conversations than those with it: servers' notices, and messages that a
+//! module has relayed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +25,8 @@ pub struct Message {
     pub stanza: Vec<u8>,
 }
 
-/// Reads the messages of local accounts that contain an account's address or an occupant id. The caller decides which are about the account.
+/// Reads the messages of local accounts that contain an account's address or an occupant id. The caller decides which
+/// are about the account.
 pub struct Mentions<'a> {
     store: &'a SqlStore,
     hosts: &'a [String],
@@ -36,8 +38,8 @@ pub struct Mentions<'a> {
 }
 
 impl<'a> Mentions<'a> {
-    /// Reads the archives at `hosts` that the index lists for the account or one of `authors`. Without `authors`, or while the index is
-    /// incomplete, it scans all archives of `hosts`.
+    /// Reads the archives at `hosts` that the index lists for the account or one of `authors`. Without `authors`, or
+    /// while the index is incomplete, it scans all archives of `hosts`.
     pub async fn new(
         store: &'a SqlStore,
         hosts: &'a [String],
@@ -94,8 +96,8 @@ impl<'a> Mentions<'a> {
 }
 
 impl SqlStore {
-    /// Scans one batch of the messages stored for the accounts of `hosts`. Returns those that contain `account`'s address or any occupant
-    /// id, and the cursor for the next batch.
+    /// Scans one batch of the messages stored for the accounts of `hosts`. Returns those that contain `account`'s
+    /// address or any occupant id, and the cursor for the next batch.
     async fn scan_messages_for_mentions(
         &self,
         hosts: &[String],

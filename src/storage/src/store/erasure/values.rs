@@ -1,8 +1,8 @@
 //! Finds the stored values and properties that may name an account. The caller reads each, and decides whether it does.
 //!
-//! Triggers list a value in `value_mentions` under the word before each `@` in it, in lower case. The domain is left out, because it has
-//! several spellings. Values hold prepared addresses. Properties are free text, so a word in them that SQL cannot prepare is listed under
-//! the empty name, which every search of properties includes.
+//! Triggers list a value in `value_mentions` under the word before each `@` in it, in lower case. The domain is left
+//! out, because it has several spellings. Values hold prepared addresses. Properties are free text, so a word in them
+//! that SQL cannot prepare is listed under the empty name, which every search of properties includes.
 
 use bytes::Bytes;
 use vesta_engine::{Store, StoreError};
@@ -26,7 +26,8 @@ fn indexed_name(account: &BareJid) -> &[u8] {
 }
 
 impl SqlStore {
-    /// The owners of the values under `key` that may name the account. An extension's key has no index, so its values are scanned.
+    /// The owners of the values under `key` that may name the account. An extension's key has no index, so its values
+    /// are scanned.
     pub(crate) async fn find_mentioning_owners(
         &self,
         key: &str,

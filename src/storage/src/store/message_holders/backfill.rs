@@ -1,7 +1,8 @@
 //! Indexes the messages that are already stored.
 //!
-//! A deployment can go back to a release that does not maintain the index, as a single process or a new cluster. That increments the counter
-//! `generation`, but not `indexed-generation`. So the index is complete only while both are equal, and otherwise the backfill starts again.
+//! A deployment can go back to a release that does not maintain the index, as a single process or a new cluster. That
+//! increments the counter `generation`, but not `indexed-generation`. So the index is complete only while both are
+//! equal, and otherwise the backfill starts again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,7 +61,8 @@ impl SqlStore {
         Err(StoreError::Broken("the generation counter returned no value".into()))
     }
 
-    /// Indexes one batch of messages after a position, which is empty at first. Returns the next position, or `None` at the end.
+    /// Indexes one batch of messages after a position, which is empty at first. Returns the next position, or `None` at
+    /// the end.
     pub async fn backfill_message_holders(&self, position: &str) -> Result<Option<String>, StoreError> {
         let after = MessageCursor::from_position(position);
         let stores = self.message_stores_from(after.owner, after.store_limit()).await?;
@@ -167,8 +169,8 @@ impl SqlStore {
     }
 }
 
-/// Subjects and moderations have only an occupant id. Since release 0.1.3, a room links it to the account in a value under `subject-by:…` or
-/// `moderated-by:…`, so that only older ones need the index.
+/// Subjects and moderations have only an occupant id. Since release 0.1.3, a room links it to the account in a value
+/// under `subject-by:…` or `moderated-by:…`, so that only older ones need the index.
 #[derive(Default)]
 struct RoomValues {
     /// Each occupant id with the number of its room's store, and the subject's time.

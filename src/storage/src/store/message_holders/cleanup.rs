@@ -5,7 +5,8 @@
 //! 3. The caller erases or readdresses the messages.
 //! 4. Delete the rows that still have this mark.
 //!
-//! Lookups ignore marks, so an interruption loses nothing. Steps 1 and 4 skip locked rows, so they cannot deadlock with a writer.
+//! Lookups ignore marks, so an interruption loses nothing. Steps 1 and 4 skip locked rows, so they cannot deadlock with
+//! a writer.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -42,7 +43,8 @@ impl SqlStore {
         self.wait_for_writers(Vec::from_iter(page)).await
     }
 
-    /// Marks the rows of a removed account's address and of its ids as an author. Call it before reading the messages to erase.
+    /// Marks the rows of a removed account's address and of its ids as an author. Call it before reading the messages
+    /// to erase.
     pub async fn mark_mentions(&self, address: &BareJid, authors: &[String]) -> Result<MarkedHolders, StoreError> {
         let mut pages = Vec::new();
         for digest in self.used_keys(address, authors).await? {
@@ -77,8 +79,8 @@ impl SqlStore {
         Ok((!rows.is_empty()).then_some(MarkedPage { digest, mark, stores }))
     }
 
-    /// Returns the pages once the transactions that are writing messages have ended, and none after a timeout. On SQLite and Citus, marking
-    /// has already waited for them.
+    /// Returns the pages once the transactions that are writing messages have ended, and none after a timeout. On
+    /// SQLite and Citus, marking has already waited for them.
     async fn wait_for_writers(&self, pages: Vec<MarkedPage>) -> Result<MarkedHolders, StoreError> {
         if !pages.is_empty() && matches!(*self.database, Database::Postgres(_)) && !self.is_distributed() {
             let mut running = self.writing_transactions().await?;
@@ -105,8 +107,8 @@ impl SqlStore {
         self.reader.fetch_rows(sql, &[]).await?.iter().map(|row| row.text("virtualtransaction")).collect()
     }
 
-    /// Deletes the marked rows that no message has needed since. Only the holders that `is_erased_from` accepts lose their rows, so that a
-    /// later erasure finds the others.
+    /// Deletes the marked rows that no message has needed since. Only the holders that `is_erased_from` accepts lose
+    /// their rows, so that a later erasure finds the others.
     pub async fn forget_holders(
         &self,
         marked: MarkedHolders,

@@ -71,7 +71,8 @@ impl SqlStore {
         Ok(used)
     }
 
-    /// The next page of the stores that may have a conversation with `peer`. While the index is incomplete, those are all stores.
+    /// The next page of the stores that may have a conversation with `peer`. While the index is incomplete, those are
+    /// all stores.
     pub(crate) async fn stores_with_peer(&self, peer: &BareJid, first: u64) -> Result<Vec<MessageStore>, StoreError> {
         if !self.has_message_holders().await? {
             return self.message_stores_from(first, STORES_PER_STATEMENT).await;
@@ -123,8 +124,8 @@ impl SqlStore {
         Ok(Some(found))
     }
 
-    /// Lists the holders of a renamed account's old address under its new one too. A retraction removes the address from a room's message,
-    /// so the rename does not rewrite all of the account's messages there.
+    /// Lists the holders of a renamed account's old address under its new one too. A retraction removes the address
+    /// from a room's message, so the rename does not rewrite all of the account's messages there.
     pub(crate) async fn copy_address_holders(&self, rename: &Rename) -> Result<(), StoreError> {
         let [old, new] = [&rename.old, &rename.new].map(|it| Key::Address(it.as_str()).digest());
         let copy = |row: &Row| Ok((row.number("number")?, new, read_ids(row)?));

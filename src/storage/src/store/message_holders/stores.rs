@@ -54,7 +54,8 @@ impl MessageCursor {
         serde_json::json!([self.owner, self.id, self.stores]).to_string()
     }
 
-    /// How many message stores the next batch may span. Without this bound, each shard on Citus would read a whole batch.
+    /// How many message stores the next batch may span. Without this bound, each shard on Citus would read a whole
+    /// batch.
     pub(crate) fn store_limit(self) -> u64 {
         (self.stores * 2 + 1).min(STORES_PER_STATEMENT)
     }

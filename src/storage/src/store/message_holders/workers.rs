@@ -36,7 +36,8 @@ impl SqlStore {
         self.fetch_with_accounts(sql, values).await
     }
 
-    /// `values` are the digest, the mark and the list of stores. Ending their claims waits for their writers and invalidates their caches.
+    /// `values` are the digest, the mark and the list of stores. Ending their claims waits for their writers and
+    /// invalidates their caches.
     pub(super) async fn mark_on_workers(&self, name: &BareJid, values: &[Value<'_>]) -> Result<Vec<Row>, StoreError> {
         let sql = "UPDATE message_holders SET mark = $2 WHERE digest = $1 AND owner = ANY (translate($3, '[]', '{}')::int[]) \
                    RETURNING owner::bigint AS number, first_id, last_id";

@@ -33,7 +33,8 @@ pub(super) async fn partitions(database: &Database) -> Result<Vec<Partition>, Da
     database.fetch_rows_with(&BACKGROUND, sql, &[]).await?.iter().map(read).collect()
 }
 
-/// Also chooses and records the main retention. That takes a sample of the messages once a day, and whenever a retention has changed.
+/// Also chooses and records the main retention. That takes a sample of the messages once a day, and whenever a
+/// retention has changed.
 pub(super) async fn archive(database: &Database) -> Result<Archive, DatabaseFault> {
     let sql = "SELECT expired_until, (extract(epoch FROM now()) * 1000)::bigint << 20 AS now, retention_hours, sampled_for, \
                (SELECT concat((now() AT TIME ZONE 'UTC')::date, ' ', hashtext(string_agg(concat(domain, ' ', c.retention_hours), ',' ORDER BY domain))) \
@@ -58,7 +59,8 @@ pub(super) async fn archive(database: &Database) -> Result<Archive, DatabaseFaul
     Ok(Archive { partitions, now: state.get("now")?, retention, expired_until })
 }
 
-/// The retentions in use, in ascending order. Each has the cutoff that all its domains have reached, except those that lag by an hour.
+/// The retentions in use, in ascending order. Each has the cutoff that all its domains have reached, except those that
+/// lag by an hour.
 async fn retentions(database: &Database) -> Result<Vec<Retention>, DatabaseFault> {
     let sql = "SELECT retention_hours, MIN(before_id) AS cutoff FROM (SELECT *, MAX(before_id) OVER (PARTITION BY retention_hours) \
                AS newest FROM archive_current_cutoffs()) c WHERE before_id > newest - $1 GROUP BY 1 ORDER BY 1";

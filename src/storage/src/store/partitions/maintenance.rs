@@ -1,7 +1,7 @@
 //! Creates and drops partitions.
 //!
-//! A lease keeps nodes from repeating each other's work. Safety does not depend on it: each step is one transaction that locks and checks
-//! the state in `archive_maintenance`, so any node can continue after any step.
+//! A lease keeps nodes from repeating each other's work. Safety does not depend on it: each step is one transaction
+//! that locks and checks the state in `archive_maintenance`, so any node can continue after any step.
 
 use std::time::Duration;
 
@@ -66,7 +66,8 @@ impl SqlStore {
             }
         };
         let maintain = async {
-            // Routers publish the cutoffs of their current settings within a minute of starting. The first run comes after that.
+            // Routers publish the cutoffs of their current settings within a minute of starting. The first run comes
+            // after that.
             let schedule = Schedule::new("partitions");
             let mut pause = RUN_INTERVAL * 3 / 2;
             loop {
@@ -96,14 +97,16 @@ impl SqlStore {
         Ok(())
     }
 
-    /// Creates the next partitions and drops the expired ones, after waiting for another node's run. Does nothing on SQLite.
+    /// Creates the next partitions and drops the expired ones, after waiting for another node's run. Does nothing on
+    /// SQLite.
     pub async fn maintain_archive(&self) -> Result<MaintenanceReport, StoreError> {
         let Some(mut run) = self.start_run().await? else { return Ok(MaintenanceReport::default()) };
         let outcome = run.maintain().await;
         Ok(run.end(outcome).await?)
     }
 
-    /// Splits the partitions at these ids, which copies their rows. Tests and benchmarks use it to create past partitions.
+    /// Splits the partitions at these ids, which copies their rows. Tests and benchmarks use it to create past
+    /// partitions.
     pub async fn split_archive(&self, ids: &[StoredId]) -> Result<(), StoreError> {
         let Some(mut run) = self.start_run().await? else { return Ok(()) };
         let outcome = run.split(ids).await;

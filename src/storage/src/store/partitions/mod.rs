@@ -1,15 +1,14 @@
 //! Expires the archive on PostgreSQL by dropping partitions.
 //!
-//! `log_entries` and `search_entries` have the same partitions, which cover all ids. The first and the last are open-ended, so every row
-//! has a partition. A DEFAULT partition would do that too, but PostgreSQL would then read all partitions for each page.
+//! `log_entries` and `search_entries` have the same partitions, which cover all ids. The first and the last are
+//! open-ended, so every row has a partition. A DEFAULT partition would do that too, but PostgreSQL would then read all
+//! partitions for each page.
 //!
-//! | module | job |
-//! |---|---|
-//! | `catalog` | reads the input of `statements/message_store/partition_plan`, which decides which partitions to replace |
-//! | `unexpired` | hides expired messages until their partition is dropped |
-//! | `maintenance` | carries out the plan through the functions of migrations 18 and 27 |
-//! | `survivors` | hands the messages that have outlived their partition over to pruning |
-//! | `report` | metrics and status lines |
+//! - `catalog`: reads the input of `statements/message_store/partition_plan`, which decides which partitions to replace
+//! - `unexpired`: hides expired messages until their partition is dropped
+//! - `maintenance`: carries out the plan through the functions of migrations 18 and 27
+//! - `survivors`: hands the messages that have outlived their partition over to pruning
+//! - `report`: metrics and status lines
 
 mod catalog;
 mod maintenance;

@@ -21,7 +21,8 @@ impl ArchiveSample {
 }
 
 impl SqlStore {
-    /// Reads about `sample_bytes` of random pages of the archive. Returns `None` if it is small enough to read whole, and on SQLite.
+    /// Reads about `sample_bytes` of random pages of the archive. Returns `None` if it is small enough to read whole,
+    /// and on SQLite.
     pub async fn sample_archive(&self, sample_bytes: u64) -> Result<Option<ArchiveSample>, StoreError> {
         let database @ Database::Postgres(_) = self.reader.ready_database()? else { return Ok(None) };
         let archive_bytes: u64 = catalog::partitions(database).await?.iter().map(|it| it.bytes).sum();

@@ -1,4 +1,5 @@
-//! Makes the message stores due whose messages have survived the drop of their partition. See `statements/message_store/due`.
+//! Makes the message stores due whose messages have survived the drop of their partition. See
+//! `statements/message_store/due`.
 
 use crate::database::{Database, Profile, Value};
 use crate::fault::DatabaseFault;
@@ -17,7 +18,8 @@ const SELECT_OWNERS: &str =
 const RESET_BOUNDS: &str = "UPDATE logs SET oldest_id = 0 WHERE number = ANY (ARRAY(SELECT number FROM logs \
     WHERE number = ANY (string_to_array($1, ',')::integer[]) AND oldest_id > 0 AND oldest_id < $2 FOR NO KEY UPDATE SKIP LOCKED))";
 
-/// Resets the survivors' bounds once after each expiry and each change of a retention. This is idempotent, so it needs no lease.
+/// Resets the survivors' bounds once after each expiry and each change of a retention. This is idempotent, so it needs
+/// no lease.
 pub(super) async fn mark_due(database: &Database) -> Result<(), DatabaseFault> {
     let Some(state) = database.fetch_optional_row(SELECT_IF_CHANGED, &[]).await? else { return Ok(()) };
     let expired_until = Value::Integer(state.get("expired_until")?);

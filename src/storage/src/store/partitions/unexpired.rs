@@ -1,7 +1,8 @@
 //! Hides expired messages until their partition is dropped.
 //!
-//! Offline messages do not expire, and must stay visible in the archive: a client that has read the archive does not receive them again.
-//! A query that reaches below the cutoff is therefore split in two, so that neither part scans expired rows.
+//! Offline messages do not expire, and must stay visible in the archive: a client that has read the archive does not
+//! receive them again. A query that reaches below the cutoff is therefore split in two, so that neither part scans
+//! expired rows.
 
 use std::sync::atomic::Ordering;
 
@@ -43,7 +44,8 @@ impl SqlStore {
         account: &BareJid,
         query: &StoredQuery,
     ) -> Result<Vec<StoredMessage>, StoreError> {
-        // A session may need a just delivered offline message again, by its id. The ids that clients name are checked by a count.
+        // A session may need a just delivered offline message again, by its id. The ids that clients name are checked
+        // by a count.
         match self.split_at_cutoff(account, query) {
             Some(split) if query.ids.is_none() => Box::pin(self.split_page(reader, account, split)).await,
             _ => MessageQuery::new(reader, account, query).fetch_page().await,

@@ -1,7 +1,7 @@
 //! Rewrites a renamed account's address in stored messages, in small batches and without their owners' leaders.
 //!
-//! An update applies only if the stanza is unchanged, so it cannot undo a retraction. It is sent only if the rename is still pending after
-//! the stanza was read, so a delayed one cannot reach the messages of the old name's next owner.
+//! An update applies only if the stanza is unchanged, so it cannot undo a retraction. It is sent only if the rename is
+//! still pending after the stanza was read, so a delayed one cannot reach the messages of the old name's next owner.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -44,7 +44,8 @@ struct Update {
 }
 
 impl SqlStore {
-    /// Replaces the old address as sender, recipient and peer in the renamed account's messages, and in the copies of the accounts at `hosts`.
+    /// Replaces the old address as sender, recipient and peer in the renamed account's messages, and in the copies of
+    /// the accounts at `hosts`.
     pub async fn readdress_conversations(&self, rename: &Rename, hosts: &[String]) -> Result<(), StoreError> {
         if let Some(store) = self.message_store_number(rename.new.as_str()).await? {
             self.readdress_store(rename, store, None, 0).await?;

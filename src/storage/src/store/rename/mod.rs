@@ -1,4 +1,5 @@
-//! Tracks a rename until it is complete, and finds the data that still has the old address. `messages` rewrites stored messages.
+//! Tracks a rename until it is complete, and finds the data that still has the old address. `messages` rewrites stored
+//! messages.
 
 mod messages;
 
@@ -40,7 +41,8 @@ impl SqlStore {
         self.reader.fetch_rows(sql, &[Value::Jid(&rename.old), Value::Jid(&rename.new)]).await.map(drop)
     }
 
-    /// The accounts and service entities that have an address in a roster item, in a grant, or in the text of a value under one of `keys`.
+    /// The accounts and service entities that have an address in a roster item, in a grant, or in the text of a value
+    /// under one of `keys`.
     pub async fn holders_of_address(
         &self,
         address: &BareJid,

@@ -13,7 +13,8 @@ use crate::database::{Row, Value};
 use crate::fault::DatabaseFault;
 use crate::writes::search_index::{UNKNOWN_DOMAIN_KEY, domain_key};
 
-/// A domain with up to this many accounts is searched by its owners, which also excludes other domains' entries from earlier releases.
+/// A domain with up to this many accounts is searched by its owners, which also excludes other domains' entries from
+/// earlier releases.
 const SMALL_DOMAIN_ACCOUNTS: usize = 50;
 
 /// An account and its owner number, unless it has no message store yet.

@@ -1,8 +1,9 @@
 //! Finds the index entries that contain all words of a search, in the order of their ids.
 //!
-//! The first step reads a few entries in order. That finishes a search of a small archive or for common words, and shows how close
-//! together the entries are. Each further step asks the full-text index for one of the [windows](super::windows). The planner is given no
-//! choice between the two, because its statistics know neither the newest entries nor the rare words.
+//! The first step reads a few entries in order. That finishes a search of a small archive or for common words, and
+//! shows how close together the entries are. Each further step asks the full-text index for one of the
+//! [windows](super::windows). The planner is given no choice between the two, because its statistics know neither the
+//! newest entries nor the rare words.
 
 use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
@@ -58,8 +59,8 @@ macro_rules! entries_of_conversation {
     };
 }
 
-/// A condition with `ALL` selects partitions and Citus shards, but no B-tree can use it, so only the GIN index remains. Each plan is made
-/// for its values, so the conditions for a missing `$6` or `$7` disappear.
+/// A condition with `ALL` selects partitions and Citus shards, but no B-tree can use it, so only the GIN index remains.
+/// Each plan is made for its values, so the conditions for a missing `$6` or `$7` disappear.
 const WINDOW_ON_POSTGRES: &str = "SELECT owner, id FROM search_entries \
     WHERE id >= ALL (ARRAY[$1::bigint]) AND id < ALL (ARRAY[$2::bigint]) \
     AND words @@ $4::tsquery AND ARRAY[owner, domain_key] && string_to_array($5, ',')::integer[] \

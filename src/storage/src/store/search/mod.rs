@@ -1,8 +1,9 @@
 //! The optional full-text index of the archives: a GIN index in PostgreSQL, and FTS5 in SQLite.
 //!
-//! `writes/search_index` splits text into words, so that both databases find the same messages, and no user's text is query syntax.
-//! `matches` finds index entries, in steps that `windows` sizes. `archives` then looks up their owners and messages, in separate statements
-//! because Citus keeps those on different nodes. `recent` and `newest` serve the searches without an index.
+//! `writes/search_index` splits text into words, so that both databases find the same messages, and no user's text is
+//! query syntax. `matches` finds index entries, in steps that `windows` sizes. `archives` then looks up their owners
+//! and messages, in separate statements because Citus keeps those on different nodes. `recent` and `newest` serve the
+//! searches without an index.
 
 mod archives;
 mod matches;
@@ -129,8 +130,8 @@ impl SqlStore {
         Ok(Some(found))
     }
 
-    /// Searches the archives of several domains, such as a host and its room service. The results are newest first, and start after the
-    /// cursor `before`, which is an entry's id and its owner.
+    /// Searches the archives of several domains, such as a host and its room service. The results are newest first, and
+    /// start after the cursor `before`, which is an entry's id and its owner.
     pub async fn search_domains(
         &self,
         domains: &[&str],

@@ -13,8 +13,8 @@ use crate::store::SqlStore;
 type Position = (StoredId, i64);
 
 impl SqlStore {
-    /// Reads `count` archived messages from `start` backwards, down to the id `after`. Returns those of these domains, and the start of
-    /// the next batch. With the owner 0, the first message is older than the start's id.
+    /// Reads `count` archived messages from `start` backwards, down to the id `after`. Returns those of these domains,
+    /// and the start of the next batch. With the owner 0, the first message is older than the start's id.
     pub async fn newest_messages(
         &self,
         domains: &[&str],

@@ -24,8 +24,8 @@ const NEWEST_ON_CITUS: &str = "SELECT k::bigint AS number, (SELECT id FROM log_e
     AND archived AND id > $2 AND id < $3 ORDER BY id DESC LIMIT 1) AS newest FROM unnest(string_to_array($1, ',')::integer[]) k";
 
 impl SqlStore {
-    /// The archives of these domains that have a message between two ids, each with the last such id, newest first. It costs one index
-    /// lookup per archive.
+    /// The archives of these domains that have a message between two ids, each with the last such id, newest first. It
+    /// costs one index lookup per archive.
     pub async fn recent_archives(
         &self,
         domains: &[&str],

@@ -1,8 +1,8 @@
 //! Cuts a search's range of ids into windows that each hold about two pages of matches.
 //!
-//! The full-text index returns matches unordered, so a search must read all matches of a window. Each window's width follows from the
-//! number of matches in the one before. A search ends, because each step either consumes its window or narrows it, and a window of one id
-//! is always consumed.
+//! The full-text index returns matches unordered, so a search must read all matches of a window. Each window's width
+//! follows from the number of matches in the one before. A search ends, because each step either consumes its window or
+//! narrows it, and a window of one id is always consumed.
 
 use std::ops::{Range, RangeInclusive};
 
@@ -23,8 +23,8 @@ pub(super) fn periods(window: &Range<u64>) -> Option<RangeInclusive<u64>> {
     candidates.into_iter().find(|periods| periods.end() - periods.start() <= PERIODS_MAX)
 }
 
-/// Widens a window by up to four times if the next length of periods then covers it. Each period costs a lookup in each partition, which
-/// is most of the cost of a window without matches.
+/// Widens a window by up to four times if the next length of periods then covers it. Each period costs a lookup in each
+/// partition, which is most of the cost of a window without matches.
 fn round_to_longer_period(width: u64) -> u64 {
     let thresholds = PERIOD_SHIFTS.map(|shift| (PERIODS_MAX + 2) << shift);
     thresholds.into_iter().find(|threshold| (threshold / 4..*threshold).contains(&width)).unwrap_or(width)
@@ -40,7 +40,8 @@ pub(super) struct Windows {
     /// The ids that are not searched yet.
     pub(super) remaining: Range<u64>,
     pub(super) is_newest_first: bool,
-    /// The number of matches for which the next window is sized. It doubles while the caller discards matches and asks for more.
+    /// The number of matches for which the next window is sized. It doubles while the caller discards matches and asks
+    /// for more.
     target: u64,
     width: u64,
     /// An id up to which the remaining range has too many matches for one window.

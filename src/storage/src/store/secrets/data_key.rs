@@ -1,4 +1,5 @@
-//! Loads the data key. It is not cached: secrets are seldom read, and every router must notice at once when encryption is turned on.
+//! Loads the data key. It is not cached: secrets are seldom read, and every router must notice at once when encryption
+//! is turned on.
 
 use std::path::{Path, PathBuf};
 

@@ -1,5 +1,5 @@
-//! Turns encryption on, reports and repairs a lost key, and changes the key file. Each write is conditional on the value that was read,
-//! so these functions can be repeated, and can run on several routers at once.
+//! Turns encryption on, reports and repairs a lost key, and changes the key file. Each write is conditional on the
+//! value that was read, so these functions can be repeated, and can run on several routers at once.
 
 use std::path::Path;
 
@@ -74,7 +74,8 @@ impl SqlStore {
         Ok(count)
     }
 
-    /// Replaces a lost data key, and deletes the lost secrets that Vesta can generate again. Lost settings stay until they are replaced.
+    /// Replaces a lost data key, and deletes the lost secrets that Vesta can generate again. Lost settings stay until
+    /// they are replaced.
     pub async fn reset_secrets(&self, may_create_key: bool) -> Result<(), SecretsError> {
         let Some(stored) = self.find_deployment_secret(DATA_KEY_ROW).await? else { return Ok(()) };
         if decrypt_data_key(&self.key_file, &stored).is_err() {

@@ -1,8 +1,8 @@
 //! Encrypts the stored values that would give credentials to the reader of a dump.
 //!
-//! A random data key encrypts the values. One row holds the data key, itself encrypted with the key file, which is not in the database.
-//! That row turns encryption on and reveals a wrong key file, so routers never write with different keys. A copy of the database
-//! moves to another key file by changing only that row.
+//! A random data key encrypts the values. One row holds the data key, itself encrypted with the key file, which is not
+//! in the database. That row turns encryption on and reveals a wrong key file, so routers never write with different
+//! keys. A copy of the database moves to another key file by changing only that row.
 //!
 //! | module | subject |
 //! |---|---|

@@ -15,9 +15,11 @@ use super::data_key::DataKey;
 use crate::store::SqlStore;
 use crate::store::administration::settings::StoredSetting;
 
-/// The deployment secrets that sign credentials. Stored data depends on the others, and must survive the loss of the key.
+/// The deployment secrets that sign credentials. Stored data depends on the others, and must survive the loss of the
+/// key.
 pub(super) const SIGNING_KEYS: [&str; 4] = ["fast-tokens", "dialback", "delegation", "second-factor"];
-/// The identity providers' run-time settings that hold a password or a shared key. The length is part of the released type.
+/// The identity providers' run-time settings that hold a password or a shared key. The length is part of the released
+/// type.
 pub const SECRET_SETTINGS: [&str; 3] =
     ["authentication.ldap.bind_password", "authentication.oidc.client_secret", "authentication.jwt.secret"];
 /// Begins a value of the module `shared_state`. Its leases begin otherwise, and keep working without the key.
@@ -25,8 +27,8 @@ pub(super) const SHARED_VALUE_START: &[u8] = b"<value";
 /// A stand-in is a URL that never resolves, so that it is valid for a webhook's URL as well as for a key.
 const STAND_IN_PREFIX: &str = "https://lost-secret.invalid/";
 
-/// Replaces a lost secret in this process. Omitting the secret could turn a check off, or invalidate all run-time settings.
-/// A stand-in may be sent to another server as a password, so it reveals nothing about those for other names.
+/// Replaces a lost secret in this process. Omitting the secret could turn a check off, or invalidate all run-time
+/// settings. A stand-in may be sent to another server as a password, so it reveals nothing about those for other names.
 fn stand_in(name: &str) -> Result<String, StoreError> {
     static SEED: LazyLock<Result<String, StoreError>> = LazyLock::new(random_key);
     let key = Key::new(HMAC_SHA256, SEED.as_ref().map_err(StoreError::clone)?.as_bytes());
@@ -38,7 +40,8 @@ pub fn is_secret_setting(key: &str) -> bool {
     SECRET_SETTINGS.contains(&key) || key == "smtp.password"
 }
 
-/// The secret fields of a setting that is a JSON object, no fields if all of it is secret, or `None` if it has no secret.
+/// The secret fields of a setting that is a JSON object, no fields if all of it is secret, or `None` if it has no
+/// secret.
 fn secret_fields(key: &str) -> Option<&'static [&'static str]> {
     match key {
         "grpc" => Some(&["secret"]),
@@ -119,8 +122,8 @@ impl SqlStore {
         Ok(lost)
     }
 
-    /// Reads a deployment secret, after storing `fresh` if there is none. A lost one gets a stand-in, so that a password login that
-    /// asks for a FAST token still succeeds.
+    /// Reads a deployment secret, after storing `fresh` if there is none. A lost one gets a stand-in, so that a
+    /// password login that asks for a FAST token still succeeds.
     pub(crate) async fn load_or_create_secret(&self, name: &str, fresh: &[u8]) -> Result<Vec<u8>, StoreError> {
         use crate::database::Value::{Bytes, Text};
 

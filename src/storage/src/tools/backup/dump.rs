@@ -1,4 +1,5 @@
-//! Copies PostgreSQL's tables to a new SQLite file. The tables and columns come from the catalogs, so a new one is copied too.
+//! Copies PostgreSQL's tables to a new SQLite file. The tables and columns come from the catalogs, so a new one is
+//! copied too.
 
 use std::path::Path;
 
@@ -101,9 +102,9 @@ async fn merge_worker_tables(source: &mut PgConnection, target: &mut SqliteConne
     target.execute(sql).await.map(drop)
 }
 
-/// Copies a distributed table a few owners at a time, because the coordinator buffers each result on its disk. The workers' snapshots are
-/// newer than the coordinator's, so this also leaves out owners that the copy of `logs` lacks. A restored database would give their numbers
-/// to new accounts.
+/// Copies a distributed table a few owners at a time, because the coordinator buffers each result on its disk. The
+/// workers' snapshots are newer than the coordinator's, so this also leaves out owners that the copy of `logs` lacks. A
+/// restored database would give their numbers to new accounts.
 async fn copy_table(source: &mut PgConnection, target: &mut SqliteConnection, table: &str) -> sqlx::Result<()> {
     let is_by_owner = layout::TABLES.contains(&table) || layout::CLAIMED_TABLES.contains(&table);
     if !is_by_owner || Layout::read(source, table).await? == Layout::Local {

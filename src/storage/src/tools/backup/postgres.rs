@@ -67,15 +67,16 @@ impl PostgresDatabase {
         Ok(Some(version))
     }
 
-    /// Copies the state of one instant to a new SQLite file with the same schema version. Returns the tables that are not Vesta's, and
-    /// are therefore left out.
+    /// Copies the state of one instant to a new SQLite file with the same schema version. Returns the tables that are
+    /// not Vesta's, and are therefore left out.
     pub async fn snapshot(&mut self, to: &Path) -> Result<Vec<String>> {
         let has_archive = self.has_table("log_entries").await?;
         // Without row security, a policy that would hide rows causes an error instead.
         self.connection
             .execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL row_security = off")
             .await?;
-        // A partition that is replaced after the snapshot's start would look empty. LOCK prevents that, and starts no snapshot itself.
+        // A partition that is replaced after the snapshot's start would look empty. LOCK prevents that, and starts no
+        // snapshot itself.
         if has_archive {
             self.connection.execute("LOCK TABLE ONLY log_entries IN ACCESS SHARE MODE").await?;
         }
@@ -136,8 +137,8 @@ impl PostgresDatabase {
         Ok(self.connection.fetch_optional(sql).await?.is_some())
     }
 
-    /// Replaces all data in one transaction. The snapshot is migrated in place, so it must be a scratch copy. Afterwards the database
-    /// belongs to no cluster, and routers bootstrap a new one.
+    /// Replaces all data in one transaction. The snapshot is migrated in place, so it must be a scratch copy.
+    /// Afterwards the database belongs to no cluster, and routers bootstrap a new one.
     pub async fn restore(&mut self, snapshot: &Path) -> Result<()> {
         let mut copy = SqliteCopy::open(snapshot).await?;
         self.database.migrate().await.map_err(OpenError::from)?;

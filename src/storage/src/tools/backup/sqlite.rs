@@ -23,7 +23,8 @@ impl SqliteFile {
         Ok(Self(SqliteConnectOptions::new().filename(path).read_only(true).immutable(true).connect().await?))
     }
 
-    /// Checks every page and index. Rows without their account pass: the `sqlite3` shell leaves them, and a server runs with them.
+    /// Checks every page and index. Rows without their account pass: the `sqlite3` shell leaves them, and a server runs
+    /// with them.
     pub async fn check_integrity(&mut self) -> Result<()> {
         let finding: String = self.0.fetch_one("PRAGMA integrity_check(1)").await?.try_get(0)?;
         if finding != "ok" {
@@ -66,8 +67,8 @@ impl SqliteFile {
         Ok(())
     }
 
-    /// Moves the write-ahead log into the file, so that the file alone holds all data. Fails if another process has the file open. A
-    /// corrupt file is left as it is.
+    /// Moves the write-ahead log into the file, so that the file alone holds all data. Fails if another process has the
+    /// file open. A corrupt file is left as it is.
     pub async fn merge_write_ahead_log(path: &Path) -> Result<()> {
         /// SQLITE_CORRUPT and SQLITE_NOTADB.
         const CORRUPTION_CODES: [&str; 2] = ["11", "26"];

@@ -1,4 +1,5 @@
-//! Distributes the archive. Each step commits by itself and follows from the catalogs, so another run continues an interrupted one.
+//! Distributes the archive. Each step commits by itself and follows from the catalogs, so another run continues an
+//! interrupted one.
 
 use sqlx::{Executor, PgConnection};
 
@@ -9,16 +10,17 @@ use crate::database::postgres::Server;
 use crate::database::{PoolMode, PostgresOptions};
 use crate::fault::OpenError;
 
-/// Each shard has a table for every partition, and a batch of writes takes a statement for each shard that it touches. The default is
-/// therefore low, but lets the number of workers grow fourfold.
+/// Each shard has a table for every partition, and a batch of writes takes a statement for each shard that it touches.
+/// The default is therefore low, but lets the number of workers grow fourfold.
 const SHARDS_PER_WORKER: u32 = 4;
 const DEFAULT_SHARDS_MIN: u32 = 16;
-/// An archive with at most this many messages is copied under a lock, which takes no longer than the last phase of an online copy.
+/// An archive with at most this many messages is copied under a lock, which takes no longer than the last phase of an
+/// online copy.
 const SMALL_ARCHIVE_ROWS: u32 = 10_000;
 /// How long an online copy waits for running writes at its end. After a timeout, the copy begins again.
 const ONLINE_LOCK_TIMEOUT: &str = "4s";
-/// Uses one connection for each worker instead of one for each shard. Also abandons a rewrite of partitions, whose triggers Citus refuses,
-/// and drops a foreign key that cannot span nodes.
+/// Uses one connection for each worker instead of one for each shard. Also abandons a rewrite of partitions, whose
+/// triggers Citus refuses, and drops a foreign key that cannot span nodes.
 const PRELUDE: &str = "SET LOCAL citus.multi_shard_modify_mode = 'sequential'; SET LOCAL citus.shard_replication_factor = 1; \
     SELECT archive_discard_rewrite(); DO 'BEGIN ALTER TABLE message_holders DROP CONSTRAINT IF EXISTS message_holders_owner_fkey; END';";
 
@@ -161,7 +163,8 @@ impl Distributor<'_> {
         Ok(())
     }
 
-    /// Turns each table into one shard. An online copy would do this itself, but on another connection and without a lock timeout.
+    /// Turns each table into one shard. An online copy would do this itself, but on another connection and without a
+    /// lock timeout.
     async fn register(&mut self, tables: &[&'static str]) -> Result<()> {
         let mut sql = PRELUDE.to_owned();
         for table in tables {

@@ -15,7 +15,8 @@ use crate::store::SqlStore;
 const SUPPORT_KEY: &str = "distribution-supported";
 const RECORD_SUPPORT: &str =
     "INSERT INTO deployment_counters (name, value) VALUES ($1, 1) ON CONFLICT (name) DO NOTHING";
-/// Routers that have just started record their support within this time, and stopped ones disappear from `pg_stat_activity`.
+/// Routers that have just started record their support within this time, and stopped ones disappear from
+/// `pg_stat_activity`.
 const SETTLE_TIME: Duration = Duration::from_secs(2);
 
 pub(super) const ALLOW_OUTPUT_PLUGIN: &str = "add citus to output_plugin_libraries on the coordinator, and reload it";
@@ -38,7 +39,8 @@ impl SqlStore {
         self.query(RECORD_SUPPORT, &[SUPPORT_KEY.into()]).await.map(drop)
     }
 
-    /// Records likewise that all routers claim their accounts on Citus workers, so that they may bypass the coordinator.
+    /// Records likewise that all routers claim their accounts on Citus workers, so that they may bypass the
+    /// coordinator.
     pub async fn allow_claims(&self) -> Result<(), StoreError> {
         self.query(RECORD_SUPPORT, &["claims-supported".into()]).await?;
         Ok(self.database.refresh_workers().await?)
@@ -76,8 +78,8 @@ pub(super) async fn check_workers(connection: &mut PgConnection) -> Result<u32, 
     if count == 0 { Err(DistributeError::NoWorkers) } else { Ok(count) }
 }
 
-/// Returns whether routers are running, and fails if one may be of an earlier release. Connections to the database do not reveal their
-/// release, so the routers report it.
+/// Returns whether routers are running, and fails if one may be of an earlier release. Connections to the database do
+/// not reveal their release, so the routers report it.
 pub(super) async fn check_routers(connection: &mut PgConnection) -> Result<bool, DistributeError> {
     // Each cluster and each single process takes a generation from the counters when it first starts.
     let is_in_use = "EXISTS (SELECT FROM deployment_counters) AND EXISTS (SELECT FROM pg_stat_activity \

@@ -1,5 +1,5 @@
-//! Turns the changes that a worker stores into statements. The accounts of one Citus shard share their inserts. All statements are
-//! idempotent.
+//! Turns the changes that a worker stores into statements. The accounts of one Citus shard share their inserts. All
+//! statements are idempotent.
 
 use std::collections::BTreeMap;
 

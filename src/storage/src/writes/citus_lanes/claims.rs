@@ -1,7 +1,9 @@
-//! A leader *claims* an account in a transaction that passes the coordinator's fence: it stores a random token beside the account's
-//! messages. From then on, that token is its fence. The next claim waits for the running writes, and makes all later ones fail.
+//! A leader *claims* an account in a transaction that passes the coordinator's fence: it stores a random token beside
+//! the account's messages. From then on, that token is its fence. The next claim waits for the running writes, and
+//! makes all later ones fail.
 //!
-//! The token is not the leader's term, because a call that has timed out can still arrive. The retry claims the account again.
+//! The token is not the leader's term, because a call that has timed out can still arrive. The retry claims the account
+//! again.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -87,8 +89,8 @@ pub(super) fn add_claims(call: &mut Call<'_>, locations: &Locations, has_names: 
     }
 }
 
-/// Checks and locks the claims, and makes the call return its transaction id on the worker. This must follow the changes: only they keep
-/// Citus from moving the shard, which would leave the locks behind.
+/// Checks and locks the claims, and makes the call return its transaction id on the worker. This must follow the
+/// changes: only they keep Citus from moving the shard, which would leave the locks behind.
 pub(super) fn add_check(call: &mut Call<'_>, locations: &Locations) {
     for (citus_shard, claims) in by_shard(locations) {
         let owners = comma_separated(claims.iter().map(|it| it.1));
@@ -101,7 +103,8 @@ pub(super) fn add_check(call: &mut Call<'_>, locations: &Locations) {
     }
 }
 
-/// Moves the inbox's values to the worker. They are on the coordinator after an upgrade, a distribution, a restore or an import.
+/// Moves the inbox's values to the worker. They are on the coordinator after an upgrade, a distribution, a restore or
+/// an import.
 pub(super) async fn move_inboxes(
     connection: &mut Connection,
     call: &mut Call<'_>,

@@ -76,7 +76,8 @@ impl Dispatcher {
         }
     }
 
-    /// If the lookup fails, the writes go to the coordinator's lane, which waits for the database and splits them by worker.
+    /// If the lookup fails, the writes go to the coordinator's lane, which waits for the database and splits them by
+    /// worker.
     async fn locate_new_accounts(&self, writes: &[QueuedWrite]) {
         let is_new = |write: &&QueuedWrite| write.operation.uses_worker() && self.worker_for(write).is_none();
         let accounts: Vec<_> = writes.iter().filter(is_new).map(|write| &write.account).collect();

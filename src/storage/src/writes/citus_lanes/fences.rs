@@ -1,8 +1,8 @@
-//! Fencing for lanes' transactions. Each reads the fences at its start, and again just before its commit, so that it holds no fence while it
-//! waits for a worker.
+//! Fencing for lanes' transactions. Each reads the fences at its start, and again just before its commit, so that it
+//! holds no fence while it waits for a worker.
 //!
-//! Citus cannot interrupt a commit on a worker that hangs, not even for `pg_terminate_backend`. So a new leader does not wait for the commits
-//! that change only a worker. Their locks on the claims delay it only for those accounts.
+//! Citus cannot interrupt a commit on a worker that hangs, not even for `pg_terminate_backend`. So a new leader does
+//! not wait for the commits that change only a worker. Their locks on the claims delay it only for those accounts.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -78,7 +78,8 @@ pub(super) async fn advance(
     fence::check(connection, fences).await.map(drop)
 }
 
-/// Takes the advisory locks on an owner's worker that release 0.1.2 uses instead of claims. Their keys are "vest" and the shard.
+/// Takes the advisory locks on an owner's worker that release 0.1.2 uses instead of claims. Their keys are "vest" and
+/// the shard.
 pub(super) fn add_legacy_locks(call: &mut Call<'_>, owner: i64, shards: &BTreeSet<u32>) {
     // The table only routes the statement. The aggregate yields a row although no entry matches.
     let shards = comma_separated(shards.iter().map(|shard| shard.cast_signed()));

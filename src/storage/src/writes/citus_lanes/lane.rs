@@ -1,5 +1,5 @@
-//! A lane commits one queue's writes on its own connections. Each worker has a lane, so a worker that is down, or blocked by a shard move,
-//! delays only its own accounts.
+//! A lane commits one queue's writes on its own connections. Each worker has a lane, so a worker that is down, or
+//! blocked by a shard move, delays only its own accounts.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -276,8 +276,8 @@ async fn in_time<T>(name: &str, operation: impl Future<Output = Result<T, Databa
     timeout(OPERATION_TIMEOUT, operation).await.unwrap_or_else(|_| Err(DatabaseFault::timed_out(name)))
 }
 
-/// Splits a batch so that a leader does not fence writes that were queued before its own, and so that the owner numbers of a part's messages
-/// stay valid. The last part is the oldest.
+/// Splits a batch so that a leader does not fence writes that were queued before its own, and so that the owner numbers
+/// of a part's messages stay valid. The last part is the oldest.
 fn split_batch(mut writes: Vec<QueuedWrite>) -> Vec<Vec<QueuedWrite>> {
     let is_change = |pair: &[QueuedWrite]| {
         (pair[0].fence.shard == pair[1].fence.shard && pair[0].fence != pair[1].fence)

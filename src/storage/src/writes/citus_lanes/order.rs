@@ -1,5 +1,5 @@
-//! Keeps each account's writes in order although lanes run concurrently. An account uses one lane at a time, and its writes for another
-//! lane are held until that lane has answered.
+//! Keeps each account's writes in order although lanes run concurrently. An account uses one lane at a time, and its
+//! writes for another lane are held until that lane has answered.
 
 use std::collections::{HashMap, VecDeque};
 

@@ -1,5 +1,6 @@
-//! Runs a batch of writes in one fenced transaction on the coordinator, which changes at most one worker and claims its accounts there.
-//! Citus then commits on the worker first, in one phase. So an acknowledged message is visible to every later read.
+//! Runs a batch of writes in one fenced transaction on the coordinator, which changes at most one worker and claims its
+//! accounts there. Citus then commits on the worker first, in one phase. So an acknowledged message is visible to every
+//! later read.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -30,7 +31,8 @@ pub(super) enum Executed {
     SpansWorkers(Locations),
 }
 
-/// Runs a transaction up to, but not including, its commit. The writes must be sorted by shard, and all or none must change owners.
+/// Runs a transaction up to, but not including, its commit. The writes must be sorted by shard, and all or none must
+/// change owners.
 pub(super) async fn execute(
     connection: &mut Connection,
     writes: &[QueuedWrite],
@@ -76,7 +78,8 @@ pub(super) async fn execute(
         Locations::default().cache(layout, &accounts);
     }
 
-    // Only the fences protect the coordinator's data. That includes the messages until their copy to the workers is complete.
+    // Only the fences protect the coordinator's data. That includes the messages until their copy to the workers is
+    // complete.
     let changes_only_worker = worker.is_some_and(|it| it != WorkerId::COORDINATOR)
         && writes.iter().all(|write| write.operation.uses_only_worker(allows_claims));
     let lock = match (changes_only_worker, allows_claims) {
@@ -91,8 +94,9 @@ pub(super) async fn execute(
     Ok(Executed::Applied { outcomes, on_worker, claimed: locations })
 }
 
-/// Begins a transaction in which no write's fence is newer than the stored one. A new leader's fence is committed beforehand, so that its
-/// exclusive lock never waits for a worker. Also returns whether claims are allowed, which is true if an earlier leader has used any.
+/// Begins a transaction in which no write's fence is newer than the stored one. A new leader's fence is committed
+/// beforehand, so that its exclusive lock never waits for a worker. Also returns whether claims are allowed, which is
+/// true if an earlier leader has used any.
 async fn begin(
     connection: &mut Connection,
     writes: &[QueuedWrite],

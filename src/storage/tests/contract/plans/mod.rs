@@ -1,8 +1,9 @@
 //! Asks both databases for the plan of every statement, and fails if one reads a whole large table.
 //!
-//! `source` finds the SQL in the string literals of all crates, so a new statement is checked without being registered. A statement that is
-//! assembled from parts, or has its own planner settings, must be sent by `workload`: the test fails for a part that it has not seen sent.
-//! `postgres` and `sqlite` list each plan's table accesses, `rules` judges them, and `exceptions` has the accepted scans.
+//! `source` finds the SQL in the string literals of all crates, so a new statement is checked without being registered.
+//! A statement that is assembled from parts, or has its own planner settings, must be sent by `workload`: the test
+//! fails for a part that it has not seen sent. `postgres` and `sqlite` list each plan's table accesses, `rules` judges
+//! them, and `exceptions` has the accepted scans.
 
 mod exceptions;
 mod postgres;

@@ -39,8 +39,8 @@ impl Recording {
 pub struct Recorder(Arc<Mutex<Recording>>);
 
 impl Recorder {
-    /// Runs the calling test again in a child process, where it gets a recorder. SQLite logs from threads of its own, so the recorder must
-    /// be global, and would otherwise see other tests' statements.
+    /// Runs the calling test again in a child process, where it gets a recorder. SQLite logs from threads of its own,
+    /// so the recorder must be global, and would otherwise see other tests' statements.
     pub fn in_own_process(test: &str) -> Option<Self> {
         if std::env::var_os(IS_OWN_PROCESS).is_some() {
             let recorder = Self::default();

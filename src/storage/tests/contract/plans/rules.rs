@@ -5,7 +5,8 @@ use super::exceptions::{SMALL_TABLES, TAIL_INDEXES};
 /// Columns in which most rows can have the same value.
 const UNSELECTIVE_COLUMNS: [&str; 3] = ["domain", "key", "metric"];
 
-/// One room can own most of an archive, so the owner alone is too little for these conditions. Each needs its index, or a given id.
+/// One room can own most of an archive, so the owner alone is too little for these conditions. Each needs its index, or
+/// a given id.
 const ARCHIVE_INDEXES: [(&str, &str); 4] = [
     (" AND peer_hash = ", "log_entries_by_peer"),
     (" AND e.peer_hash = ", "log_entries_by_peer"),

@@ -1,11 +1,10 @@
 //! The rows of the index that a PostgreSQL writer has stored, so that a conversation's later messages need no lookup.
 //!
-//! | a row can disappear through | safeguard |
-//! |---|---|
-//! | an erasure, a rename's cleanup, or an import that replaces its store | These raise the counter `holder-deletions` when they mark or delete it. An insert that relies on the cache then does nothing, and is repeated. |
-//! | the removal or rename of its holder | The writer runs those itself, and forgets the holder. |
-//! | another leader of the shard, a failed transaction, or a lost connection | The writer clears its cache. |
-//! | a rollback of the database behind a pooler | The backfill starts again. |
+//! - an erasure, a rename's cleanup, or an import that replaces its store: These raise the counter `holder-deletions`
+//!   when they mark or delete it. An insert that relies on the cache then does nothing, and is repeated.
+//! - the removal or rename of its holder: The writer runs those itself, and forgets the holder.
+//! - another leader of the shard, a failed transaction, or a lost connection: The writer clears its cache.
+//! - a rollback of the database behind a pooler: The backfill starts again.
 //!
 //! On Citus, the token of a claim stands for its holder, and these events end the claim.
 

@@ -48,8 +48,8 @@ fn upsert(column: &str, holder: ColumnType) -> BulkStatement {
     BulkStatement::per_dialect(&columns(holder), &postgres_upsert("rows r", column), &sqlite)
 }
 
-/// Skips covered ranges first, because `DO UPDATE` locks a row even if it changes nothing. With `OFFSET 0`, a plan that was made for empty
-/// tables also looks up each row by its key.
+/// Skips covered ranges first, because `DO UPDATE` locks a row even if it changes nothing. With `OFFSET 0`, a plan that
+/// was made for empty tables also looks up each row by its key.
 fn postgres_upsert(input: &str, column: &str) -> String {
     format!(
         "INSERT INTO message_holders AS m (digest, first_id, last_id, owner) SELECT digest, first_id, last_id, number \
@@ -157,7 +157,8 @@ impl IndexedInsert {
         self.insert(connection, entry_values, holders, i64::MAX).await.map(drop)
     }
 
-    /// Returns the number of messages that PostgreSQL has inserted: none if the counter of deletions exceeds `deletions`.
+    /// Returns the number of messages that PostgreSQL has inserted: none if the counter of deletions exceeds
+    /// `deletions`.
     async fn insert(
         &'static self,
         connection: &mut Connection,

@@ -1,4 +1,5 @@
-//! Finds the accounts that a stored message is about. Direct messages and rooms' ordinary messages are not parsed for it.
+//! Finds the accounts that a stored message is about. Direct messages and rooms' ordinary messages are not parsed for
+//! it.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,8 @@ use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::{BareJid, Element, ns};
 
-/// A message with more addresses is listed under [`Key::AnyAddress`], so that its sender cannot cause thousands of rows.
+/// A message with more addresses is listed under [`Key::AnyAddress`], so that its sender cannot cause thousands of
+/// rows.
 const ADDRESSES_MAX: usize = 64;
 /// The end of a range is rounded up to 70 minutes, so that few messages have to move it.
 const LAST_ID_MASK: u64 = (1 << 42) - 1;
@@ -19,7 +21,8 @@ const LEADING_PUNCTUATION: [char; 8] = [',', ';', '=', '(', '[', '{', '\\', '`']
 pub(crate) enum Key<'a> {
     /// It has a conversation with this bare JID.
     Peer(&'a str),
-    /// Another conversation names this bare JID: as the value of an attribute or element, or in the text of a server's notice.
+    /// Another conversation names this bare JID: as the value of an attribute or element, or in the text of a server's
+    /// notice.
     Address(&'a str),
     /// A message names too many addresses to list them.
     AnyAddress,
@@ -28,7 +31,8 @@ pub(crate) enum Key<'a> {
 }
 
 impl Key<'_> {
-    /// The stored form, which must never change. It resists collisions, because an erasure deletes the rows of its keys.
+    /// The stored form, which must never change. It resists collisions, because an erasure deletes the rows of its
+    /// keys.
     pub(crate) fn digest(self) -> i64 {
         let (kind, text) = match self {
             Key::Peer(jid) => (0, jid),
@@ -65,8 +69,8 @@ impl Ids {
 pub(crate) struct Holders<'a> {
     /// By the holder's bare JID and the key's digest.
     pub(crate) rows: BTreeMap<(&'a str, i64), Ids>,
-    /// The messages that are listed only by an occupant id, by their holder and room. Their row has the number of the room's store in place
-    /// of a digest, so that a lookup can list the rooms.
+    /// The messages that are listed only by an occupant id, by their holder and room. Their row has the number of the
+    /// room's store in place of a digest, so that a lookup can list the rooms.
     pub(crate) rooms: BTreeMap<(&'a str, &'a str), Ids>,
 }
 
