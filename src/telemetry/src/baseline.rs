@@ -1,12 +1,13 @@
 //! Decides which series need a baseline: a sample of 0, dated before their first event.
 //!
-//! A series can rise before its first scrape or export, because clients reconnect as soon as a node starts and some label values cannot
-//! be listed. `rate()` counts those events only if the monitoring system also gets the earlier 0.
+//! A series can rise before its first scrape or export, because clients reconnect as soon as a node starts and some
+//! label values cannot be listed. `rate()` counts those events only if the monitoring system also gets the earlier 0.
 
 use std::collections::HashSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
-/// An older baseline is omitted. Its reader has probably just reconnected, and time series databases refuse old samples.
+/// An older baseline is omitted. Its reader has probably just reconnected, and time series databases refuse old
+/// samples.
 const BASELINE_AGE_MAX_MILLIS: u64 = 5 * 60 * 1000;
 
 /// Counters that do not start at 0: the database stores the first, and the second survives a restart by `exec`.

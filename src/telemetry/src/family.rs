@@ -1,7 +1,7 @@
 //! Metrics with labels, whose series exist at 0 before their first event.
 //!
-//! `rate()` needs two samples, so it misses the event that creates a series. `clippy.toml` therefore bans prometheus-client's `Family`,
-//! which starts empty.
+//! `rate()` needs two samples, so it misses the event that creates a series. `clippy.toml` therefore bans
+//! prometheus-client's `Family`, which starts empty.
 #![allow(clippy::disallowed_types, reason = "this file wraps the banned type")]
 
 use std::fmt;
@@ -55,7 +55,8 @@ macro_rules! label_set {
     )+};
 }
 
-/// The initial values of a label that the configuration decides, such as a webhook's name. Pass each one to [`Family::declare`].
+/// The initial values of a label that the configuration decides, such as a webhook's name. Pass each one to
+/// [`Family::declare`].
 pub const fn configured<T>() -> [T; 0] {
     []
 }

@@ -1,4 +1,5 @@
-//! Metrics and tracing primitives that are cheap enough to use for every stanza. The server's `telemetry` module exports their data.
+//! Metrics and tracing primitives that are cheap enough to use for every stanza. The server's `telemetry` module
+//! exports their data.
 //!
 //! | file | subject |
 //! |---|---|
@@ -11,8 +12,8 @@
 //! | `span` | one step of a trace |
 //! | `tracer` | sampling, rate limits, and the exporter of finished spans |
 //!
-//! A `tracing` span costs about as much as routing a stanza, even if it is not sampled. So a [`Span`] here is a few integers, and
-//! becomes an OpenTelemetry span only if it is exported.
+//! A `tracing` span costs about as much as routing a stanza, even if it is not sampled. So a [`Span`] here is a few
+//! integers, and becomes an OpenTelemetry span only if it is exported.
 
 mod baseline;
 pub mod capacity;
@@ -31,7 +32,8 @@ pub use span::{AttributeValue, FinishedSpan, Span};
 pub use trace::{Sampling, Trace};
 pub use tracer::{TRACED_ACCOUNTS_MAX, Tracer, TracerConfig, trace_account, tracer};
 
-/// The wall-clock time in microseconds since 1970. Spans use the wall clock because it is the only one that machines share.
+/// The wall-clock time in microseconds since 1970. Spans use the wall clock because it is the only one that machines
+/// share.
 #[allow(clippy::disallowed_methods, reason = "only measurements depend on this clock")]
 fn now_unix_micros() -> u64 {
     let elapsed = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();

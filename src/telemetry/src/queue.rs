@@ -50,7 +50,8 @@ impl FromIterator<QueueLevel> for QueueLevel {
 }
 
 impl Queue {
-    /// Declares a kind of queue. `description` appears in the manual, and says what the queue holds and what happens when it is full.
+    /// Declares a kind of queue. `description` appears in the manual, and says what the queue holds and what happens
+    /// when it is full.
     pub const fn new(name: &'static str, description: &'static str) -> Self {
         Self {
             name,

@@ -4,7 +4,8 @@ use smallvec::SmallVec;
 
 use crate::{Trace, now_unix_micros, tracer};
 
-/// A span in progress. The default value belongs to no trace. A span that is dropped without [`Span::end`] is not exported.
+/// A span in progress. The default value belongs to no trace. A span that is dropped without [`Span::end`] is not
+/// exported.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Span {
     /// The context for this span's children.

@@ -1,7 +1,7 @@
 //! The trace context that travels with a message or a login.
 //!
-//! Every message has a trace context, sampled or not. Its start time feeds the latency histograms, and lets each node export its spans of a
-//! trace that turns out to be slow.
+//! Every message has a trace context, sampled or not. Its start time feeds the latency histograms, and lets each node
+//! export its spans of a trace that turns out to be slow.
 
 use std::time::Duration;
 
@@ -22,7 +22,8 @@ pub enum Sampling {
 /// A trace context: the trace's id and the parent span of new spans. The default is [`Trace::NONE`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Trace {
-    /// When the trace began, in microseconds since 1970. This is also the first half of the trace's id. Zero if there is no trace.
+    /// When the trace began, in microseconds since 1970. This is also the first half of the trace's id. Zero if there
+    /// is no trace.
     pub start_micros: u64,
     /// The random second half of the trace's id.
     pub random_id_bits: u64,
@@ -65,7 +66,8 @@ impl Trace {
     /// The time since the trace began.
     ///
     /// # Errors
-    /// The trace's start is in the future, because this node's clock is behind the starting node's. The error holds the difference.
+    /// The trace's start is in the future, because this node's clock is behind the starting node's. The error holds the
+    /// difference.
     pub fn age(self) -> Result<Duration, Duration> {
         let now = now_unix_micros();
         now.checked_sub(self.start_micros)

@@ -1,7 +1,7 @@
 //! Decides which spans are exported.
 //!
-//! A trace is sampled where it begins. Each node also exports the spans that end after their trace has become slow. A span's
-//! ancestors end later than it does, so they are exported too, without any coordination between the nodes.
+//! A trace is sampled where it begins. Each node also exports the spans that end after their trace has become slow. A
+//! span's ancestors end later than it does, so they are exported too, without any coordination between the nodes.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,7 +24,8 @@ pub struct TracerConfig {
     pub sampling_ratio: f64,
     /// The age from which a trace counts as slow.
     pub slow_threshold: Duration,
-    /// The rate limit per second. It applies separately to sampled traces, on-demand traces, spans of slow traces, and failed spans.
+    /// The rate limit per second. It applies separately to sampled traces, on-demand traces, spans of slow traces, and
+    /// failed spans.
     pub rate_limit_per_second: u32,
 }
 
@@ -123,7 +124,8 @@ impl Tracer {
             Sampling::OnDemand => "on_demand",
             Sampling::No if is_slow && self.slow_span_rate_limit.try_acquire(end, rate_limit_per_second) => "slow",
             Sampling::No if error.is_some() && self.failed_span_rate_limit.try_acquire(end, rate_limit_per_second) => {
-                // Attach the span to the root. The spans in between do not see the failure and are not exported, but the root is.
+                // Attach the span to the root. The spans in between do not see the failure and are not exported, but
+                // the root is.
                 parent = parent.map(|_| 0);
                 "failed"
             }
