@@ -97,7 +97,8 @@ pub enum CommandOutcome {
     Answered(Element),
 }
 
-/// The error that a manager logs about its file store. The list of problems omits it, because it reports the store itself.
+/// The error that a manager logs about its file store. The list of problems omits it, because it reports the store
+/// itself.
 pub const FILE_STORE_FAILING: &str = "the file store is failing";
 
 /// Why a command failed.
@@ -122,7 +123,8 @@ pub enum AdministrationError {
     Unavailable(Notice),
 }
 
-/// Decodes the text of an error that came without its notice, as those of release 0.1.2 do. A refusal is `condition` or `condition: text`.
+/// Decodes the text of an error that came without its notice, as those of release 0.1.2 do. A refusal is `condition` or
+/// `condition: text`.
 pub fn notice_from_text(text: &str) -> Notice {
     let (name, reason) = text.split_once(": ").map_or((text, None), |(name, reason)| (name, Some(reason.into())));
     Condition::from_name(name).map_or_else(|| text.into(), |condition| refusal(condition, reason))
@@ -179,7 +181,8 @@ pub struct ClusterStatus {
     pub groups: Vec<GroupStatus>,
     /// The database's status as the answering node sees it.
     pub database: DatabaseStatus,
-    /// The number of shards with a replica move or leadership transfer pending or in progress. 0 means that rebalancing is complete.
+    /// The number of shards with a replica move or leadership transfer pending or in progress. 0 means that rebalancing
+    /// is complete.
     pub rebalancing_shards: u32,
     /// The maximum number of routers, if one is set.
     pub max_routers: Option<u32>,

@@ -1,8 +1,9 @@
 //! The protocol between a connection manager and a router, over a [pool](crate::pool) of links per pair.
 //!
-//! A manager keeps a pool to every router. A session's frames go to the leader of the session's shard. When the leader changes, the
-//! manager [`ToRouter::Announce`]s the shard's sessions to the new leader and retransmits the frames that were not yet accepted. A
-//! session's frames carry its epoch and a per-direction sequence number, so that duplicates are detected.
+//! A manager keeps a pool to every router. A session's frames go to the leader of the session's shard. When the leader
+//! changes, the manager [`ToRouter::Announce`]s the shard's sessions to the new leader and retransmits the frames that
+//! were not yet accepted. A session's frames carry its epoch and a per-direction sequence number, so that duplicates
+//! are detected.
 //!
 //! ```text
 //! manager                                   router (leader of the session's shard)
@@ -43,14 +44,16 @@ pub use crate::levels::{
 use crate::pool::PoolSlot;
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term};
 
-/// The version of the protocol between nodes and of the Raft log format. A node omits whatever a peer's older version does not support.
-/// Raft logs and snapshots must be readable by all routers, so they use a version only once the `meta` Raft group records that no router is
-/// older (the feature level). [`crate::levels`] lists what each version has added.
+/// The version of the protocol between nodes and of the Raft log format. A node omits whatever a peer's older version
+/// does not support. Raft logs and snapshots must be readable by all routers, so they use a version only once the
+/// `meta` Raft group records that no router is older (the feature level). [`crate::levels`] lists what each version has
+/// added.
 pub const PROTOCOL_VERSION: u32 = 11;
 /// The oldest supported version, which is that of release 0.1.0. Nodes with an older version are refused.
 pub const OLDEST_SUPPORTED_VERSION: u32 = 5;
 
-/// The error text in the [`ToManager::Close`] for a session that was resumed on another stream. Managers recognise a resumption by it.
+/// The error text in the [`ToManager::Close`] for a session that was resumed on another stream. Managers recognise a
+/// resumption by it.
 pub const RESUMED_ELSEWHERE_TEXT: &str = "Another stream has resumed this session.";
 
 /// Details of a stream's login, which are stored in the session that the stream binds.
@@ -58,10 +61,11 @@ pub const RESUMED_ELSEWHERE_TEXT: &str = "Another stream has resumed this sessio
 pub struct StreamDetails {
     /// The SASL mechanism, TLS version, key exchange and device id, separated by spaces.
     pub login_description: bytes::Bytes,
-    /// The numbers of the session state flags to set, one for each feature that the client has enabled in its Bind 2 request.
+    /// The numbers of the session state flags to set, one for each feature that the client has enabled in its Bind 2
+    /// request.
     pub inline_feature_slots: Vec<u16>,
-    /// The account's credential generation when the stream authenticated. This counter rises to invalidate earlier logins. Nodes before
-    /// release 0.1.2 send none.
+    /// The account's credential generation when the stream authenticated. This counter rises to invalidate earlier
+    /// logins. Nodes before release 0.1.2 send none.
     pub credential_generation: Option<u64>,
 }
 
@@ -91,7 +95,8 @@ pub enum ToRouter {
         /// The login's trace.
         trace: Trace,
     },
-    /// Asks the router to verify a login with any kind of credential. Answered by [`ToManager::Verdict`] or [`ToManager::NotLeader`].
+    /// Asks the router to verify a login with any kind of credential. Answered by [`ToManager::Verdict`] or
+    /// [`ToManager::NotLeader`].
     Login {
         /// The request id, echoed in the answer.
         request: RequestId,
@@ -118,7 +123,8 @@ pub enum ToRouter {
         /// The login's trace.
         trace: Trace,
     },
-    /// Resumes a session over another stream (XEP-0198 §5). Answered by [`ToManager::Resumed`] or [`ToManager::NotLeader`].
+    /// Resumes a session over another stream (XEP-0198 §5). Answered by [`ToManager::Resumed`] or
+    /// [`ToManager::NotLeader`].
     Resume {
         /// The request id, echoed in the answer.
         request: RequestId,
@@ -137,8 +143,8 @@ pub enum ToRouter {
         /// The credential generation, as in [`StreamDetails::credential_generation`].
         credential_generation: Option<u64>,
     },
-    /// In-band registration before authentication (XEP-0077), or an IQ that the connection manager itself sends to an address in a
-    /// service's domain. Answered by [`ToManager::Registered`].
+    /// In-band registration before authentication (XEP-0077), or an IQ that the connection manager itself sends to an
+    /// address in a service's domain. Answered by [`ToManager::Registered`].
     Register {
         /// The request id, echoed in the answer.
         request: RequestId,
@@ -147,11 +153,11 @@ pub enum ToRouter {
         /// The IQ.
         stanza: Arc<Envelope>,
     },
-    /// Announces one of this connection manager's sessions to the leader of the session's shard, after a leader change or after the link to
-    /// that router was down. Answered by [`ToManager::Announced`].
+    /// Announces one of this connection manager's sessions to the leader of the session's shard, after a leader change
+    /// or after the link to that router was down. Answered by [`ToManager::Announced`].
     Announce {
-        /// The term of the addressed leader. The same router must ignore the frame in any other term, because the session may have
-        /// received more stanzas since.
+        /// The term of the addressed leader. The same router must ignore the frame in any other term, because the
+        /// session may have received more stanzas since.
         term: Term,
         /// The session.
         session: SessionId,
@@ -167,24 +173,25 @@ pub enum ToRouter {
         last_delivered: Sequence,
         /// The last [`ToRouter::Inbound`] that a leader has confirmed as processed.
         last_accepted: Sequence,
-        /// The last inbound frame that may have been sent to a leader. Frames after `last_accepted` may be partly processed.
+        /// The last inbound frame that may have been sent to a leader. Frames after `last_accepted` may be partly
+        /// processed.
         last_sent: Sequence,
         /// The messages that the manager has received for the session, for deduplication.
         received_messages: ReceivedMessages,
         /// For each room that the session is in, the id of the newest message received from it.
         high_water_marks: HighWaterMarks,
     },
-    /// Confirms that the connection manager has received every [`ToManager::Deliver`] up to `last_receipt`. Both the manager and the router
-    /// now have a copy of the stanzas that must be retained.
+    /// Confirms that the connection manager has received every [`ToManager::Deliver`] up to `last_receipt`. Both the
+    /// manager and the router now have a copy of the stanzas that must be retained.
     Taken {
         /// The highest receipt number received.
         last_receipt: u64,
-        /// The receipt numbers up to `last_receipt` whose frames the manager refused and discarded, because the shard has a newer leader or
-        /// the sessions have ended.
+        /// The receipt numbers up to `last_receipt` whose frames the manager refused and discarded, because the shard
+        /// has a newer leader or the sessions have ended.
         refused_receipts: Vec<u64>,
     },
-    /// Sends a session's unacked stanzas to a leader that lacks them ([`AnnounceOutcome::Continues`]). The chunks are sent newest first, each
-    /// contiguous with the previous one.
+    /// Sends a session's unacked stanzas to a leader that lacks them ([`AnnounceOutcome::Continues`]). The chunks are
+    /// sent newest first, each contiguous with the previous one.
     Restore {
         /// The session.
         session: SessionId,
@@ -195,15 +202,16 @@ pub enum ToRouter {
         /// The stanzas, oldest first.
         stanzas: Vec<Arc<Envelope>>,
     },
-    /// A resumable session has lost its connection and waits for its client. Sent again after each `Announce` of the session. All of the
-    /// client's earlier frames precede this one.
+    /// A resumable session has lost its connection and waits for its client. Sent again after each `Announce` of the
+    /// session. All of the client's earlier frames precede this one.
     Detached {
         /// The session.
         session: SessionId,
         /// The session's epoch.
         epoch: Epoch,
     },
-    /// A session's client has become active or inactive (XEP-0352). The inactive state is sent again after each `Announce` of the session.
+    /// A session's client has become active or inactive (XEP-0352). The inactive state is sent again after each
+    /// `Announce` of the session.
     State {
         /// The session.
         session: SessionId,
@@ -211,8 +219,8 @@ pub enum ToRouter {
         epoch: Epoch,
         /// The client's state.
         state: ClientState,
-        /// Whether this frame only repeats the client's current state. If a repeated state is new to the leader, then the leader lacks the
-        /// stanzas that its predecessor buffered for the inactive client.
+        /// Whether this frame only repeats the client's current state. If a repeated state is new to the leader, then
+        /// the leader lacks the stanzas that its predecessor buffered for the inactive client.
         is_repeated: bool,
         /// Whether the client leaves an ack request unanswered, as a suspended app does.
         is_unresponsive: bool,
@@ -237,9 +245,11 @@ pub enum ToRouter {
         /// The sequence number of the last stanza that reached the client.
         sequence: Sequence,
     },
-    /// A message to forward to another connection manager. Only routers of version [`crate::levels::RELAY`] or later can read this frame.
+    /// A message to forward to another connection manager. Only routers of version [`crate::levels::RELAY`] or later
+    /// can read this frame.
     Relay(Relay),
-    /// A request about a stream to another server or a component. Answered by [`ToManager::PeerReply`] or [`ToManager::NotLeader`].
+    /// A request about a stream to another server or a component. Answered by [`ToManager::PeerReply`] or
+    /// [`ToManager::NotLeader`].
     PeerCall {
         /// The request id, echoed in the answer.
         request: RequestId,
@@ -257,8 +267,8 @@ pub enum ToRouter {
 /// A message between two connection managers, which have no link to each other. Delivery is best effort.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Relay {
-    /// The other connection manager's [`ManagerName::incarnation`]. It names the recipient in a frame to the router, and the sender in a
-    /// frame from the router.
+    /// The other connection manager's [`ManagerName::incarnation`]. It names the recipient in a frame to the router,
+    /// and the sender in a frame from the router.
     pub peer_incarnation: u64,
     /// The request id, chosen by the requester and repeated in the response.
     pub id: u64,
@@ -282,7 +292,8 @@ pub enum RelayKind {
     Request,
     /// The response to a request.
     Response,
-    /// Asks the router whether the recipient of a pending request is still connected to it. The router does not forward the probe.
+    /// Asks the router whether the recipient of a pending request is still connected to it. The router does not forward
+    /// the probe.
     Probe,
     /// The router's reply if it has no link to the recipient of a request or probe.
     Unreachable,
@@ -293,17 +304,18 @@ pub enum RelayKind {
 pub enum InboundEvent {
     /// A stanza whose `from` the manager has set, and its trace if it is a message.
     Stanza(Arc<Envelope>, Trace),
-    /// A stanza with an invalid address or attribute, and its error reply if there is one. It goes through the router because XEP-0198
-    /// counts both the rejected stanza and the reply.
+    /// A stanza with an invalid address or attribute, and its error reply if there is one. It goes through the router
+    /// because XEP-0198 counts both the rejected stanza and the reply.
     Rejected(Option<Arc<Envelope>>),
     /// The stream has ended; the session ends with it.
     Ended(EndReason),
-    /// The client has enabled stanza counting (XEP-0198 §3) and may resume the session. Counting starts after this event's own sequence
-    /// number.
+    /// The client has enabled stanza counting (XEP-0198 §3) and may resume the session. Counting starts after this
+    /// event's own sequence number.
     Resumable(ResumptionParameters),
 }
 
-/// The SHA-256 digest of the secret in a resumption id. Only the client and the session's current manager know the secret itself.
+/// The SHA-256 digest of the secret in a resumption id. Only the client and the session's current manager know the
+/// secret itself.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ResumptionDigest(pub [u8; 32]);
 
@@ -431,7 +443,8 @@ pub enum ToManager {
         /// The result or error to send.
         stanza: Arc<Envelope>,
     },
-    /// The answer to a request that this router cannot serve. The manager should ask the shard's leader, or retry later.
+    /// The answer to a request that this router cannot serve. The manager should ask the shard's leader, or retry
+    /// later.
     NotLeader {
         /// The id of the request that this frame answers.
         request: RequestId,
@@ -470,7 +483,8 @@ pub enum ToManager {
         epoch: Epoch,
         /// The last processed frame.
         sequence: Sequence,
-        /// The number of further frames that are processed, but wait for a Raft commit. The manager keeps them for the next leader.
+        /// The number of further frames that are processed, but wait for a Raft commit. The manager keeps them for the
+        /// next leader.
         uncommitted_count: u32,
     },
     /// Closes the session's stream with an error. The session has already ended at the router.
@@ -524,7 +538,8 @@ pub struct BoundSession {
 /// A session that was resumed on a new stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResumedSession {
-    /// The session with its new epoch, which rises with each resumption. Frames of the old epoch are refused from now on.
+    /// The session with its new epoch, which rises with each resumption. Frames of the old epoch are refused from now
+    /// on.
     pub bound_session: BoundSession,
     /// How long the session stays resumable after its next disconnect, in seconds.
     pub resumption_timeout_seconds: u32,
@@ -554,8 +569,8 @@ pub enum AnnounceOutcome {
         /// Whether the router lacks the session's unacked stanzas, in which case the manager restores them.
         needs_restore: bool,
     },
-    /// The shard does not know the session, or the session has since been resumed on another stream. The connection manager must close this
-    /// stream.
+    /// The shard does not know the session, or the session has since been resumed on another stream. The connection
+    /// manager must close this stream.
     Unknown,
     /// This router does not lead the shard: announce to its leader.
     NotLeader(Leader),

@@ -1,4 +1,5 @@
-//! The protocol between routers for managing the cluster: discovery, admission, and commands that only another node can run.
+//! The protocol between routers for managing the cluster: discovery, admission, and commands that only another node can
+//! run.
 
 use async_trait::async_trait;
 
@@ -57,7 +58,8 @@ pub enum Admission {
         /// The router's new Raft node id.
         node: NodeId,
     },
-    /// The receiver does not lead the `meta` Raft group, so ask the leader at this address. `None` if the leader is unknown: retry later.
+    /// The receiver does not lead the `meta` Raft group, so ask the leader at this address. `None` if the leader is
+    /// unknown: retry later.
     Redirect(Option<String>),
     /// The router is not admitted. Contains the reason.
     Refused(String),
@@ -94,8 +96,8 @@ pub struct SessionHandOver {
 pub struct HandedOverSession {
     /// The session's number.
     pub session_number: u64,
-    /// The session's `Announce` frame, its unacked stanzas, and its client's frames that are not fully processed, as [`ToRouter::to_bytes`]
-    /// writes them.
+    /// The session's `Announce` frame, its unacked stanzas, and its client's frames that are not fully processed, as
+    /// [`ToRouter::to_bytes`] writes them.
     ///
     /// [`ToRouter::to_bytes`]: crate::attach::ToRouter::to_bytes
     pub frames: Vec<bytes::Bytes>,

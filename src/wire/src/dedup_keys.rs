@@ -1,12 +1,13 @@
 //! Deduplicates messages that are not stored, because there is no archive or the archive does not keep them.
 //!
-//! A message that is not stored is acked to its sender once the recipient's connection manager has it (P1). If a leader dies before it
-//! learns that, the sender retransmits the message, and only the manager can tell the next leader whether the message has arrived (P2). A
-//! sender has at most [`WINDOW_SIZE`] unacked stanzas, so one bit for each of its latest stanzas is enough. A message that is not known to
-//! have arrived is sent, because a duplicate is better than a loss.
+//! A message that is not stored is acked to its sender once the recipient's connection manager has it (P1). If a leader
+//! dies before it learns that, the sender retransmits the message, and only the manager can tell the next leader
+//! whether the message has arrived (P2). A sender has at most [`WINDOW_SIZE`] unacked stanzas, so one bit for each of
+//! its latest stanzas is enough. A message that is not known to have arrived is sent, because a duplicate is better
+//! than a loss.
 //!
-//! A client that has lost its session resends the message from a new session. The message is then recognized by its origin id, if it has
-//! one.
+//! A client that has lost its session resends the message from a new session. The message is then recognized by its
+//! origin id, if it has one.
 
 use std::collections::VecDeque;
 
@@ -99,7 +100,8 @@ impl FromIterator<DedupKey> for DedupKeys {
 
 impl SenderWindow {
     fn record(&mut self, sequence: u64) {
-        // Clear the bits of the skipped sequence numbers, which went to other recipients. Those bits still describe older stanzas.
+        // Clear the bits of the skipped sequence numbers, which went to other recipients. Those bits still describe
+        // older stanzas.
         (self.newest_sequence..sequence).take(WINDOW_SIZE as usize).for_each(|before| self.clear(before + 1));
         self.newest_sequence = self.newest_sequence.max(sequence);
         if self.is_in_window(sequence) {

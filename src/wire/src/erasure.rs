@@ -1,7 +1,7 @@
 //! Names the stanzas that an account's erasure removes from a session's queue.
 //!
-//! The shard's leader, the connection manager and the replicated state each hold a copy of that queue, and a new leader restores its
-//! own from the other two. All three apply the same [`ErasedStanzas`].
+//! The shard's leader, the connection manager and the replicated state each hold a copy of that queue, and a new leader
+//! restores its own from the other two. All three apply the same [`ErasedStanzas`].
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
@@ -10,8 +10,8 @@ use vesta_xmpp::hash::digest128;
 use vesta_xmpp::postmark::Postmark;
 use vesta_xmpp::{Envelope, MessageType, StanzaType, ns};
 
-/// An empty headline that replaces a dropped stanza, because the client's count (XEP-0198) may include it. A router of an older release
-/// delivers it, and clients ignore it.
+/// An empty headline that replaces a dropped stanza, because the client's count (XEP-0198) may include it. A router of
+/// an older release delivers it, and clients ignore it.
 pub static PLACEHOLDER_STANZA: LazyLock<Arc<Envelope>> = LazyLock::new(|| {
     let mut placeholder = Envelope::new(StanzaType::Message(MessageType::Headline));
     Postmark::OmittedOther.attach_to(&mut placeholder);
@@ -28,7 +28,8 @@ impl ErasedStanzas {
         self.0.insert(digest(stanza));
     }
 
-    /// The stanza that takes an erased one's place. A presence only loses its status text, so that no contact stays online by mistake.
+    /// The stanza that takes an erased one's place. A presence only loses its status text, so that no contact stays
+    /// online by mistake.
     pub fn replacement(&self, stanza: &Envelope) -> Option<Arc<Envelope>> {
         self.0.contains(&digest(stanza)).then(|| without_status(stanza).map_or(PLACEHOLDER_STANZA.clone(), Arc::new))
     }

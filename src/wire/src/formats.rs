@@ -1,8 +1,10 @@
-//! Test support that checks the serialized formats of each version. A log entry or a frame may come from the previous version.
+//! Test support that checks the serialized formats of each version. A log entry or a frame may come from the previous
+//! version.
 //!
-//! `FOLDER/VERSION/NAME` holds records of two lines each: the bytes in hexadecimal, and their decoded meaning, indented. The files of the
-//! version under development follow the code. Once that version is released and the workspace has the next version number, its bytes never
-//! change. They must decode to the same meaning for as long as that version may be encountered.
+//! `FOLDER/VERSION/NAME` holds records of two lines each: the bytes in hexadecimal, and their decoded meaning,
+//! indented. The files of the version under development follow the code. Once that version is released and the
+//! workspace has the next version number, its bytes never change. They must decode to the same meaning for as long as
+//! that version may be encountered.
 
 use std::fmt::Write;
 use std::fs;
@@ -10,12 +12,12 @@ use std::path::{Path, PathBuf};
 
 const UPDATE_HINT: &str = "if the change is intended, run the test with VESTA_UPDATE=1 and review the diff";
 
-/// Decodes each version's sample encodings in the file `name`, and compares the results with the descriptions stored beside them. `written`
-/// holds this version's encodings. `read` describes each sample in one line.
+/// Decodes each version's sample encodings in the file `name`, and compares the results with the descriptions stored
+/// beside them. `written` holds this version's encodings. `read` describes each sample in one line.
 ///
 /// # Panics
-/// A stored sample decodes to a different description or cannot be decoded, or `written` differs from the stored bytes. With `VESTA_UPDATE`
-/// set, the files are updated instead. The bytes of earlier versions are never changed.
+/// A stored sample decodes to a different description or cannot be decoded, or `written` differs from the stored bytes.
+/// With `VESTA_UPDATE` set, the files are updated instead. The bytes of earlier versions are never changed.
 pub fn assert_compatible(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<u8>]) -> Vec<String>) {
     let should_update = std::env::var_os("VESTA_UPDATE").is_some();
     let current = Path::new(folder).join(env!("CARGO_PKG_VERSION")).join(name);

@@ -1,9 +1,11 @@
-//! The forwarding protocol between routers, which carries stanzas from the sender's shard to the recipient's, outside Raft.
+//! The forwarding protocol between routers, which carries stanzas from the sender's shard to the recipient's, outside
+//! Raft.
 //!
-//! There is one link per ordered pair of routers. The receiver answers each frame once, in any order, and one answer may cover several
-//! frames. Order is preserved within a shard: a receiver that has refused a frame refuses all later frames of that shard until one has
-//! [`ToOwner::Stanza::starts_retransmission`] set, even if it leads the shard again in the meantime. The sender waits for all answers before it
-//! retransmits the shard's stanzas, to the same router or another.
+//! There is one link per ordered pair of routers. The receiver answers each frame once, in any order, and one answer
+//! may cover several frames. Order is preserved within a shard: a receiver that has refused a frame refuses all later
+//! frames of that shard until one has [`ToOwner::Stanza::starts_retransmission`] set, even if it leads the shard again
+//! in the meantime. The sender waits for all answers before it retransmits the shard's stanzas, to the same router or
+//! another.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -48,15 +50,18 @@ pub enum ToOwner {
         request_number: u64,
         /// The recipient's shard.
         shard: ShardId,
-        /// Identifies where the stanza entered the cluster, for deduplication. `None` for stanzas that the server generated.
+        /// Identifies where the stanza entered the cluster, for deduplication. `None` for stanzas that the server
+        /// generated.
         ingress: Option<IngressId>,
-        /// Whether this is the first frame for the shard after the receiver refused one. All refused stanzas are then resent in order.
+        /// Whether this is the first frame for the shard after the receiver refused one. All refused stanzas are then
+        /// resent in order.
         starts_retransmission: bool,
         /// The stanza.
         stanza: Arc<Envelope>,
         /// The recipients if the stanza has no `to`: full JIDs of the shard's accounts.
         recipients: Vec<Jid>,
-        /// For a stanza from a room, the term of the room's leader that sent it, which may have been replaced since. Otherwise 0.
+        /// For a stanza from a room, the term of the room's leader that sent it, which may have been replaced since.
+        /// Otherwise 0.
         term: Term,
         /// The trace of the message that caused this stanza.
         trace: Trace,

@@ -1,12 +1,13 @@
-//! Tracks which stored messages a session has received, from its account's message store and from the rooms that it is in.
+//! Tracks which stored messages a session has received, from its account's message store and from the rooms that it is
+//! in.
 //!
-//! After a leader change, a shard retransmits the messages that the old leader may not have delivered, because it cannot know who received
-//! them. Sessions that already have a message are skipped (`Flags::MAYBE_DELIVERED`). Ids only grow and a room's messages arrive in order,
-//! so one high-water mark per room is enough. An account's messages are retransmitted by their senders, so an older one may arrive after
-//! newer ones: see [`ReceivedMessages`].
+//! After a leader change, a shard retransmits the messages that the old leader may not have delivered, because it
+//! cannot know who received them. Sessions that already have a message are skipped (`Flags::MAYBE_DELIVERED`). Ids only
+//! grow and a room's messages arrive in order, so one high-water mark per room is enough. An account's messages are
+//! retransmitted by their senders, so an older one may arrive after newer ones: see [`ReceivedMessages`].
 //!
-//! Frames from a room's old leader may still arrive after those of the new one, because they were delayed or the old leader was
-//! partitioned. They are not flagged as retransmissions ([`HighWaterMarks::is_stale`]).
+//! Frames from a room's old leader may still arrive after those of the new one, because they were delayed or the old
+//! leader was partitioned. They are not flagged as retransmissions ([`HighWaterMarks::is_stale`]).
 
 use std::collections::VecDeque;
 
@@ -18,12 +19,13 @@ use crate::dedup_keys::DedupKeys;
 
 /// How many of the newest message store ids are remembered individually per session.
 const NEWER_IDS_MAX: usize = 32;
-/// How many ids of the most recently received offline messages are remembered per session. A leader sends no more than this many before the
-/// store records them as delivered. The next leader therefore knows for each remaining offline message whether the session has received it.
+/// How many ids of the most recently received offline messages are remembered per session. A leader sends no more than
+/// this many before the store records them as delivered. The next leader therefore knows for each remaining offline
+/// message whether the session has received it.
 pub const OFFLINE_IDS_MAX: usize = 32;
 
-/// The messages that a session has received: entries of its account's message store, and messages that are not stored. An empty set takes
-/// the space of one pointer.
+/// The messages that a session has received: entries of its account's message store, and messages that are not stored.
+/// An empty set takes the space of one pointer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReceivedMessages(Option<Box<ReceivedIds>>);
 
@@ -33,7 +35,8 @@ struct ReceivedIds {
     received_up_to: u64,
     /// The received ids above `received_up_to`, in ascending order.
     newer_ids: VecDeque<u64>,
-    /// The ids of offline messages, in order of arrival. They are tracked separately because all other ids may be newer.
+    /// The ids of offline messages, in order of arrival. They are tracked separately because all other ids may be
+    /// newer.
     offline_ids: VecDeque<u64>,
     unstored_dedup_keys: DedupKeys,
 }
@@ -123,8 +126,8 @@ impl ReceivedMessages {
         id <= self.received_up_to() || self.contains_explicitly(id)
     }
 
-    /// Whether this message id is individually recorded as received. Ignores `received_up_to`, because an undelivered offline message may
-    /// be older than many received messages.
+    /// Whether this message id is individually recorded as received. Ignores `received_up_to`, because an undelivered
+    /// offline message may be older than many received messages.
     pub fn contains_explicitly(&self, id: u64) -> bool {
         self.0
             .as_ref()
@@ -196,9 +199,10 @@ impl BroadcastEntry {
 pub struct HighWaterMarks(pub Vec<BroadcastEntry>);
 
 impl HighWaterMarks {
-    /// Records `stanza`, identified by `entry`, as received. On a join, the room sends its newest message id in a stanza flagged
-    /// [`Flags::SESSION_COPY`]. That id replaces the earlier high-water mark, because a recreated room may start with lower ids. If that stanza may
-    /// be a retransmission, the mark is kept, because more messages may have arrived since.
+    /// Records `stanza`, identified by `entry`, as received. On a join, the room sends its newest message id in a
+    /// stanza flagged [`Flags::SESSION_COPY`]. That id replaces the earlier high-water mark, because a recreated room
+    /// may start with lower ids. If that stanza may be a retransmission, the mark is kept, because more messages may
+    /// have arrived since.
     pub fn record_stanza(&mut self, stanza: &Envelope, entry: BroadcastEntry) {
         if stanza.flags.has(Flags::SESSION_COPY) && !stanza.flags.has(Flags::MAYBE_DELIVERED) {
             self.0.retain(|it| it.sender_hash != entry.sender_hash);
@@ -231,14 +235,15 @@ impl HighWaterMarks {
         self.0.iter().rfind(|it| it.sender_hash == sender_hash).map(|it| it.stored_id)
     }
 
-    /// Whether a room's retransmitted message was already received. True for a room without a high-water mark, because every occupant gets
-    /// a mark (the room's newest message id) on joining.
+    /// Whether a room's retransmitted message was already received. True for a room without a high-water mark, because
+    /// every occupant gets a mark (the room's newest message id) on joining.
     pub fn covers(&self, entry: BroadcastEntry) -> bool {
         self.0.iter().find(|it| it.sender_hash == entry.sender_hash).is_none_or(|it| entry.stored_id <= it.stored_id)
     }
 
-    /// Whether a message that is not flagged as a retransmission is at or below its room's high-water mark. The room's new leader
-    /// has then already sent it. False for a room without a high-water mark, and for the stanza that sets the mark on a join.
+    /// Whether a message that is not flagged as a retransmission is at or below its room's high-water mark. The room's
+    /// new leader has then already sent it. False for a room without a high-water mark, and for the stanza that sets
+    /// the mark on a join.
     pub fn is_stale(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
         let known = self.0.iter().rev().find(|it| it.sender_hash == entry.sender_hash);
         !stanza.flags.has(Flags::SESSION_COPY) && known.is_some_and(|it| entry.stored_id <= it.stored_id)
@@ -275,7 +280,8 @@ mod tests {
         assert_eq!(merged, ReceivedMessages::new(8, [9, 10, 110, 120]));
     }
 
-    /// Offline messages are older than the messages received since, but their retransmissions are still recognized as duplicates (P2).
+    /// Offline messages are older than the messages received since, but their retransmissions are still recognized as
+    /// duplicates (P2).
     #[test]
     fn offline_message_ids_are_not_evicted_by_newer_messages() {
         let stanza = |stored_id, flags| Envelope {

@@ -36,8 +36,8 @@ pub struct Sequence(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct StreamId(pub u64);
 
-/// Identifies a connection manager by its configured name and a random number chosen at each start. The sessions of an earlier run with the
-/// same name end as soon as that run's link to the router ends.
+/// Identifies a connection manager by its configured name and a random number chosen at each start. The sessions of an
+/// earlier run with the same name end as soon as that run's link to the router ends.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ManagerName {
     /// The configured name.
@@ -64,8 +64,8 @@ impl fmt::Display for ManagerName {
     }
 }
 
-/// The shard that owns `bare`, a normalized bare JID. The function must never change: 64-bit FNV-1a over the bytes, folded to 32 bits,
-/// modulo the number of shards.
+/// The shard that owns `bare`, a normalized bare JID. The function must never change: 64-bit FNV-1a over the bytes,
+/// folded to 32 bits, modulo the number of shards.
 pub fn shard_of(bare: &str, shards: u32) -> ShardId {
     let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
     for byte in bare.bytes() {

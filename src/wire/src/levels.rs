@@ -1,5 +1,5 @@
-//! The [protocol version](crate::attach::PROTOCOL_VERSION) that introduced each feature. Compare it with a link's version, or with the
-//! cluster's feature level if all routers must have the feature.
+//! The [protocol version](crate::attach::PROTOCOL_VERSION) that introduced each feature. Compare it with a link's
+//! version, or with the cluster's feature level if all routers must have the feature.
 
 /// New archive ids are opaque.
 pub const OPAQUE_IDS: u32 = 6;
@@ -65,5 +65,6 @@ pub const TOKEN_SCOPES: u32 = 10;
 pub const CATCH_UP_ON_RESUMPTION: u32 = 10;
 /// A new leader continues the backlogs of sessions and peers that are behind.
 pub const BACKLOGS: u32 = 11;
-/// A bind carries the account's limit of sessions, and a session may have more than 1,000 recipients of directed presence.
+/// A bind carries the account's limit of sessions, and a session may have more than 1,000 recipients of directed
+/// presence.
 pub const ACCOUNT_LIMITS: u32 = 11;

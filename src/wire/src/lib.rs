@@ -1,7 +1,8 @@
 //! The protocols between connection managers and routers: frames, the links that carry them, and their gRPC transport.
 //!
-//! The connection manager and router crates never depend on each other. Each side uses a [`link::Link`], and the server decides at
-//! start-up whether that is an in-process channel or a gRPC stream with mutual TLS. Generated types stay in this crate.
+//! The connection manager and router crates never depend on each other. Each side uses a [`link::Link`], and the server
+//! decides at start-up whether that is an in-process channel or a gRPC stream with mutual TLS. Generated types stay in
+//! this crate.
 //!
 //! | module | subject |
 //! |---|---|

@@ -7,8 +7,8 @@ use vesta_telemetry::QueueLevel;
 use crate::attach::{RouterInfo, ToManager, ToRouter};
 use crate::forward::{FromOwner, ToOwner};
 
-/// Maximum number of queued frames in one direction of a link. When the queue is full, a manager waits, and a router leaves the frames in
-/// the sessions' outboxes until there is space.
+/// Maximum number of queued frames in one direction of a link. When the queue is full, a manager waits, and a router
+/// leaves the frames in the sessions' outboxes until there is space.
 pub const QUEUED_FRAMES_MAX: usize = 4096;
 
 /// One end of a link. The link has ended once either channel is closed.

@@ -1,5 +1,6 @@
-//! Decides how long a frame may wait to share a batch. A batch costs both nodes far more than a frame: a system call, a TLS record and
-//! several wake-ups. A quiet link delays only acks. A busy link spaces its batches, unless one carries a frame that a person waits for.
+//! Decides how long a frame may wait to share a batch. A batch costs both nodes far more than a frame: a system call, a
+//! TLS record and several wake-ups. A quiet link delays only acks. A busy link spaces its batches, unless one carries a
+//! frame that a person waits for.
 
 use std::time::Duration;
 
@@ -10,7 +11,8 @@ const QUIET_INTERVAL: Duration = Duration::from_millis(50);
 const QUIET_BURST: u32 = 12;
 /// The least time between a busy link's batches.
 const ROUTINE_INTERVAL: Duration = Duration::from_millis(4);
-/// A client's `<a/>` depends on three consecutive acks (`Taken`, `Done`, `Accepted`), and on a fourth for a message to a room.
+/// A client's `<a/>` depends on three consecutive acks (`Taken`, `Done`, `Accepted`), and on a fourth for a message to
+/// a room.
 const ACK_INTERVAL: Duration = Duration::from_millis(15);
 /// How long an ack waits on any link. Timers are coarse, so the wait may be twice as long.
 pub(crate) const ACK_DELAY: Duration = Duration::from_millis(1);

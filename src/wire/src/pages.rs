@@ -1,7 +1,8 @@
 //! HTTP requests for the account pages, which a connection manager forwards to any router.
 //!
-//! They are the payloads of relayed messages to [`Relay::PAGES_PEER`](crate::attach::Relay::PAGES_PEER). A router of an earlier release
-//! reports that peer as unreachable. The types have no `Debug` output, because they carry passwords and cookies.
+//! They are the payloads of relayed messages to [`Relay::PAGES_PEER`](crate::attach::Relay::PAGES_PEER). A router of an
+//! earlier release reports that peer as unreachable. The types have no `Debug` output, because they carry passwords and
+//! cookies.
 
 use bytes::Bytes;
 pub use prost::Message;
@@ -66,5 +67,6 @@ pub struct PageResponse {
     pub continuation: Option<String>,
 }
 
-/// A header that a connection manager adds to a [`PageRequest`] if it serves an installed chat page. A client cannot set it.
+/// A header that a connection manager adds to a [`PageRequest`] if it serves an installed chat page. A client cannot
+/// set it.
 pub const CHAT_PAGE_HEADER: &str = "vesta-chat-page";

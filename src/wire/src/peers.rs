@@ -1,8 +1,8 @@
-//! The frames for streams to other servers and to components. A connection manager holds each stream, and polls the stream's outbound queue
-//! at the leader of the queue's shard.
+//! The frames for streams to other servers and to components. A connection manager holds each stream, and polls the
+//! stream's outbound queue at the leader of the queue's shard.
 //!
-//! A component's queue has the component's domain as its address. A remote server has one queue per local domain, `LOCAL@REMOTE`,
-//! because a stream is authenticated for one pair of domains.
+//! A component's queue has the component's domain as its address. A remote server has one queue per local domain,
+//! `LOCAL@REMOTE`, because a stream is authenticated for one pair of domains.
 
 use std::sync::Arc;
 
@@ -19,8 +19,8 @@ pub use crate::levels::PEER_CALLS as FIRST_VERSION_WITH_PEER_CALLS;
 /// The placeholder shard in the `IngressId` (the id for deduplication) of a stanza from another server or a component.
 pub const PEER_SHARD: ShardId = ShardId(u32::MAX);
 
-/// Builds the id that deduplicates a stanza from another server or a component. `source` identifies the stream, or is derived from the
-/// message's own id.
+/// Builds the id that deduplicates a stanza from another server or a component. `source` identifies the stream, or is
+/// derived from the message's own id.
 pub fn peer_ingress_id(source: u64, sequence: u64) -> IngressId {
     IngressId {
         session: SessionId { shard: PEER_SHARD, number: source },
@@ -30,7 +30,8 @@ pub fn peer_ingress_id(source: u64, sequence: u64) -> IngressId {
     }
 }
 
-/// A connection manager's request to the router that holds the outbound queue for a peer (a remote server or component).
+/// A connection manager's request to the router that holds the outbound queue for a peer (a remote server or
+/// component).
 #[derive(Clone, Debug)]
 pub enum PeerCall {
     /// Acknowledges batches of outbound stanzas, and waits for the next batch.
@@ -49,16 +50,19 @@ pub enum PeerCall {
         /// How the peer was authenticated.
         authentication_method: Arc<str>,
     },
-    /// Asks for the dialback key (XEP-0185) or the component's handshake (XEP-0114) for a stream id, so that managers need no secrets.
+    /// Asks for the dialback key (XEP-0185) or the component's handshake (XEP-0114) for a stream id, so that managers
+    /// need no secrets.
     Key(String),
 }
 
-/// A connection manager's poll of a peer's outbound queue, with the state of the stream that delivers the queue's stanzas.
+/// A connection manager's poll of a peer's outbound queue, with the state of the stream that delivers the queue's
+/// stanzas.
 #[derive(Clone, Debug, Default)]
 pub struct QueuePoll {
     /// Identifies the stream.
     pub stream_id: u64,
-    /// The stream's lease on the queue, from the last reply, or 0 in the first poll. Batch numbers restart with each lease.
+    /// The stream's lease on the queue, from the last reply, or 0 in the first poll. Batch numbers restart with each
+    /// lease.
     pub lease: u64,
     /// The last batch that the manager has received.
     pub last_received_batch: u64,
@@ -76,8 +80,8 @@ pub struct QueuePoll {
     pub is_busy: bool,
 }
 
-/// The error for a stanza that exceeds the peer's size limit. It is for whoever waits for the outcome: the requester if the stanza is a
-/// result, and otherwise its sender.
+/// The error for a stanza that exceeds the peer's size limit. It is for whoever waits for the outcome: the requester if
+/// the stanza is a result, and otherwise its sender.
 pub fn size_limit_error(stanza: &Envelope) -> Option<Envelope> {
     let error = StanzaError::new(Condition::PolicyViolation);
     if stanza.kind != StanzaType::Iq(IqType::Result) {
@@ -149,7 +153,8 @@ pub struct PeerReply {
     pub batch_number: u64,
     /// Stanzas for the peer, in order.
     pub stanzas: Vec<QueuedStanza>,
-    /// The dialback key or component handshake that [`PeerCall::Key`] requested. Empty if the router has none for this peer.
+    /// The dialback key or component handshake that [`PeerCall::Key`] requested. Empty if the router has none for this
+    /// peer.
     pub authentication_key: String,
 }
 

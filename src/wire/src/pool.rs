@@ -1,5 +1,5 @@
-//! Divides the shards among several links between two nodes. Each link has its own connection and tasks, so a node with many threads can
-//! use them all. A shard keeps to one link, which keeps its frames in order.
+//! Divides the shards among several links between two nodes. Each link has its own connection and tasks, so a node with
+//! many threads can use them all. A shard keeps to one link, which keeps its frames in order.
 
 use crate::ShardId;
 
@@ -12,7 +12,8 @@ thread_local! {
     pub static TEST_POOL_SIZE: std::cell::Cell<Option<u32>> = const { std::cell::Cell::new(None) };
 }
 
-/// The number of links that this node needs: one for two threads. More links would only make a small node's batches smaller.
+/// The number of links that this node needs: one for two threads. More links would only make a small node's batches
+/// smaller.
 pub fn pool_size() -> u32 {
     #[cfg(feature = "testing")]
     if let Some(size) = TEST_POOL_SIZE.get() {

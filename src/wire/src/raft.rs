@@ -1,5 +1,5 @@
-//! The messages between the members of a Raft group. They are Vesta's own types, so that neither the protocol nor the log on disk depends
-//! on the Raft library.
+//! The messages between the members of a Raft group. They are Vesta's own types, so that neither the protocol nor the
+//! log on disk depends on the Raft library.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -8,8 +8,8 @@ use crate::NodeId;
 use crate::attach::RouterInfo;
 use crate::link::LinkError;
 
-/// Maximum size of a Raft group's state in a snapshot, on disk and in transit. Lengths on disk are 32 bits wide, and the database entry
-/// that holds a snapshot is slightly larger than the state.
+/// Maximum size of a Raft group's state in a snapshot, on disk and in transit. Lengths on disk are 32 bits wide, and
+/// the database entry that holds a snapshot is slightly larger than the state.
 pub const SNAPSHOT_STATE_BYTES_MAX: usize = 2 * 1024 * 1024 * 1024;
 
 /// A Raft group: 0 is `meta`, `n + 1` is shard `n`.
@@ -92,7 +92,8 @@ pub struct AppendRequest {
     pub entries: Vec<Entry>,
     /// The last committed entry known to the leader.
     pub leader_commit: Option<LogId>,
-    /// Whether the receiver has acknowledged `prev_log_id` to this leader. If it lacks that entry, its disk was rolled back.
+    /// Whether the receiver has acknowledged `prev_log_id` to this leader. If it lacks that entry, its disk was rolled
+    /// back.
     pub is_prev_acknowledged: bool,
 }
 
@@ -224,8 +225,8 @@ pub trait RaftDialer: Send + Sync + 'static {
         request: LeadershipTransferRequest,
     ) -> Result<(), RaftCallError>;
 
-    /// Whether a member's process has certainly exited: its machine is reachable but refuses the connection. `false` if that cannot be
-    /// determined.
+    /// Whether a member's process has certainly exited: its machine is reachable but refuses the connection. `false` if
+    /// that cannot be determined.
     async fn has_exited(&self, _: &RouterInfo) -> bool {
         false
     }

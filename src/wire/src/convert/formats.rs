@@ -1,5 +1,5 @@
-//! Tests the frame formats of each version with one sample conversation. Juliet logs in, gets a message from Romeo, loses her connection,
-//! and resumes on another manager.
+//! Tests the frame formats of each version with one sample conversation. Juliet logs in, gets a message from Romeo,
+//! loses her connection, and resumes on another manager.
 
 use std::fmt::Debug;
 use std::sync::Arc;

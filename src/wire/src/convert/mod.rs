@@ -1,5 +1,5 @@
-//! Converts between this crate's own types and the generated protobuf types. The conversions are total and checked: malformed input from a
-//! peer is an error, never a panic.
+//! Converts between this crate's own types and the generated protobuf types. The conversions are total and checked:
+//! malformed input from a peer is an error, never a panic.
 //!
 //! JIDs from a trusted peer are already normalized and are not normalized again. Byte fields share the receive buffer.
 

@@ -1,8 +1,9 @@
 //! A hand-written protobuf codec for `Envelope` of `common.proto`, the wire form of a stanza.
 //!
-//! The generated type would copy each address and name for every link that a stanza crosses. This codec encodes straight from an envelope
-//! and decodes into the envelope's final allocation. A frame therefore holds only a pointer. That matters because frames are moved several
-//! times on each link, and every frame is as large as the largest variant.
+//! The generated type would copy each address and name for every link that a stanza crosses. This codec encodes
+//! straight from an envelope and decodes into the envelope's final allocation. A frame therefore holds only a pointer.
+//! That matters because frames are moved several times on each link, and every frame is as large as the largest
+//! variant.
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;

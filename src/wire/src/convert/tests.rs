@@ -30,8 +30,8 @@ use crate::high_water::{BroadcastEntry, HighWaterMarks, ReceivedMessages};
 use crate::raft::{AppendRequest, Entry, GroupId, LogId, Membership, Payload, TargetReplica, Vote};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term, proto};
 
-/// Asserts that `value` survives an encode and decode. The `Debug` comparison covers everything but secrets, and comparing the re-encoded
-/// message covers those too.
+/// Asserts that `value` survives an encode and decode. The `Debug` comparison covers everything but secrets, and
+/// comparing the re-encoded message covers those too.
 fn assert_round_trips<T, P>(value: T)
 where
     T: Clone + Debug + Into<P> + TryFrom<P, Error = MalformedMessage>,

@@ -70,8 +70,8 @@ pub struct AdministrationClient {
 }
 
 impl AdministrationClient {
-    /// Connects to the router at `address`. `security` authenticates the caller as an administrator or a router. It is not used for a Unix
-    /// socket.
+    /// Connects to the router at `address`. `security` authenticates the caller as an administrator or a router. It is
+    /// not used for a Unix socket.
     ///
     /// # Errors
     /// The router is unreachable, or access is refused.

@@ -1,8 +1,9 @@
-//! Multiplexes the AppendEntries of all groups that this router leads over one [pool](crate::pool) of links to each follower's router.
+//! Multiplexes the AppendEntries of all groups that this router leads over one [pool](crate::pool) of links to each
+//! follower's router.
 //!
-//! AppendEntries is most of the traffic between routers: each login takes two entries, each entry goes to two followers, and every leader
-//! sends two heartbeats a second. As separate calls, their headers and streams would cost more than the work itself. On a link, all
-//! requests that are ready at the same time share one message.
+//! AppendEntries is most of the traffic between routers: each login takes two entries, each entry goes to two
+//! followers, and every leader sends two heartbeats a second. As separate calls, their headers and streams would cost
+//! more than the work itself. On a link, all requests that are ready at the same time share one message.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -71,8 +72,8 @@ async fn run_append_link(dialer: GrpcDialer, to: RouterInfo, mut queue: mpsc::Re
     }
 }
 
-/// Sends AppendEntries requests over the link, and passes each reply to its caller. When the link breaks, pending callers see their reply
-/// channel dropped.
+/// Sends AppendEntries requests over the link, and passes each reply to its caller. When the link breaks, pending
+/// callers see their reply channel dropped.
 pub(super) async fn send_requests(
     mut link: Link<NumberedAppend, AppendOutcome>,
     mut queue: mpsc::Receiver<QueuedAppend>,
@@ -81,8 +82,8 @@ pub(super) async fn send_requests(
     let mut number = 0;
     loop {
         tokio::select! {
-            // This task is the link's only sender, so the capacity checked here is still free at `try_send`. If the link is full, the next
-            // reply wakes the loop to check again.
+            // This task is the link's only sender, so the capacity checked here is still free at `try_send`. If the
+            // link is full, the next reply wakes the loop to check again.
             Some(QueuedAppend { request, reply }) = queue.recv(), if link.sender.capacity() > 0 => {
                 number += 1;
                 in_flight.insert(number, reply);
@@ -109,7 +110,8 @@ pub(super) async fn serve(link: Link<AppendOutcome, NumberedAppend>, acceptor: A
     }
 }
 
-/// Passes a link's requests to the replicas concurrently, so that a busy group does not delay the other groups' leaders.
+/// Passes a link's requests to the replicas concurrently, so that a busy group does not delay the other groups'
+/// leaders.
 async fn dispatch_requests(
     mut link: Link<AppendOutcome, NumberedAppend>,
     acceptor: &Arc<dyn RaftAcceptor>,

@@ -1,7 +1,7 @@
 //! Batches frames into gRPC messages. A batch carries many frames, plus credits for the opposite direction.
 //!
-//! A connection manager gets a fan-out stanza in one frame per shard. Consecutive frames of a batch that have the same stanza carry it
-//! only once, in the first frame.
+//! A connection manager gets a fan-out stanza in one frame per shard. Consecutive frames of a batch that have the same
+//! stanza carry it only once, in the first frame.
 
 use std::collections::VecDeque;
 
@@ -158,7 +158,8 @@ pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32
     B::new(frames, credits)
 }
 
-/// Splits a batch into frames and credits. A stanza that consecutive frames share was sent only once, and is put back into each of them.
+/// Splits a batch into frames and credits. A stanza that consecutive frames share was sent only once, and is put back
+/// into each of them.
 pub(super) fn unpack<B: Batch>(batch: B) -> (Vec<B::Frame>, u32) {
     let (mut frames, credits) = batch.into_parts();
     let mut last = None;

@@ -44,8 +44,8 @@ enum Target {
     Socket(PathBuf),
 }
 
-/// Connects to a router at `address` (`host:port`). With TLS, the peer must present a router's certificate, issued for `name` if that is
-/// given.
+/// Connects to a router at `address` (`host:port`). With TLS, the peer must present a router's certificate, issued for
+/// `name` if that is given.
 ///
 /// # Errors
 /// The peer is unreachable or has the wrong identity.

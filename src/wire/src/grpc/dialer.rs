@@ -26,8 +26,9 @@ use crate::tls::Security;
 /// Maximum number of cached channels for calls. At the limit, all are dropped and recreated on demand.
 const CACHED_CHANNELS_MAX: usize = 1024;
 
-/// Dials routers over gRPC. Each link has its own connection, so that Raft heartbeats never wait behind stanzas. All calls to one router
-/// share a further connection, which is opened on first use and reopened after a failure. Clones share their state.
+/// Dials routers over gRPC. Each link has its own connection, so that Raft heartbeats never wait behind stanzas. All
+/// calls to one router share a further connection, which is opened on first use and reopened after a failure. Clones
+/// share their state.
 #[derive(Clone)]
 pub struct GrpcDialer {
     shared: Arc<DialerState>,
@@ -45,7 +46,8 @@ struct DialerState {
 type ChannelKey = (String, Option<Arc<str>>);
 
 impl GrpcDialer {
-    /// Creates a dialer that authenticates with `security`. The links' tasks run on `tasks`. `stop` ends them, even with frames in flight.
+    /// Creates a dialer that authenticates with `security`. The links' tasks run on `tasks`. `stop` ends them, even
+    /// with frames in flight.
     pub fn new(security: Security, tasks: TaskTracker, stop: CancellationToken) -> Self {
         Self {
             shared: Arc::new(DialerState {

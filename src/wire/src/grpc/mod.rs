@@ -1,21 +1,20 @@
 //! Implements the protocols between nodes over gRPC: the client side, the server side, and the limits of both.
 //!
-//! | file | subject |
-//! |---|---|
-//! | `batch`, `runs` | batches of frames and their size limits; frames that share a stanza or a recipient |
-//! | `pump` | moves frames between a [`Link`](crate::link::Link) and a stream of batches, with credit-based flow control |
-//! | `connect` | one HTTP/2 connection to an authenticated node |
-//! | [`dialer`](GrpcDialer) | opens links and makes calls |
-//! | `accept` | accepts connections and authenticates the peer |
-//! | [`server`](serve) | serves those connections |
-//! | [`socket`](bind_socket) | administration over a Unix socket |
-//! | `access` | which role may call which service |
-//! | `appends` | the AppendEntries of all Raft groups, over one link |
-//! | `attach`, `forward`, `raft`, `cluster`, `administration` | the server and client of each service |
+//! - `batch`, `runs`: batches of frames and their size limits; frames that share a stanza or a recipient
+//! - `pump`: moves frames between a [`Link`](crate::link::Link) and a stream of batches, with credit-based flow control
+//! - `connect`: one HTTP/2 connection to an authenticated node
+//! - [`dialer`](GrpcDialer): opens links and makes calls
+//! - `accept`: accepts connections and authenticates the peer
+//! - [`server`](serve): serves those connections
+//! - [`socket`](bind_socket): administration over a Unix socket
+//! - `access`: which role may call which service
+//! - `appends`: the AppendEntries of all Raft groups, over one link
+//! - `attach`, `forward`, `raft`, `cluster`, `administration`: the server and client of each service
 //!
-//! Unanswered pings detect a dead or frozen peer within 5 seconds. A peer's input is bounded: messages by [`MESSAGE_BYTES_MAX`], snapshots
-//! by [`SNAPSHOT_STATE_BYTES_MAX`](crate::raft::SNAPSHOT_STATE_BYTES_MAX), frames by the granted credits, and streams, headers and windows by the HTTP/2
-//! settings. A peer that exceeds a limit loses the stream or the connection. Other connections are unaffected.
+//! Unanswered pings detect a dead or frozen peer within 5 seconds. A peer's input is bounded: messages by
+//! [`MESSAGE_BYTES_MAX`], snapshots by [`SNAPSHOT_STATE_BYTES_MAX`](crate::raft::SNAPSHOT_STATE_BYTES_MAX), frames by
+//! the granted credits, and streams, headers and windows by the HTTP/2 settings. A peer that exceeds a limit loses the
+//! stream or the connection. Other connections are unaffected.
 
 mod accept;
 mod access;
@@ -53,14 +52,16 @@ pub const CONNECTIONS_MAX: usize = 4096;
 const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024;
 /// The HTTP/2 flow-control window of each connection.
 const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
-/// HTTP/2: the largest DATA frame that this side accepts. Each frame costs its sender a system call, and a full batch would take sixteen
-/// frames of the default size.
+/// HTTP/2: the largest DATA frame that this side accepts. Each frame costs its sender a system call, and a full batch
+/// would take sixteen frames of the default size.
 const HTTP2_FRAME_BYTES_MAX: u32 = 64 * 1024;
-/// The maximum number of concurrent calls and links per HTTP/2 connection. All Raft groups of a pair of routers share one connection.
+/// The maximum number of concurrent calls and links per HTTP/2 connection. All Raft groups of a pair of routers share
+/// one connection.
 const STREAMS_PER_CONNECTION_MAX: u32 = 1024;
 /// The maximum size of one HTTP/2 request's headers.
 const HEADER_BYTES_MAX: u32 = 16 * 1024;
-/// How many HTTP/2 streams a peer may reset before they are served. This limits the Rapid Reset attack (CVE-2023-44487).
+/// How many HTTP/2 streams a peer may reset before they are served. This limits the Rapid Reset attack
+/// (CVE-2023-44487).
 const PENDING_RESETS_MAX: usize = 64;
 /// A ping is sent after this long without incoming data.
 const PING_INTERVAL: Duration = Duration::from_secs(2);

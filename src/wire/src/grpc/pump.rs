@@ -1,20 +1,21 @@
-//! Moves frames between a [`Link`] and a gRPC stream of batches, in both directions, in one task. A link's *owner* is the
-//! local code that sends and receives its frames.
+//! Moves frames between a [`Link`] and a gRPC stream of batches, in both directions, in one task. A link's *owner* is
+//! the local code that sends and receives its frames.
 //!
-//! Flow control uses credits: the peer may send one frame for each slot that this side has reserved in the link's local receive channel.
-//! Slots are reserved in steps of [`CREDITS_PER_GRANT`], and each step is granted to the peer once its slots are free. If the local code
-//! does not read, the peer therefore stops after [`QUEUED_FRAMES_MAX`] frames, and no buffer in between grows.
+//! Flow control uses credits: the peer may send one frame for each slot that this side has reserved in the link's local
+//! receive channel. Slots are reserved in steps of [`CREDITS_PER_GRANT`], and each step is granted to the peer once its
+//! slots are free. If the local code does not read, the peer therefore stops after [`QUEUED_FRAMES_MAX`] frames, and no
+//! buffer in between grows.
 //!
 //! ```text
-//! owner → Link channel (FRAMES_MAX) → outbox (BATCH_FRAMES_MAX) → one batch → HTTP/2 → …   as long as there are credits
+//! owner → Link channel (FRAMES_MAX) → outbox (BATCH_FRAMES_MAX) → one batch → HTTP/2 → …   while there are credits
 //! owner ← Link channel (FRAMES_MAX) ← … one batch ← HTTP/2                                  as many as were granted
 //! ```
 //!
 //! A frame may [wait](crate::pacing) for others to share a batch with. Frames are never reordered.
 //!
-//! The link ends when either side drops its half, the gRPC stream ends or breaks, or the peer sends a malformed frame or exceeds its
-//! credits. Both halves then close, and each side notices. Frames that a side sent before dropping its half are still delivered if the peer
-//! takes them within [`CALL_TIMEOUT`]. When the process stops, they are discarded.
+//! The link ends when either side drops its half, the gRPC stream ends or breaks, or the peer sends a malformed frame
+//! or exceeds its credits. Both halves then close, and each side notices. Frames that a side sent before dropping its
+//! half are still delivered if the peer takes them within [`CALL_TIMEOUT`]. When the process stops, they are discarded.
 //!
 //! The task yields before it sends a batch, so that every runnable task can add to the batch. This saves system calls.
 
@@ -53,8 +54,8 @@ pub(super) enum LinkBroken {
     NoCredit,
 }
 
-/// Moves frames in both directions until the link ends. `transport_end` yields the frames that the local code sends on the link. `outgoing`
-/// takes the batches to send, and `incoming` yields the received ones.
+/// Moves frames in both directions until the link ends. `transport_end` yields the frames that the local code sends on
+/// the link. `outgoing` takes the batches to send, and `incoming` yields the received ones.
 ///
 /// # Errors
 /// The link ended without either side closing it.
@@ -121,7 +122,8 @@ where
                     }
                 }
                 if outbox.is_flush_due {
-                    // Let runnable tasks add to the batch first. Under load, larger batches are the main way to save CPU.
+                    // Let runnable tasks add to the batch first. Under load, larger batches are the main way to save
+                    // CPU.
                     yield_now().await;
                     while credits > 0
                         && outbox.frames.len() < BATCH_FRAMES_MAX
@@ -187,7 +189,8 @@ impl<B: Batch> Outbox<B> {
         !self.is_flush_due && !self.frames.is_empty()
     }
 
-    /// Removes one batch of frames from the outbox. Frames that do not fit must be sent without delay in the next batch.
+    /// Removes one batch of frames from the outbox. Frames that do not fit must be sent without delay in the next
+    /// batch.
     fn take_batch(&mut self, credits: u32) -> B {
         let batch = next_batch(&mut self.frames, credits, self.packs_runs);
         self.is_flush_due = !self.frames.is_empty();

@@ -1,5 +1,5 @@
-//! Packs consecutive frames into one if they carry one stanza to several recipients, as presence does, or several stanzas to one recipient,
-//! as the answers to a login's probes do. The shared part is sent once.
+//! Packs consecutive frames into one if they carry one stanza to several recipients, as presence does, or several
+//! stanzas to one recipient, as the answers to a login's probes do. The shared part is sent once.
 
 use crate::convert::WireEnvelope;
 use crate::proto::to_manager::Deliver;

@@ -60,7 +60,8 @@ pub struct Services {
 #[error("the connection to the node is closed: {0}")]
 pub struct ServeError(#[from] tonic::transport::Error);
 
-/// Serves nodes and administrators until `shutdown`. Then closes all links and waits up to a few seconds for calls in flight.
+/// Serves nodes and administrators until `shutdown`. Then closes all links and waits up to a few seconds for calls in
+/// flight.
 ///
 /// # Errors
 /// Only if the HTTP/2 server fails as a whole. An error on one connection closes only that connection.

@@ -5,7 +5,8 @@
 //! | node certificate | the URI `vesta://session-router/sr-1` | the node with this role and name |
 //! | role certificate | the DNS name `session-router.node.vesta` | any number of nodes with this role |
 //!
-//! Every certificate also has the DNS name [`SERVER_NAME`]. Role certificates use a DNS name because Helm cannot write URIs.
+//! Every certificate also has the DNS name [`SERVER_NAME`]. Role certificates use a DNS name because Helm cannot write
+//! URIs.
 
 use std::fmt;
 use std::str::FromStr;
@@ -25,7 +26,8 @@ const NAME_BYTES_MAX: usize = 63;
 pub enum Role {
     /// Holds clients' connections; may only open links to routers (the attach service).
     ConnectionManager,
-    /// Leads shards. Offers all gRPC services, and may call all except the attach service, which is for connection managers.
+    /// Leads shards. Offers all gRPC services, and may call all except the attach service, which is for connection
+    /// managers.
     SessionRouter,
     /// A person or a tool; may call only the administration service.
     Administrator,

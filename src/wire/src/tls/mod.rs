@@ -1,8 +1,9 @@
 //! Mutual TLS between nodes: each side presents a certificate from the cluster's CA that states its role (threat T58).
 //!
-//! Only TLS 1.3 is allowed. Both sides verify the chain to the cluster's CA during the handshake. The dialing side requests the DNS name
-//! [`SERVER_NAME`], which all nodes share, and then reads the role and name from the certificate ([`NodeIdentity`]). TLS sessions are
-//! never resumed, so each connection authenticates in full. Changed files are reloaded for new connections.
+//! Only TLS 1.3 is allowed. Both sides verify the chain to the cluster's CA during the handshake. The dialing side
+//! requests the DNS name [`SERVER_NAME`], which all nodes share, and then reads the role and name from the certificate
+//! ([`NodeIdentity`]). TLS sessions are never resumed, so each connection authenticates in full. Changed files are
+//! reloaded for new connections.
 
 mod identity;
 mod issue;
@@ -139,8 +140,8 @@ impl NodeTls {
         self.keys().certificates.clone()
     }
 
-    /// Returns the keys for a new connection. Changed files are reloaded first, and if that fails, the old keys stay in use. The files are
-    /// small and local, so reading them blocks the thread no longer than writing a log line.
+    /// Returns the keys for a new connection. Changed files are reloaded first, and if that fails, the old keys stay in
+    /// use. The files are small and local, so reading them blocks the thread no longer than writing a log line.
     pub(crate) fn keys(&self) -> Arc<NodeKeys> {
         let stamps = file_stamps(&self.files);
         let mut current = self.loaded_keys.lock();
