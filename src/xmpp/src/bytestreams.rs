@@ -1,7 +1,7 @@
 //! The stream host's side of the handshake of XEP-0065: SOCKS5 Bytestreams.
 //!
-//! The client sends the SOCKS version, a method count, and that many methods, and the host answers with [`METHOD_REPLY`]. The client then
-//! sends a CONNECT request of [`REQUEST_BYTES`] bytes, and the host sends the reply.
+//! The client sends the SOCKS version, a method count, and that many methods, and the host answers with
+//! [`METHOD_REPLY`]. The client then sends a CONNECT request of [`REQUEST_BYTES`] bytes, and the host sends the reply.
 
 /// The XML namespace of XEP-0065.
 pub const NAMESPACE: &str = "http://jabber.org/protocol/bytestreams";

@@ -5,7 +5,8 @@ use crate::{Element, ns};
 /// The state that a client indicates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientState {
-    /// The user is interacting with the client, which wants every stanza immediately. Each stream starts in this state (§4).
+    /// The user is interacting with the client, which wants every stanza immediately. Each stream starts in this state
+    /// (§4).
     Active,
     /// The user is not interacting with the client, so unimportant stanzas can wait.
     Inactive,

@@ -1,11 +1,11 @@
 //! A stanza in transit (RFC 6120 §8), with its routing attributes as fields and its content as bytes.
 //!
-//! The stanza's start tag is parsed once, on receipt, and serialized from the fields on the way out. `from` can therefore be stamped, and
-//! `to` written for each recipient, without touching the content. [`Envelope::content`] is everything between the start tag and the end
-//! tag, as the sender wrote it, already scanned ([`crate::scan`]).
+//! The stanza's start tag is parsed once, on receipt, and serialized from the fields on the way out. `from` can
+//! therefore be stamped, and `to` written for each recipient, without touching the content. [`Envelope::content`] is
+//! everything between the start tag and the end tag, as the sender wrote it, already scanned ([`crate::scan`]).
 //!
-//! The metadata (`flags`, `logged` and `postmark`) stays in the envelope, because these are public fields of a released type. If it moved
-//! to a wrapper, an extension that clones or replaces a stanza would lose its deduplication key.
+//! The metadata (`flags`, `logged` and `postmark`) stays in the envelope, because these are public fields of a released
+//! type. If it moved to a wrapper, an extension that clones or replaces a stanza would lose its deduplication key.
 
 use bytes::Bytes;
 
@@ -97,8 +97,9 @@ impl StanzaType {
         }
     }
 
-    /// Derives the type from an element's name and its `type` attribute. Returns `None` if the element is not a stanza, or if the `type`
-    /// is invalid for its kind (RFC 6120 §8.2.3, RFC 6121 §4.7.1). An unknown message type is `normal` (RFC 6121 §5.2.2).
+    /// Derives the type from an element's name and its `type` attribute. Returns `None` if the element is not a stanza,
+    /// or if the `type` is invalid for its kind (RFC 6120 §8.2.3, RFC 6121 §4.7.1). An unknown message type is `normal`
+    /// (RFC 6121 §5.2.2).
     pub fn from_names(element: &str, attribute: Option<&str>) -> Option<Self> {
         Some(match element {
             "message" => StanzaType::Message(attribute.and_then(MessageType::from_name).unwrap_or(MessageType::Normal)),
@@ -165,42 +166,47 @@ impl Flags {
     pub const PRIVATE: Flags = Flags(1 << 10);
     /// XEP-0203: a delay stamp.
     pub const DELAY: Flags = Flags(1 << 11);
-    /// A child element that is outside the content namespace and in none of the namespaces that the preceding flags cover.
+    /// A child element that is outside the content namespace and in none of the namespaces that the preceding flags
+    /// cover.
     pub const OTHER: Flags = Flags(1 << 12);
     /// A child that only a server may assert, regardless of who added it. See [`Envelope::strip_server_asserted`].
     pub const SERVER_ASSERTED: Flags = Flags(1 << 13);
     /// XEP-0359 `<origin-id/>`.
     pub const ORIGIN_ID: Flags = Flags(1 << 14);
-    /// A child with a user-visible effect even without a `<body/>`: encrypted content (XEP-0373, 0380, 0384), a correction (0308), a
-    /// retraction (0424), reactions (0444) or a direct invitation (0249).
+    /// A child with a user-visible effect even without a `<body/>`: encrypted content (XEP-0373, 0380, 0384), a
+    /// correction (0308), a retraction (0424), reactions (0444) or a direct invitation (0249).
     pub const VISIBLE_CONTENT: Flags = Flags(1 << 15);
     /// XEP-0045: a `muc#user` child, which a room or its occupants send to a user.
     pub const MUC_USER: Flags = Flags(1 << 16);
-    /// An earlier leader of the recipient's shard may have delivered the stanza, so sessions that already have it are skipped
-    /// ([`Envelope::logged`]). Set by servers, never by the scanner.
+    /// An earlier leader of the recipient's shard may have delivered the stanza, so sessions that already have it are
+    /// skipped ([`Envelope::logged`]). Set by servers, never by the scanner.
     pub const MAYBE_DELIVERED: Flags = Flags(1 << 17);
-    /// A copy for one session (a carbon, a page of an archive, a room's subject for a joining occupant). It can be dropped if that session
-    /// has ended. Set by servers, never by the scanner.
+    /// A copy for one session (a carbon, a page of an archive, a room's subject for a joining occupant). It can be
+    /// dropped if that session has ended. Set by servers, never by the scanner.
     pub const SESSION_COPY: Flags = Flags(1 << 18);
-    /// An earlier shard leader may have stored the change that this stanza requests without sending the resulting notifications, so they
-    /// must be sent even if nothing changes now. Set by servers, never by the scanner.
+    /// An earlier shard leader may have stored the change that this stanza requests without sending the resulting
+    /// notifications, so they must be sent even if nothing changes now. Set by servers, never by the scanner.
     pub const MAYBE_APPLIED: Flags = Flags(1 << 19);
-    /// Part of a room's response to a join (XEP-0045 §7.1). A client waits for the whole response, in order, so duplicate or late delivery
-    /// is preferred to partial delivery. Set by servers, never by the scanner.
+    /// Part of a room's response to a join (XEP-0045 §7.1). A client waits for the whole response, in order, so
+    /// duplicate or late delivery is preferred to partial delivery. Set by servers, never by the scanner.
     pub const JOIN_RESPONSE: Flags = Flags(1 << 20);
-    /// The message was delayed at a partitioned leader, and newer messages from its sender may have arrived since, so it is too late to
-    /// deliver it. Set by servers, never by the scanner.
+    /// The message was delayed at a partitioned leader, and newer messages from its sender may have arrived since, so
+    /// it is too late to deliver it. Set by servers, never by the scanner.
     pub const REORDERED: Flags = Flags(1 << 21);
-    /// Part of a burst that the client cannot be expected to read at once, such as a large group's presence. Set by servers.
+    /// Part of a burst that the client cannot be expected to read at once, such as a large group's presence. Set by
+    /// servers.
     pub const BULK: Flags = Flags(1 << 22);
     /// The `to` attribute is written as the recipient's bare JID. Set by servers on a stanza without `to`.
     pub const TO_BARE: Flags = Flags(1 << 23);
-    /// A request that each recipient's account processes, even if it has no session. Set by servers on a stanza without `to`.
+    /// A request that each recipient's account processes, even if it has no session. Set by servers on a stanza without
+    /// `to`.
     pub const TO_ACCOUNTS: Flags = Flags(1 << 24);
-    /// A broadcast to all online accounts of a domain. Its recipient list is the domain, followed by the accounts to leave out.
+    /// A broadcast to all online accounts of a domain. Its recipient list is the domain, followed by the accounts to
+    /// leave out.
     pub const TO_DOMAIN: Flags = Flags(1 << 25);
-    /// A notification from a service entity, such as a room, to its subscribers. Servers route and filter it as the `groupchat` message
-    /// that it wraps, and never answer it. It is written without a type, from the entity's bare JID. Set by servers, never by the scanner.
+    /// A notification from a service entity, such as a room, to its subscribers. Servers route and filter it as the
+    /// `groupchat` message that it wraps, and never answer it. It is written without a type, from the entity's bare
+    /// JID. Set by servers, never by the scanner.
     pub const FEED: Flags = Flags(1 << 26);
 
     /// Whether a message carries a chat state and no other significant content.
@@ -255,15 +261,17 @@ impl Name {
     }
 }
 
-/// The deduplication key of a message or a request, assigned where it entered the cluster. It identifies the stanza everywhere, even if
-/// the stanza is not stored.
+/// The deduplication key of a message or a request, assigned where it entered the cluster. It identifies the stanza
+/// everywhere, even if the stanza is not stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct DedupKey {
     /// A number that uniquely identifies the sending session.
     pub sender: u64,
-    /// The stanza's position among all that the session has sent, from 1. 0 means that the stanza has no deduplication key.
+    /// The stanza's position among all that the session has sent, from 1. 0 means that the stanza has no deduplication
+    /// key.
     pub sequence: u64,
-    /// A hash of the sender's origin id (XEP-0359), which stays the same when the stanza is resent in another session. 0 if there is none.
+    /// A hash of the sender's origin id (XEP-0359), which stays the same when the stanza is resent in another session.
+    /// 0 if there is none.
     pub origin: u64,
 }
 
@@ -292,10 +300,12 @@ pub struct Envelope {
     pub payload: Option<Name>,
     /// The children that the scanner found, and markers set by servers.
     pub flags: Flags,
-    /// The stanza's id in the message store of the receiving session's account or, for `groupchat`, of its room. 0 if it is not stored.
-    /// Ids only grow and entries arrive in order, so the highest id identifies all entries that a session has received from a store.
+    /// The stanza's id in the message store of the receiving session's account or, for `groupchat`, of its room. 0 if
+    /// it is not stored. Ids only grow and entries arrive in order, so the highest id identifies all entries that a
+    /// session has received from a store.
     pub logged: u64,
-    /// The encoded [`Postmark`](crate::postmark::Postmark), usually a deduplication key. Set by servers, never by the scanner.
+    /// The encoded [`Postmark`](crate::postmark::Postmark), usually a deduplication key. Set by servers, never by the
+    /// scanner.
     pub postmark: DedupKey,
     /// Other attributes of the start tag as written, each with a space before it: prefix declarations that the content
     /// needs, attributes in foreign namespaces. Mostly empty.
@@ -372,7 +382,8 @@ impl Envelope {
         self.postmark.origin = origin;
     }
 
-    /// The deduplication key of a message that is not stored, if it has one. A [copy](Flags::SESSION_COPY) gets a different key from the original.
+    /// The deduplication key of a message that is not stored, if it has one. A [copy](Flags::SESSION_COPY) gets a
+    /// different key from the original.
     pub fn unstored_dedup_key(&self) -> Option<DedupKey> {
         let DedupKey { sender, sequence, origin } = self.postmark;
         (self.logged == 0 && sequence > 0).then(|| {
@@ -389,7 +400,8 @@ impl Envelope {
         self.logged > 0 || self.postmark.sequence > 0
     }
 
-    /// Whether the stanza reports its sender's current state and is superseded by the next of its kind: presence or a chat state.
+    /// Whether the stanza reports its sender's current state and is superseded by the next of its kind: presence or a
+    /// chat state.
     pub fn is_ephemeral(&self) -> bool {
         match self.kind {
             StanzaType::Presence(kind) => matches!(kind, PresenceType::Available | PresenceType::Unavailable),
@@ -411,8 +423,8 @@ impl Envelope {
         answer
     }
 
-    /// The error that answers this stanza (RFC 6120 §8.3.1). It includes the offending content if that is small enough. Returns `None` for
-    /// errors and results, which are never answered.
+    /// The error that answers this stanza (RFC 6120 §8.3.1). It includes the offending content if that is small enough.
+    /// Returns `None` for errors and results, which are never answered.
     pub fn error(&self, error: &StanzaError) -> Option<Self> {
         /// Content above this size is left out of the error.
         const ERROR_ECHO_BYTES_MAX: usize = 4096;
@@ -453,7 +465,8 @@ impl Envelope {
         self.write_xml(out, to, None);
     }
 
-    /// Appends the stanza as standalone XML, with its namespace declared. Used for storage and for payloads that carry whole stanzas.
+    /// Appends the stanza as standalone XML, with its namespace declared. Used for storage and for payloads that carry
+    /// whole stanzas.
     pub fn write_standalone(&self, out: &mut Vec<u8>) {
         self.write_xml(out, None, Some(ns::CLIENT));
     }
@@ -514,7 +527,8 @@ impl Envelope {
         Element::parse(&bytes)
     }
 
-    /// The defined condition of an error stanza (RFC 6120 §8.3.3). `None` for other stanzas, and if there is no `<error/>` child.
+    /// The defined condition of an error stanza (RFC 6120 §8.3.3). `None` for other stanzas, and if there is no
+    /// `<error/>` child.
     pub fn error_condition(&self) -> Option<crate::stanza_error::Condition> {
         let stanza = self.kind.is_error().then(|| self.to_element())?.ok()?;
         Some(StanzaError::from_element(stanza.child(ns::CLIENT, "error")?).condition)
@@ -538,12 +552,14 @@ impl Envelope {
         self.content = content.into_boxed_slice().into();
     }
 
-    /// The stanza's id in the message store of the receiving session's account. 0 if it is not stored, or is stored by a room.
+    /// The stanza's id in the message store of the receiving session's account. 0 if it is not stored, or is stored by
+    /// a room.
     pub fn account_stored_id(&self) -> u64 {
         if self.kind == StanzaType::Message(MessageType::Groupchat) { 0 } else { self.logged }
     }
 
-    /// The serialized size of the content, attributes, id and language: all parts that the sender controls, except the addresses.
+    /// The serialized size of the content, attributes, id and language: all parts that the sender controls, except the
+    /// addresses.
     pub fn content_size(&self) -> usize {
         self.content.len()
             + self.attributes.len()
@@ -559,7 +575,8 @@ impl Envelope {
     }
 }
 
-/// An attribute value's size after escaping, where each escaped character takes up to 6 bytes. Short values are counted unescaped.
+/// An attribute value's size after escaping, where each escaped character takes up to 6 bytes. Short values are counted
+/// unescaped.
 fn escaped_size(value: Option<&str>) -> usize {
     const ESCAPE_SCAN_BYTES_MIN: usize = 128;
     let is_escaped = |byte: &u8| *byte < b' ' || b"&<>'\"".contains(byte);

@@ -1,6 +1,8 @@
-//! Converts between an XML stream and a series of separate XML documents, as WebSocket (RFC 7395) and BOSH (XEP-0206) carry them.
+//! Converts between an XML stream and a series of separate XML documents, as WebSocket (RFC 7395) and BOSH (XEP-0206)
+//! carry them.
 //!
-//! This module only finds where elements begin and end. The [scanner](crate::scan) still checks every byte of the stream.
+//! This module only finds where elements begin and end. The [scanner](crate::scan) still checks every byte of the
+//! stream.
 
 use memchr::{memchr, memmem};
 
@@ -11,7 +13,8 @@ use crate::{Element, StreamError, escape_into, ns};
 pub const SUBPROTOCOL: &str = "xmpp";
 /// The end tag of a stream.
 pub const STREAM_END: &[u8] = b"</stream:stream>";
-/// The WebSocket message that replaces the stream's end tag. Strophe.js compares this text literally, including its quotes and spaces.
+/// The WebSocket message that replaces the stream's end tag. Strophe.js compares this text literally, including its
+/// quotes and spaces.
 pub const CLOSE: &[u8] = b"<close xmlns=\"urn:ietf:params:xml:ns:xmpp-framing\" />";
 
 const STREAM_START: &[u8] = b"<stream:stream";

@@ -1,8 +1,9 @@
-//! Hash maps with a fast hash function, for the stanza path. Routing a message takes about thirty lookups, and the standard library's hash
-//! function would account for a quarter of all instructions.
+//! Hash maps with a fast hash function, for the stanza path. Routing a message takes about thirty lookups, and the
+//! standard library's hash function would account for a quarter of all instructions.
 //!
-//! Each map has a random seed, so collisions cannot be precomputed. The function does not resist an attacker who can observe the map
-//! closely. Tables keyed by unauthenticated input (addresses, login attempts) therefore keep the standard function.
+//! Each map has a random seed, so collisions cannot be precomputed. The function does not resist an attacker who can
+//! observe the map closely. Tables keyed by unauthenticated input (addresses, login attempts) therefore keep the
+//! standard function.
 
 use std::hash::BuildHasher;
 use std::sync::LazyLock;
@@ -12,8 +13,8 @@ use aws_lc_rs::digest::{Context, SHA256};
 use foldhash::SharedSeed;
 use foldhash::quality::FoldHasher;
 
-/// A hasher builder with its own seed. Like the standard one, it takes the seed from the system's random generator. foldhash would use the
-/// time and memory addresses, which are easier to guess and which a simulation cannot reproduce.
+/// A hasher builder with its own seed. Like the standard one, it takes the seed from the system's random generator.
+/// foldhash would use the time and memory addresses, which are easier to guess and which a simulation cannot reproduce.
 #[derive(Clone, Debug)]
 pub struct RandomState(u64);
 
@@ -42,8 +43,8 @@ pub type HashMap<K, V> = std::collections::HashMap<K, V, RandomState>;
 /// [`std::collections::HashSet`] with [`RandomState`].
 pub type HashSet<T> = std::collections::HashSet<T, RandomState>;
 
-/// The first 128 bits of the SHA-256 of `parts`, each prefixed with its length. The result is a short identifier that an attacker cannot
-/// reproduce with other input, and that is the same on every machine and in every run.
+/// The first 128 bits of the SHA-256 of `parts`, each prefixed with its length. The result is a short identifier that
+/// an attacker cannot reproduce with other input, and that is the same on every machine and in every run.
 #[cfg(feature = "sasl")]
 pub fn digest128(parts: &[&[u8]]) -> u128 {
     let mut context = Context::new(&SHA256);

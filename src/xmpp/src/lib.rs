@@ -1,11 +1,13 @@
-//! XMPP without I/O: addresses, stanzas, payloads and streams. It has no socket, clock or source of randomness, so it fits any runtime.
+//! XMPP without I/O: addresses, stanzas, payloads and streams. It has no socket, clock or source of randomness, so it
+//! fits any runtime.
 //!
 //! ```
 //! use vesta_xmpp::scan::{Item, Limits, Scanner};
 //! use vesta_xmpp::{Element, Envelope, MessageType, StanzaType, framing, ns};
 //!
 //! // Parse a stream. The bytes may arrive in pieces of any size.
-//! let mut input = &b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>\
+//! let mut input = &b"<stream:stream xmlns='jabber:client' \
+//!     xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>\
 //!     <message from='romeo@example.com/phone' type='chat'><body>Hello</body></message>"[..];
 //! let (mut scanner, mut output) = (Scanner::new(Limits::AUTHENTICATED), Vec::new());
 //! while let Some(item) = scanner.next(&mut input)? {
@@ -25,7 +27,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! The default feature `sasl` adds the modules `sasl` and `negotiation`. Without it, the crate has no cryptography and no C code.
+//! The default feature `sasl` adds the modules `sasl` and `negotiation`. Without it, the crate has no cryptography and
+//! no C code.
 //!
 //! | module | subject | source |
 //! |---|---|---|

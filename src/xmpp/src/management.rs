@@ -1,8 +1,8 @@
 //! The elements of XEP-0198: Stream Management (version 1.6.3), and a server's counters for one stream.
 //!
-//! After `<enabled/>`, both sides count the stanzas that they receive, modulo 2³². A server's `<a h='n'/>` says that the client's first n
-//! stanzas are handled. In Vesta, that means that all their effects are complete, and durable where required (design, P1). A resumed
-//! stream continues the previous stream's counts.
+//! After `<enabled/>`, both sides count the stanzas that they receive, modulo 2³². A server's `<a h='n'/>` says that
+//! the client's first n stanzas are handled. In Vesta, that means that all their effects are complete, and durable
+//! where required (design, P1). A resumed stream continues the previous stream's counts.
 
 mod notice;
 
@@ -44,8 +44,8 @@ impl Command {
     /// Parses a first-level element. Returns `None` if it is in another namespace.
     ///
     /// # Errors
-    /// `unsupported-stanza-type` for an element that XEP-0198 does not define for clients. `invalid-xml` if an attribute is missing or not
-    /// a number.
+    /// `unsupported-stanza-type` for an element that XEP-0198 does not define for clients. `invalid-xml` if an
+    /// attribute is missing or not a number.
     pub fn read(element: &Element) -> Result<Option<Self>, StreamCondition> {
         if element.namespace() != ns::STREAM_MANAGEMENT {
             return Ok(None);
@@ -101,7 +101,8 @@ pub fn enabled_element(resumable: Option<&Resumable>) -> Element {
     enabled
 }
 
-/// Appends `<resumed/>` (§5) for the stream `previous`. `handled` is the number of the client's stanzas that were handled.
+/// Appends `<resumed/>` (§5) for the stream `previous`. `handled` is the number of the client's stanzas that were
+/// handled.
 pub fn write_resumed(out: &mut Vec<u8>, previous: &str, handled: u32) {
     resumed_element(previous, handled).write(out, ns::CLIENT);
 }
@@ -110,8 +111,8 @@ pub(crate) fn resumed_element(previous: &str, handled: u32) -> Element {
     Element::new(ns::STREAM_MANAGEMENT, "resumed").with("previd", previous).with("h", handled.to_string())
 }
 
-/// Appends `<failed/>`, which refuses to enable or resume (§3, §5). For a stream that cannot be resumed, `handled` is the number of its
-/// stanzas that were handled, if still known.
+/// Appends `<failed/>`, which refuses to enable or resume (§3, §5). For a stream that cannot be resumed, `handled` is
+/// the number of its stanzas that were handled, if still known.
 pub fn write_failed(out: &mut Vec<u8>, condition: Condition, handled: Option<u32>) {
     failed_element(condition, handled).write(out, ns::CLIENT);
 }
@@ -170,8 +171,8 @@ impl From<HandledCountTooHigh> for StreamError {
     }
 }
 
-/// Maps a stream's XEP-0198 `h` counts to the session's internal sequence numbers, which continue across resumptions. On the wire, a count
-/// is the offset from the start of stream management, modulo 2³².
+/// Maps a stream's XEP-0198 `h` counts to the session's internal sequence numbers, which continue across resumptions.
+/// On the wire, a count is the offset from the start of stream management, modulo 2³².
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Counters {
     /// The sequence number of the last stanza received before stream management was enabled.
@@ -203,8 +204,8 @@ impl Counters {
         self.last_acknowledged
     }
 
-    /// Applies the client's ack count `handled`. `sent` is the last sequence number sent. Returns whether any further stanza was acked. A
-    /// repeated or older count changes nothing.
+    /// Applies the client's ack count `handled`. `sent` is the last sequence number sent. Returns whether any further
+    /// stanza was acked. A repeated or older count changes nothing.
     ///
     /// # Errors
     /// The count exceeds the number of stanzas sent.

@@ -1,4 +1,5 @@
-//! Common namespace constants, each with the specification that defines it. Other crates define further namespaces where they use them.
+//! Common namespace constants, each with the specification that defines it. Other crates define further namespaces
+//! where they use them.
 
 /// RFC 6120 §4.8.3: stanzas between client and server.
 pub const CLIENT: &str = "jabber:client";

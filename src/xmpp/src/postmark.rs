@@ -1,7 +1,7 @@
 //! The metadata that a server attaches to a stanza while it routes it.
 //!
-//! Each class of stanza has one kind of metadata. All kinds share the three numbers of [`Envelope::postmark`], because that field and its
-//! encoding are released. This module is the only one that knows the layout.
+//! Each class of stanza has one kind of metadata. All kinds share the three numbers of [`Envelope::postmark`], because
+//! that field and its encoding are released. This module is the only one that knows the layout.
 
 use crate::{DedupKey, Envelope, Flags, MessageType, StanzaType};
 

@@ -123,8 +123,8 @@ impl StanzaError {
         self
     }
 
-    /// Reads `<error/>`. An unknown condition becomes `undefined-condition`, and a missing type becomes `cancel`. RFC 6120 §8.3.2 requires
-    /// both, but an error is never answered, so lenient parsing is harmless.
+    /// Reads `<error/>`. An unknown condition becomes `undefined-condition`, and a missing type becomes `cancel`. RFC
+    /// 6120 §8.3.2 requires both, but an error is never answered, so lenient parsing is harmless.
     pub fn from_element(error: &Element) -> Self {
         let mut condition = Condition::UndefinedCondition;
         let mut text = None;

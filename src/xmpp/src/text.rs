@@ -37,8 +37,9 @@ pub fn escape_into(out: &mut Vec<u8>, text: &str) {
     out.extend_from_slice(&bytes[plain_from..]);
 }
 
-/// Whether `bytes` needs no escaping by [`escape_into`]. This is the common case and a hot path, because every stanza's addresses pass
-/// through it. It has no early exit within a chunk, so that the compiler can check sixteen bytes at a time.
+/// Whether `bytes` needs no escaping by [`escape_into`]. This is the common case and a hot path, because every stanza's
+/// addresses pass through it. It has no early exit within a chunk, so that the compiler can check sixteen bytes at a
+/// time.
 fn needs_no_escaping(bytes: &[u8]) -> bool {
     let is_special = |byte: u8| {
         (byte < 0x20)

@@ -1,4 +1,5 @@
-//! Property tests of the scanner on well-formed, damaged and random XML. The invariants are in `oracle`, which the fuzz target also uses.
+//! Property tests of the scanner on well-formed, damaged and random XML. The invariants are in `oracle`, which the fuzz
+//! target also uses.
 
 mod oracle;
 

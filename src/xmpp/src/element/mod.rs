@@ -1,10 +1,11 @@
 //! A small XML tree for reading and building payloads.
 //!
-//! Stanzas that are only forwarded are never parsed into a tree. The parser is quick-xml, which is lax in places. It is therefore never
-//! the first check of input, and only reads bytes that [`crate::scan`] has accepted or that this server wrote itself.
+//! Stanzas that are only forwarded are never parsed into a tree. The parser is quick-xml, which is lax in places. It is
+//! therefore never the first check of input, and only reads bytes that [`crate::scan`] has accepted or that this server
+//! wrote itself.
 //!
-//! The size of a tree and of its serialization is proportional to the source XML: all names in the scope of one declaration share its
-//! namespace, and the writer declares a frequently used namespace once.
+//! The size of a tree and of its serialization is proportional to the source XML: all names in the scope of one
+//! declaration share its namespace, and the writer declares a frequently used namespace once.
 
 mod namespace;
 mod parse;
@@ -220,9 +221,9 @@ impl Element {
         parse::parse(bytes)
     }
 
-    /// Serializes the element as the child of a parent whose default namespace is `outer`. Namespaces are declared where they change, and
-    /// namespaced attributes get generated prefixes. Elements get prefixes too, if repeated declarations would multiply the size of a
-    /// parsed tree.
+    /// Serializes the element as the child of a parent whose default namespace is `outer`. Namespaces are declared
+    /// where they change, and namespaced attributes get generated prefixes. Elements get prefixes too, if repeated
+    /// declarations would multiply the size of a parsed tree.
     pub fn write(&self, out: &mut Vec<u8>, outer: &str) {
         write::write(self, out, outer);
     }

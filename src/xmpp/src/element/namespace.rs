@@ -9,7 +9,8 @@ use std::sync::Arc;
 pub(super) struct Namespace {
     /// `None` for no namespace, which most attributes have.
     text: Option<Arc<str>>,
-    /// Whether the parser resolved the namespace from a prefix or an ancestor, so that the input had no declaration on this name.
+    /// Whether the parser resolved the namespace from a prefix or an ancestor, so that the input had no declaration on
+    /// this name.
     is_inherited: bool,
 }
 

@@ -1,5 +1,6 @@
-//! Parses XML into an [`Element`], using quick-xml's `Reader`. Prefixes are resolved here, because quick-xml's `NsReader` returns the
-//! namespace as a string for each name, and copying or comparing a long namespace each time is expensive.
+//! Parses XML into an [`Element`], using quick-xml's `Reader`. Prefixes are resolved here, because quick-xml's
+//! `NsReader` returns the namespace as a string for each name, and copying or comparing a long namespace each time is
+//! expensive.
 
 use std::collections::BTreeMap;
 

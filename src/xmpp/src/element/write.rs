@@ -1,8 +1,8 @@
 //! Serializes an [`Element`] as XML.
 //!
-//! Elements are normally written without prefixes, a form that all clients can read. But an input can declare a long namespace once and use
-//! it many times, and that form would repeat the declaration each time. For such a tree, the writer starts over with one prefix per
-//! declaration of the input.
+//! Elements are normally written without prefixes, a form that all clients can read. But an input can declare a long
+//! namespace once and use it many times, and that form would repeat the declaration each time. For such a tree, the
+//! writer starts over with one prefix per declaration of the input.
 
 use std::collections::BTreeMap;
 
@@ -38,8 +38,8 @@ enum NamespaceForm {
     Prefixed,
 }
 
-/// Chooses how to write an element's namespace. The root gets no prefix, because a stanza must not have one, and neither does a name
-/// without a namespace.
+/// Chooses how to write an element's namespace. The root gets no prefix, because a stanza must not have one, and
+/// neither does a name without a namespace.
 fn namespace_form(element: &Element, default: &str, may_have_prefix: bool) -> NamespaceForm {
     match &element.namespace {
         namespace if namespace.equals(default) => NamespaceForm::Default,
@@ -81,8 +81,8 @@ impl<'a> Prefixes<'a> {
             if number == self.scopes.len() {
                 self.scopes.push((namespace, usize::MAX));
             }
-            // Find the innermost common ancestor of all uses. An ancestor that starts at or before the previous scope contains the earlier
-            // uses too.
+            // Find the innermost common ancestor of all uses. An ancestor that starts at or before the previous scope
+            // contains the earlier uses too.
             let scope = &mut self.scopes[number].1;
             *scope = ancestors.iter().rev().copied().find(|ancestor| ancestor <= scope).unwrap_or(0);
         }
@@ -107,7 +107,8 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    /// Writes an element and its content. Returns `None` if repeated declarations exceed the limit, so the tree needs prefixes.
+    /// Writes an element and its content. Returns `None` if repeated declarations exceed the limit, so the tree needs
+    /// prefixes.
     fn write_element(&mut self, write_element: &Element, default: &str) -> Option<()> {
         let form = namespace_form(write_element, default, self.prefixes.is_some() && self.next_element_index > 0);
         let prefixed = match (form, self.prefixes) {

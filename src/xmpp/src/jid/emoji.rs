@@ -1,16 +1,18 @@
 //! Recognizes the emoji that a resourcepart may contain although OpaqueString rejects them.
 //!
-//! PRECIS knows no emoji newer than Unicode 6.3, and its FreeformClass forbids the invisible characters that join emoji (U+200D) or select
-//! their presentation (U+FE0F, tags). People use all of these in nicknames, which are resourceparts (XEP-0045), and other servers forward
-//! them. Complete sequences in the form of UTS #51 are therefore accepted unchanged. An invisible character anywhere else stays forbidden.
-//! Normalisation affects no character of such a sequence, so preparation stays idempotent.
+//! PRECIS knows no emoji newer than Unicode 6.3, and its FreeformClass forbids the invisible characters that join emoji
+//! (U+200D) or select their presentation (U+FE0F, tags). People use all of these in nicknames, which are resourceparts
+//! (XEP-0045), and other servers forward them. Complete sequences in the form of UTS #51 are therefore accepted
+//! unchanged. An invisible character anywhere else stays forbidden. Normalisation affects no character of such a
+//! sequence, so preparation stays idempotent.
 //!
 //! ```text
 //! emoji   = element *( U+200D element )
 //! element = ( astral / symbol U+FE0F / keycap ) *( U+FE0E / U+FE0F / tag )
 //! ```
 
-/// Splits `text` into the text before its first emoji, the emoji, and the rest. Without an emoji, the first part is the whole text.
+/// Splits `text` into the text before its first emoji, the emoji, and the rest. Without an emoji, the first part is the
+/// whole text.
 pub(super) fn split_at_first_emoji(text: &str) -> (&str, &str, &str) {
     for (at, _) in text.char_indices() {
         let (plain, rest) = text.split_at(at);
@@ -44,8 +46,8 @@ fn emoji_element_len(text: &str) -> Option<usize> {
     Some(base + modifiers.map(char::len_utf8).sum::<usize>())
 }
 
-/// Whether a character is in one of the emoji blocks outside the astral planes. Characters that could compose with a combining mark are
-/// excluded.
+/// Whether a character is in one of the emoji blocks outside the astral planes. Characters that could compose with a
+/// combining mark are excluded.
 fn is_symbol(character: char) -> bool {
     matches!(
         character,

@@ -19,7 +19,8 @@ fn leading_escape(text: &str) -> Option<char> {
     SEQUENCES.iter().find(|(_, sequence)| sequence.eq_ignore_ascii_case(start)).map(|(character, _)| *character)
 }
 
-/// Escapes a user name: `ann lee` becomes `ann\20lee`. A space at either end must not be escaped, so such a name stays invalid.
+/// Escapes a user name: `ann lee` becomes `ann\20lee`. A space at either end must not be escaped, so such a name stays
+/// invalid.
 pub fn escape_local(name: &str) -> String {
     let mut local = String::with_capacity(name.len());
     for (index, character) in name.char_indices() {

@@ -1,7 +1,7 @@
 //! The address of an XMPP entity, `localpart@domainpart/resourcepart` (RFC 7622).
 //!
-//! A [`Jid`] is always prepared, so JIDs can be compared byte by byte. Preparation happens once, on input ([`Jid::parse`]). The three
-//! parts share one allocation, and cloning only increments a reference count.
+//! A [`Jid`] is always prepared, so JIDs can be compared byte by byte. Preparation happens once, on input
+//! ([`Jid::parse`]). The three parts share one allocation, and cloning only increments a reference count.
 
 mod emoji;
 mod escaping;
@@ -80,8 +80,8 @@ impl Jid {
     /// Prepares and validates `text`.
     ///
     /// # Errors
-    /// Reports the first invalid part, in the order domainpart, localpart, resourcepart. The peer is at fault and should get
-    /// `jid-malformed` (RFC 6120 §8.3.3.8).
+    /// Reports the first invalid part, in the order domainpart, localpart, resourcepart. The peer is at fault and
+    /// should get `jid-malformed` (RFC 6120 §8.3.3.8).
     pub fn parse(text: &str) -> Result<Self, JidError> {
         let (local, domain, resource) = split(text);
         Self::from_parts(local, domain, resource)
@@ -98,8 +98,8 @@ impl Jid {
         Ok(Self::join(local.as_deref(), &domain, resource.as_deref()))
     }
 
-    /// Accepts a JID that a trusted source has already prepared, such as another node of the cluster or our own database. Only checks that
-    /// no part is empty or too long. Use [`Jid::parse`] for text from any other source.
+    /// Accepts a JID that a trusted source has already prepared, such as another node of the cluster or our own
+    /// database. Only checks that no part is empty or too long. Use [`Jid::parse`] for text from any other source.
     ///
     /// # Errors
     /// Reports the first part that is empty or too long, which means that the source is faulty.
@@ -199,9 +199,11 @@ impl Jid {
     }
 }
 
-/// Splits a JID into its unprepared parts. RFC 7622 §3.1: the resourcepart is split off first, then the localpart at the first `@`.
+/// Splits a JID into its unprepared parts. RFC 7622 §3.1: the resourcepart is split off first, then the localpart at
+/// the first `@`.
 ///
-/// Uses `memchr` because every incoming address passes through here, and [`str::split_once`] takes several times as many instructions.
+/// Uses `memchr` because every incoming address passes through here, and [`str::split_once`] takes several times as
+/// many instructions.
 fn split(text: &str) -> (Option<&str>, &str, Option<&str>) {
     let (bare, resource) = match memchr(b'/', text.as_bytes()) {
         Some(at) => (&text[..at], Some(&text[at + 1..])),

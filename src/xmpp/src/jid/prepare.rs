@@ -1,21 +1,23 @@
 //! Prepares and enforces the three parts of a JID (RFC 7622 §3.2–3.4).
 //!
-//! **Plain ASCII**, which is nearly all input, never reaches PRECIS or IDNA. One table lists the parts in which each byte is allowed. Text
-//! that is already prepared is borrowed, and upper case is mapped to lower case. There is no cache of prepared parts, because a lookup
-//! would cost more than this scan.
+//! **Plain ASCII**, which is nearly all input, never reaches PRECIS or IDNA. One table lists the parts in which each
+//! byte is allowed. Text that is already prepared is borrowed, and upper case is mapped to lower case. There is no
+//! cache of prepared parts, because a lookup would cost more than this scan.
 //!
-//! **Other text** goes through the profiles until it no longer changes. As RFC 8264 §7 specifies, it is rejected if it is not stable after
-//! three additional rounds. Hence `prepare(prepare(x)) == prepare(x)` for every `x`. The profiles know the characters of Unicode 6.3, the
-//! version of IANA's PRECIS tables.
+//! **Other text** goes through the profiles until it no longer changes. As RFC 8264 §7 specifies, it is rejected if it
+//! is not stable after three additional rounds. Hence `prepare(prepare(x)) == prepare(x)` for every `x`. The profiles
+//! know the characters of Unicode 6.3, the version of IANA's PRECIS tables.
 //!
 //! Choices that the specifications leave open:
-//! - A domainpart is normalized to *one* form: lower-case U-labels without a trailing dot, using the mapping of UTS #46 (non-transitional,
-//!   so `ß` is preserved). Single labels (`localhost`) and IPv4 addresses are accepted unchanged. IPv6 addresses need brackets and are put
-//!   in canonical form. Hyphens in the third and fourth position are accepted, because such names exist. A label has at most 63 bytes in
-//!   its DNS encoding. The whole domainpart has the length limit of RFC 7622, not that of DNS.
-//! - A part may contain at most 64 characters whose validity depends on their context (such as Arabic-Indic digits), because checking them
-//!   takes quadratic time.
-//! - A resourcepart may begin or end with a space. RFC 7622 §3.5 lists that as an error, but the profile does not forbid it (erratum 4560).
+//! - A domainpart is normalized to *one* form: lower-case U-labels without a trailing dot, using the mapping of UTS #46
+//!   (non-transitional, so `ß` is preserved). Single labels (`localhost`) and IPv4 addresses are accepted unchanged.
+//!   IPv6 addresses need brackets and are put in canonical form. Hyphens in the third and fourth position are accepted,
+//!   because such names exist. A label has at most 63 bytes in its DNS encoding. The whole domainpart has the length
+//!   limit of RFC 7622, not that of DNS.
+//! - A part may contain at most 64 characters whose validity depends on their context (such as Arabic-Indic digits),
+//!   because checking them takes quadratic time.
+//! - A resourcepart may begin or end with a space. RFC 7622 §3.5 lists that as an error, but the profile does not
+//!   forbid it (erratum 4560).
 //! - A resourcepart may contain emoji that OpaqueString rejects: see [`super::emoji`].
 
 use std::borrow::Cow;
@@ -69,7 +71,8 @@ pub fn prepare_resource(text: &str) -> Result<Cow<'_, str>, JidError> {
     }
 }
 
-/// The fast path: returns plain ASCII unchanged or lowercased. Returns `None` if a character is outside `class` in both forms.
+/// The fast path: returns plain ASCII unchanged or lowercased. Returns `None` if a character is outside `class` in both
+/// forms.
 fn prepare_ascii(text: &str, class: u8) -> Option<Cow<'_, str>> {
     if text.bytes().all(|byte| is_in_class(byte, class)) {
         return Some(text.into());
@@ -83,7 +86,8 @@ fn apply_until_stable<'t>(
     part: Part,
     profile: impl Fn(&str) -> Option<String>,
 ) -> Result<Cow<'t, str>, JidError> {
-    // Preparation shrinks a character to no less than a third of its bytes (full-width forms), so longer text would still be too long.
+    // Preparation shrinks a character to no less than a third of its bytes (full-width forms), so longer text would
+    // still be too long.
     if text.len() > 3 * PART_BYTES_MAX {
         return Err(JidError::TooLong(part));
     }
@@ -128,7 +132,8 @@ fn check_length(text: Cow<'_, str>, part: Part) -> Result<Cow<'_, str>, JidError
     }
 }
 
-/// Whether every label is a valid letter-digit-hyphen label, and none is an A-label (`xn--`), which must be decoded first.
+/// Whether every label is a valid letter-digit-hyphen label, and none is an A-label (`xn--`), which must be decoded
+/// first.
 fn are_plain_labels(name: &str) -> bool {
     name.split('.').all(|label| is_label(label) && !label.starts_with("xn--"))
 }
@@ -162,8 +167,8 @@ fn enforce_opaque_string_keeping_emoji(text: &str) -> Option<String> {
     Some(prepared)
 }
 
-/// Maximum number of [contextual](is_contextual) characters in a part. It is far more than any real name has, and low enough that no
-/// address is expensive to check.
+/// Maximum number of [contextual](is_contextual) characters in a part. It is far more than any real name has, and low
+/// enough that no address is expensive to check.
 const CONTEXTUAL_CHARS_MAX: usize = 64;
 
 /// The longest label, in bytes (RFC 1035 §2.3.4).

@@ -1,4 +1,5 @@
-//! Tests JIDs with the examples of RFC 7622, spellings that must normalize to the same JID, and invariants that hold for any input.
+//! Tests JIDs with the examples of RFC 7622, spellings that must normalize to the same JID, and invariants that hold
+//! for any input.
 
 use std::borrow::Cow;
 

@@ -12,7 +12,8 @@ pub enum ServerElement {
     Enabled {
         /// The resumption id. `None` if the stream cannot be resumed.
         id: Option<String>,
-        /// How long the stream stays resumable after the connection is lost, in seconds. `None` if the server does not say.
+        /// How long the stream stays resumable after the connection is lost, in seconds. `None` if the server does not
+        /// say.
         max: Option<u32>,
         /// The preferred address for resuming, as `host:port` or `host`.
         location: Option<String>,
@@ -46,8 +47,8 @@ impl ServerElement {
     /// Parses a first-level element. Returns `None` if it is in another namespace.
     ///
     /// # Errors
-    /// `unsupported-stanza-type` for an element that XEP-0198 does not define for servers. `invalid-xml` if an attribute is missing or not
-    /// a number.
+    /// `unsupported-stanza-type` for an element that XEP-0198 does not define for servers. `invalid-xml` if an
+    /// attribute is missing or not a number.
     pub fn read(element: &Element) -> Result<Option<Self>, StreamCondition> {
         if element.namespace() != ns::STREAM_MANAGEMENT {
             return Ok(None);

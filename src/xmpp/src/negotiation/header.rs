@@ -37,8 +37,8 @@ impl Header<'_> {
     }
 }
 
-/// Whether the peer speaks XMPP 1.0 or later. The version is a numeric `major.minor`. A higher major version falls back to ours, and a
-/// missing version counts as older than 1.0 (RFC 6120 §4.7.5).
+/// Whether the peer speaks XMPP 1.0 or later. The version is a numeric `major.minor`. A higher major version falls back
+/// to ours, and a missing version counts as older than 1.0 (RFC 6120 §4.7.5).
 pub(super) fn version_is_supported(version: Option<&str>) -> bool {
     let Some((major, minor)) = version.and_then(|version| version.split_once('.')) else { return false };
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());

@@ -1,5 +1,5 @@
-//! XEP-0313: Message Archive Management (version 1.1.3), with the extended fields, and XEP-0441: Message Archive Management Preferences
-//! (version 0.2.0).
+//! XEP-0313: Message Archive Management (version 1.1.3), with the extended fields, and XEP-0441: Message Archive
+//! Management Preferences (version 0.2.0).
 
 use super::data_form::{Field, FieldKind, Form, FormKind};
 use super::date_time::DateTime;
@@ -102,7 +102,8 @@ impl Query {
     /// Reads a `<query/>`.
     ///
     /// # Errors
-    /// The element is not an archive query, the form has another type, or a time, address, number or `<set/>` is malformed.
+    /// The element is not an archive query, the form has another type, or a time, address, number or `<set/>` is
+    /// malformed.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::ARCHIVE, "query")?;
         let mut query = Self {

@@ -52,7 +52,8 @@ impl Command {
     /// Reads a `<command/>`.
     ///
     /// # Errors
-    /// The element is not a `<command/>` or has no `node`, the action or status is unknown, or the data form is malformed.
+    /// The element is not a `<command/>` or has no `node`, the action or status is unknown, or the data form is
+    /// malformed.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::COMMANDS, "command")?;
         let action =
@@ -68,13 +69,15 @@ impl Command {
         })
     }
 
-    /// Builds the response of a responder that keeps no state between stages. The session id is then only a placeholder.
+    /// Builds the response of a responder that keeps no state between stages. The session id is then only a
+    /// placeholder.
     pub fn answer(&self, status: Status, form: Option<Form>) -> Self {
         let session = self.session.clone().or_else(|| Some(self.node.clone()));
         Self { node: self.node.clone(), session, action: None, status: Some(status), form }
     }
 
-    /// Writes the `<command/>`. With the status `executing`, it offers only the action `complete`, which marks the last stage.
+    /// Writes the `<command/>`. With the status `executing`, it offers only the action `complete`, which marks the last
+    /// stage.
     pub fn to_element(&self) -> Element {
         let command = Element::new(ns::COMMANDS, "command")
             .with("node", &self.node)

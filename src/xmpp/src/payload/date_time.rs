@@ -1,6 +1,7 @@
 //! XEP-0082: XMPP Date and Time Profiles (version 1.1.1), the profile DateTime of §3.2, and time zones of §3.1.
 //!
-//! Instants are milliseconds, so that no clock and no calendar crate is needed; the calendar is the proleptic Gregorian one.
+//! Instants are milliseconds, so that no clock and no calendar crate is needed; the calendar is the proleptic Gregorian
+//! one.
 
 use std::fmt;
 
@@ -23,8 +24,8 @@ impl DateTime {
         Self(i64::try_from(milliseconds).unwrap_or(MAX_UNIX_MS))
     }
 
-    /// Reads `CCYY-MM-DDThh:mm:ss[.sss]TZD` and truncates it to milliseconds. Returns `None` if the text does not match the profile, or
-    /// names a date or time that does not exist.
+    /// Reads `CCYY-MM-DDThh:mm:ss[.sss]TZD` and truncates it to milliseconds. Returns `None` if the text does not match
+    /// the profile, or names a date or time that does not exist.
     pub fn parse(text: &str) -> Option<Self> {
         let (date, rest) = text.split_once('T')?;
         let zone_at = rest.find(['Z', '+', '-'])?;
@@ -113,7 +114,8 @@ fn parse_digits(text: &str, count: usize) -> Option<i64> {
     is_valid.then(|| text.parse().ok()).flatten()
 }
 
-/// Days since 1970-01-01. Years are counted from March, so that the leap day ends them; an era is 400 years, 146,097 days.
+/// Days since 1970-01-01. Years are counted from March, so that the leap day ends them; an era is 400 years, 146,097
+/// days.
 fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
     let year = if month <= 2 { year - 1 } else { year };
     let era = year.div_euclid(400);

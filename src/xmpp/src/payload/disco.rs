@@ -4,7 +4,8 @@ use super::data_form::Form;
 use super::{PayloadError, expect_element, required_attribute, required_jid};
 use crate::{Element, Jid, ns};
 
-/// `<query xmlns='http://jabber.org/protocol/disco#info'/>` (§3): an entity's identities and features. A request has at most the node.
+/// `<query xmlns='http://jabber.org/protocol/disco#info'/>` (§3): an entity's identities and features. A request has at
+/// most the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Info {
     /// The queried node of the entity.
@@ -30,7 +31,8 @@ pub struct Identity {
     pub lang: Option<String>,
 }
 
-/// `<query xmlns='http://jabber.org/protocol/disco#items'/>` (§4): the items associated with an entity. A request has at most the node.
+/// `<query xmlns='http://jabber.org/protocol/disco#items'/>` (§4): the items associated with an entity. A request has
+/// at most the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Items {
     /// The queried node of the entity.
@@ -54,7 +56,8 @@ impl Info {
     /// Reads the `<query/>` of a request or a response.
     ///
     /// # Errors
-    /// The element is not a disco#info query, an identity lacks its category or type, a feature lacks `var`, or a data form is malformed.
+    /// The element is not a disco#info query, an identity lacks its category or type, a feature lacks `var`, or a data
+    /// form is malformed.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::DISCO_INFO, "query")?;
         let named = |name| element.children().filter(move |child| child.is(ns::DISCO_INFO, name));

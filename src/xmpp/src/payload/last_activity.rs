@@ -6,7 +6,8 @@ use crate::{Element, ns};
 /// The response to `<query xmlns='jabber:iq:last'/>`. The request is the empty element, [`LastActivity::query`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LastActivity {
-    /// Seconds since an account's last logout (§3), since a client's user was last active (§4), or since a server started (§5).
+    /// Seconds since an account's last logout (§3), since a client's user was last active (§4), or since a server
+    /// started (§5).
     pub seconds: u64,
     /// The status text of the account's last unavailable presence (§3).
     pub status: Option<String>,

@@ -1,7 +1,8 @@
 //! Typed payloads that the server's modules and the client library share, one file per specification.
 //!
-//! Each type has `parse`, which turns an [`Element`] into the type or a [`PayloadError`], and `to_element`, which converts back. Children
-//! and attributes that a specification does not define are ignored, as RFC 6120 §8.4 requires for extensions.
+//! Each type has `parse`, which turns an [`Element`] into the type or a [`PayloadError`], and `to_element`, which
+//! converts back. Children and attributes that a specification does not define are ignored, as RFC 6120 §8.4 requires
+//! for extensions.
 //!
 //! | module | payload |
 //! |---|---|

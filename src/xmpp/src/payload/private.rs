@@ -3,8 +3,8 @@
 use super::{PayloadError, expect_element};
 use crate::{Element, ns};
 
-/// `<query xmlns='jabber:iq:private'/>`. In a get, its children are empty and name the requested data. In a set or a result, they are the
-/// data, which only the client interprets.
+/// `<query xmlns='jabber:iq:private'/>`. In a get, its children are empty and name the requested data. In a set or a
+/// result, they are the data, which only the client interprets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PrivateXmlQuery {
     /// The elements, each in a namespace of its own.

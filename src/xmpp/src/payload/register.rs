@@ -4,8 +4,8 @@ use super::data_form::Form;
 use super::{PayloadError, child_text, expect_element};
 use crate::{Element, Secret, ns};
 
-/// `<query xmlns='jabber:iq:register'/>` in all its uses (§3): the request for the fields and its response, a registration, a password
-/// change, and an account removal.
+/// `<query xmlns='jabber:iq:register'/>` in all its uses (§3): the request for the fields and its response, a
+/// registration, a password change, and an account removal.
 #[derive(Clone, Debug, Default)]
 pub struct Register {
     /// `<registered/>`: the requester is already registered (§3.1).

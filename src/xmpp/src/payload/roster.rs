@@ -1,6 +1,7 @@
 //! RFC 6121 §2: rosters, `<query xmlns='jabber:iq:roster'/>` and its items.
 //!
-//! This module covers only the syntax. The server's engine decides which attributes of a roster set apply, and which resources get a push.
+//! This module covers only the syntax. The server's engine decides which attributes of a roster set apply, and which
+//! resources get a push.
 
 use std::collections::HashSet;
 
@@ -24,8 +25,8 @@ pub struct Item {
     pub jid: Jid,
     /// The name that the user assigned to the contact. An empty name is read as `None`.
     pub name: Option<String>,
-    /// The groups that the user assigned, without duplicates. An empty group name is kept, so that the server can answer it with
-    /// `not-acceptable` (RFC 6121 §2.3.3).
+    /// The groups that the user assigned, without duplicates. An empty group name is kept, so that the server can
+    /// answer it with `not-acceptable` (RFC 6121 §2.3.3).
     pub groups: Vec<String>,
     /// The subscription state, or the removal of the item.
     pub subscription: Subscription,
@@ -57,8 +58,8 @@ impl Roster {
     /// Reads a `<query/>`.
     ///
     /// # Errors
-    /// The element is not a roster query, or an item has a missing or invalid `jid`, a duplicate group, or an `approved` that is not a
-    /// boolean.
+    /// The element is not a roster query, or an item has a missing or invalid `jid`, a duplicate group, or an
+    /// `approved` that is not a boolean.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::ROSTER, "query")?;
         Ok(Self {

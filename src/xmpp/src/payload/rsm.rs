@@ -1,4 +1,5 @@
-//! XEP-0059: Result Set Management (version 1.0.1): the `<set/>` element of requests and responses, for paging through a long list.
+//! XEP-0059: Result Set Management (version 1.0.1): the `<set/>` element of requests and responses, for paging through
+//! a long list.
 
 use super::{PayloadError, child_text, expect_element};
 use crate::{Element, ns};
@@ -45,7 +46,8 @@ impl Request {
     /// Reads the `<set/>` of a request.
     ///
     /// # Errors
-    /// The element is not an RSM `<set/>`, `max` or `index` is not a number, or it has more than one of `after`, `before` and `index`.
+    /// The element is not an RSM `<set/>`, `max` or `index` is not a number, or it has more than one of `after`,
+    /// `before` and `index`.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::RSM, "set")?;
         let after = child_text(element, "after").map(Position::After);

@@ -46,8 +46,8 @@ impl Request {
     }
 }
 
-/// Whether a password begins with the header of a JWT (RFC 7519). The rest is not checked, so that a truncated or carelessly pasted token
-/// is not mistaken for a password.
+/// Whether a password begins with the header of a JWT (RFC 7519). The rest is not checked, so that a truncated or
+/// carelessly pasted token is not mistaken for a password.
 pub fn is_jwt(password: &Secret) -> bool {
     use base64::Engine as _;
     let text = std::str::from_utf8(password.expose()).unwrap_or_default().trim_start().trim_start_matches("Bearer ");

@@ -42,10 +42,12 @@ pub enum ClientError {
     /// An iteration count outside [`ITERATIONS_MIN`] to [`ITERATIONS_MAX`].
     #[error("the server asks for {0} iterations")]
     Iterations(u32),
-    /// The server offered other mechanisms or channel bindings than the client received (XEP-0474), so the list was tampered with.
+    /// The server offered other mechanisms or channel bindings than the client received (XEP-0474), so the list was
+    /// tampered with.
     #[error("the server's list of mechanisms or channel bindings was altered in transit")]
     Downgrade,
-    /// The server's signature is wrong or missing, so the server has not proved that it holds the account's credentials.
+    /// The server's signature is wrong or missing, so the server has not proved that it holds the account's
+    /// credentials.
     #[error("the server's authentication proof is missing or invalid")]
     NotAuthentic,
 }
@@ -62,8 +64,8 @@ pub struct MechanismChoice {
 
 /// Chooses the strongest offered mechanism, in the order of [`Mechanism::ALL`]. Returns `None` if none may be used.
 ///
-/// The GS2 flag is `y` if the client supports channel binding but saw no `-PLUS` mechanism. A server that did offer one then detects the
-/// downgrade attack (RFC 5802 §6, T13).
+/// The GS2 flag is `y` if the client supports channel binding but saw no `-PLUS` mechanism. A server that did offer one
+/// then detects the downgrade attack (RFC 5802 §6, T13).
 pub fn select_mechanism(input: &SelectionInput<'_>) -> Option<MechanismChoice> {
     let offered = |mechanism: Mechanism| input.mechanisms.iter().any(|name| name == mechanism.name());
     let kind = select_binding_type(input);
@@ -118,7 +120,8 @@ enum State {
 }
 
 impl Exchange {
-    /// Starts an exchange and returns the initial response. `nonce` has the same requirements as [`super::server::Context::nonce`].
+    /// Starts an exchange and returns the initial response. `nonce` has the same requirements as
+    /// [`super::server::Context::nonce`].
     pub fn start(
         choice: &MechanismChoice,
         credentials: &Credentials,
@@ -165,8 +168,8 @@ impl Exchange {
         self.salted_password.as_ref()
     }
 
-    /// Takes a decoded challenge and returns the response. Runs PBKDF2, which takes milliseconds of CPU, unless the salted password is
-    /// already known.
+    /// Takes a decoded challenge and returns the response. Runs PBKDF2, which takes milliseconds of CPU, unless the
+    /// salted password is already known.
     ///
     /// # Errors
     /// The challenge is invalid (see [`ClientError`]). The caller must close the stream.
@@ -210,8 +213,8 @@ impl Exchange {
     /// Takes the decoded additional data of `<success/>`.
     ///
     /// # Errors
-    /// [`ClientError::NotAuthentic`] if the signature is wrong or the success is premature. Unexpected data is also an error. Close the
-    /// stream.
+    /// [`ClientError::NotAuthentic`] if the signature is wrong or the success is premature. Unexpected data is also an
+    /// error. Close the stream.
     pub fn verify_success(&mut self, data: &[u8]) -> Result<(), ClientError> {
         match std::mem::replace(&mut self.state, State::Failed) {
             State::Plain | State::Verified if data.is_empty() => Ok(()),

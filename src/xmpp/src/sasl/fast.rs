@@ -1,7 +1,8 @@
 //! FAST tokens (XEP-0484) and their `HT-SHA-256-*` mechanisms.
 //!
 //! ```text
-//! client: authcid NUL HMAC(token, "Initiator" + channel binding)      server: HMAC(token, "Responder" + channel binding)
+//! client: authcid NUL HMAC(token, "Initiator" + channel binding)
+//! server: HMAC(token, "Responder" + channel binding)
 //! ```
 
 use super::{ChannelBindingType, ChannelBindings, Hash, scram};

@@ -37,8 +37,8 @@ pub enum Step {
     Failure(SaslCondition),
 }
 
-/// The authorization identity in the client's unwrapped last message, which may be empty. `None` if the message is malformed or selects a
-/// security layer.
+/// The authorization identity in the client's unwrapped last message, which may be empty. `None` if the message is
+/// malformed or selects a security layer.
 pub fn authorization_identity(message: &[u8]) -> Option<&str> {
     // The buffer size should be zero without a layer, but some clients send their default.
     let [NO_SECURITY_LAYER, _, _, _, authzid @ ..] = message else { return None };

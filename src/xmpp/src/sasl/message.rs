@@ -1,4 +1,5 @@
-//! The building blocks of PLAIN and SCRAM messages: base64, names, attributes and the GS2 header (RFC 5801 §4, RFC 5802 §5.1).
+//! The building blocks of PLAIN and SCRAM messages: base64, names, attributes and the GS2 header (RFC 5801 §4, RFC
+//! 5802 §5.1).
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -9,8 +10,8 @@ use super::{ChannelBindingType, SaslCondition};
 use crate::Secret;
 use crate::jid::is_cheap_to_prepare;
 
-/// Decodes the text of `<auth/>`, `<challenge/>`, `<response/>` or `<success/>`. A single `=` is empty data (RFC 6120 §6.4.2). Decoding is
-/// strict, as RFC 6120 §13.9.1 requires: no whitespace, and only canonical padding.
+/// Decodes the text of `<auth/>`, `<challenge/>`, `<response/>` or `<success/>`. A single `=` is empty data (RFC
+/// 6120 §6.4.2). Decoding is strict, as RFC 6120 §13.9.1 requires: no whitespace, and only canonical padding.
 ///
 /// # Errors
 /// [`SaslCondition::IncorrectEncoding`].
@@ -116,8 +117,8 @@ pub(super) fn are_valid_extensions(text: &str) -> bool {
         })
 }
 
-/// XEP-0474 §6.1: the server's offer as the text to hash. Each side builds it from the lists that it sent or received. `binding_types` is
-/// empty if the server sent no such list.
+/// XEP-0474 §6.1: the server's offer as the text to hash. Each side builds it from the lists that it sent or received.
+/// `binding_types` is empty if the server sent no such list.
 pub(super) fn downgrade_hash_input<'o>(
     mechanisms: impl Iterator<Item = &'o str>,
     binding_types: impl Iterator<Item = &'o str>,

@@ -1,8 +1,10 @@
-//! SASL (RFC 6120 §6): client and server state machines for PLAIN (RFC 4616) and SCRAM (RFC 5802, 7677) with channel binding.
+//! SASL (RFC 6120 §6): client and server state machines for PLAIN (RFC 4616) and SCRAM (RFC 5802, 7677) with channel
+//! binding.
 //!
-//! The server's state machine never holds a SCRAM verifier. It sends [`CredentialQuery`]s to the session routers, which hold the verifiers,
-//! and continues with the [`CredentialAnswer`]s. The connection manager, which faces the Internet, therefore learns neither StoredKey nor
-//! ServerKey. [`login`] extends those queries to [`bearer`] tokens, [`fast`] tokens, certificates and guests.
+//! The server's state machine never holds a SCRAM verifier. It sends [`CredentialQuery`]s to the session routers, which
+//! hold the verifiers, and continues with the [`CredentialAnswer`]s. The connection manager, which faces the Internet,
+//! therefore learns neither StoredKey nor ServerKey. [`login`] extends those queries to [`bearer`] tokens, [`fast`]
+//! tokens, certificates and guests.
 
 pub mod bearer;
 pub mod client;
@@ -47,7 +49,8 @@ pub enum Mechanism {
 }
 
 impl Mechanism {
-    /// Every mechanism, strongest first: channel-bound before unbound, longer hashes before shorter ones, and PLAIN last.
+    /// Every mechanism, strongest first: channel-bound before unbound, longer hashes before shorter ones, and PLAIN
+    /// last.
     pub const ALL: &[Mechanism] = &[
         Mechanism::Scram { hash: Hash::Sha512, plus: true },
         Mechanism::Scram { hash: Hash::Sha256, plus: true },
@@ -124,10 +127,12 @@ impl ChannelBindings {
     }
 }
 
-/// A request from the server's SASL state machine to the node that holds the SCRAM verifiers. The account's JID is already prepared.
+/// A request from the server's SASL state machine to the node that holds the SCRAM verifiers. The account's JID is
+/// already prepared.
 #[derive(Clone, Debug)]
 pub enum CredentialQuery {
-    /// Requests the salt and iteration count for a SCRAM exchange. An unknown account is answered like a known one (threat T14).
+    /// Requests the salt and iteration count for a SCRAM exchange. An unknown account is answered like a known one
+    /// (threat T14).
     Salt {
         /// The account that wants to authenticate.
         account: BareJid,

@@ -7,8 +7,8 @@
 //! ServerKey      = HMAC(SaltedPassword, "Server Key")
 //! ```
 //!
-//! [`super::server`] and [`super::client`] handle the messages. [`salted_password`] is deliberately slow (milliseconds), so a server runs
-//! it off its async threads, and only when a password is set or arrives through PLAIN.
+//! [`super::server`] and [`super::client`] handle the messages. [`salted_password`] is deliberately slow
+//! (milliseconds), so a server runs it off its async threads, and only when a password is set or arrives through PLAIN.
 
 use std::num::NonZeroU32;
 
@@ -17,7 +17,8 @@ use aws_lc_rs::{constant_time, digest, hmac, pbkdf2};
 use super::Hash;
 use crate::Secret;
 
-/// The keys that a server stores for a password, along with the salt and iteration count. Neither key lets its holder log in.
+/// The keys that a server stores for a password, along with the salt and iteration count. Neither key lets its holder
+/// log in.
 #[derive(Clone, Debug)]
 pub struct Keys {
     /// StoredKey: verifies the client's proof.
@@ -29,7 +30,8 @@ pub struct Keys {
 impl Keys {
     /// Derives both keys from a password that [`super::prepare_password`] has prepared.
     ///
-    /// The caller supplies `salt`, which must be random and at least 16 bytes. `iterations` should be 10,000 or more (0 counts as 1).
+    /// The caller supplies `salt`, which must be random and at least 16 bytes. `iterations` should be 10,000 or more (0
+    /// counts as 1).
     pub fn derive(hash: Hash, password: &Secret, salt: &[u8], iterations: u32) -> Self {
         Self::from_salted_password(hash, &salted_password(hash, password, salt, iterations))
     }
@@ -60,7 +62,8 @@ impl Keys {
     }
 }
 
-/// SaltedPassword and its derivation parameters. A client may cache it to skip PBKDF2 at its next login (RFC 5802 §5.1).
+/// SaltedPassword and its derivation parameters. A client may cache it to skip PBKDF2 at its next login (RFC
+/// 5802 §5.1).
 #[derive(Clone, Debug)]
 pub struct SaltedPassword {
     /// The mechanism's hash function.

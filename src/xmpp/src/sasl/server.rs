@@ -6,11 +6,11 @@
 //!         client: c=binding,r=nonces,p=proof         → Ask(Proof)    → Success: v=signature
 //! ```
 //!
-//! `h=` is XEP-0474: the hash of the offered lists of mechanisms and channel bindings. The proof covers it, so a client detects whether
-//! the lists were tampered with in transit (threat T13).
+//! `h=` is XEP-0474: the hash of the offered lists of mechanisms and channel bindings. The proof covers it, so a client
+//! detects whether the lists were tampered with in transit (threat T13).
 //!
-//! Nothing here depends on whether an account exists. The holder of the verifiers must answer for unknown accounts as for known ones
-//! (threat T14). The steps are then identical byte for byte, except for the salt and proof.
+//! Nothing here depends on whether an account exists. The holder of the verifiers must answer for unknown accounts as
+//! for known ones (threat T14). The steps are then identical byte for byte, except for the salt and proof.
 
 use super::message::{
     BindingFlag, are_valid_extensions, downgrade_hash_input, is_nonce, take_attribute, unescape_name,
@@ -26,7 +26,8 @@ pub struct Context {
     pub host: BareJid,
     /// The connection's channel binding data.
     pub bindings: ChannelBindings,
-    /// The mechanisms offered. If a client reports no `-PLUS` although one was offered, the offer was downgraded (threat T13).
+    /// The mechanisms offered. If a client reports no `-PLUS` although one was offered, the offer was downgraded
+    /// (threat T13).
     pub offered: Vec<Mechanism>,
     /// The server's part of the nonce: printable ASCII without comma, at least 18 unpredictable characters.
     pub nonce: String,
@@ -122,14 +123,15 @@ impl Exchange {
         self.has_refused_binding
     }
 
-    /// Names the offered mechanisms that are not in [`Context::offered`]. The downgrade protection hash (XEP-0474) covers them too.
+    /// Names the offered mechanisms that are not in [`Context::offered`]. The downgrade protection hash (XEP-0474)
+    /// covers them too.
     #[must_use]
     pub fn with_other_mechanisms(self, other_mechanisms: Vec<&'static str>) -> Self {
         Self { other_mechanisms, ..self }
     }
 
-    /// Takes a decoded client message. `None` is an `<auth/>` without initial response. It is answered with an empty challenge, because
-    /// both mechanisms are client-first (RFC 4422 §5).
+    /// Takes a decoded client message. `None` is an `<auth/>` without initial response. It is answered with an empty
+    /// challenge, because both mechanisms are client-first (RFC 4422 §5).
     pub fn respond(&mut self, message: Option<&[u8]>) -> Step {
         let state = std::mem::replace(&mut self.state, State::Finished);
         let outcome = match (state, message) {
@@ -276,9 +278,11 @@ impl Exchange {
         }
     }
 
-    /// Resolves a username to its account. `authzid`, if given, must name the same account (threat T12, RFC 6120 §6.3.8).
+    /// Resolves a username to its account. `authzid`, if given, must name the same account (threat T12, RFC
+    /// 6120 §6.3.8).
     ///
-    /// Old libraries send the bare JID as the username, or the full JID as `authzid`. Both name the account without ambiguity.
+    /// Old libraries send the bare JID as the username, or the full JID as `authzid`. Both name the account without
+    /// ambiguity.
     fn resolve_account(&mut self, authcid: &str, authzid: Option<&str>) -> Result<BareJid, SaslFailure> {
         let domain = self.context.host.domain();
         let account = if authcid.contains('@') {

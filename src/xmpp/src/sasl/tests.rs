@@ -1,4 +1,5 @@
-//! Tests the SASL client against the server for every mechanism and channel binding, and each side against hostile messages.
+//! Tests the SASL client against the server for every mechanism and channel binding, and each side against hostile
+//! messages.
 
 use proptest::prelude::*;
 

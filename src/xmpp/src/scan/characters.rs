@@ -1,4 +1,5 @@
-//! Checks the characters of names, values and text against XML 1.0 (fifth edition) §2.2, §2.3 and Namespaces in XML 1.0 §3.
+//! Checks the characters of names, values and text against XML 1.0 (fifth edition) §2.2, §2.3 and Namespaces in XML
+//! 1.0 §3.
 //!
 //! Each check has a fast path for plain ASCII, with one table look-up or one comparison per byte.
 
@@ -25,7 +26,8 @@ pub(super) fn is_plain_value_byte(byte: u8) -> bool {
     BYTE_CLASSES[usize::from(byte)] & PLAIN_VALUE_BYTE != 0
 }
 
-/// Reads the name without a colon (`NCName`) at `start` and returns its end offset, or `Ok(None)` if `bytes` ends first.
+/// Reads the name without a colon (`NCName`) at `start` and returns its end offset, or `Ok(None)` if `bytes` ends
+/// first.
 pub(super) fn read_name(bytes: &[u8], start: usize) -> Result<Option<usize>, ScanError> {
     let mut at = start;
     let mut ored_bytes = 0;

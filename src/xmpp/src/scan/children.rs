@@ -7,13 +7,14 @@ use super::walk::{ElementWalker, Step};
 use super::{Limits, ScanError};
 use crate::Envelope;
 
-/// Children whose namespace is longer than this are not inspected. Many children can share one namespace, so rereading it for each would be
-/// quadratic.
+/// Children whose namespace is longer than this are not inspected. Many children can share one namespace, so rereading
+/// it for each would be quadratic.
 const NAMESPACE_BYTES_MAX: usize = 256;
 
 impl Envelope {
-    /// Removes the children for whose namespace and name `is_removed` is true, and returns their number. If any were removed, the
-    /// envelope's `flags` and `payload` fields are recomputed. Children whose namespace is longer than 256 bytes always stay.
+    /// Removes the children for whose namespace and name `is_removed` is true, and returns their number. If any were
+    /// removed, the envelope's `flags` and `payload` fields are recomputed. Children whose namespace is longer than 256
+    /// bytes always stay.
     ///
     /// # Errors
     /// Fails only if the content is malformed, which cannot happen after a scan. The envelope is then unchanged.
@@ -23,8 +24,8 @@ impl Envelope {
         })
     }
 
-    /// Removes the children that `is_removed` selects. That closure gets a child's namespace, its start tag, and the bytes that the tag
-    /// refers to.
+    /// Removes the children that `is_removed` selects. That closure gets a child's namespace, its start tag, and the
+    /// bytes that the tag refers to.
     pub(super) fn remove_children_by_tag(
         &mut self,
         is_removed: impl FnMut(&str, &Tag, &[u8]) -> bool,

@@ -1,7 +1,7 @@
 //! A strict, resumable XML stream scanner, and the only validation between a peer's bytes and the rest of the server.
 //!
-//! [`Scanner`] takes bytes in chunks of any size and yields [`Item`]s: the stream header, stanzas as [`Envelope`]s, other first-level
-//! elements as trees, and the end of the stream. It buffers bytes only while an item is incomplete.
+//! [`Scanner`] takes bytes in chunks of any size and yields [`Item`]s: the stream header, stanzas as [`Envelope`]s,
+//! other first-level elements as trees, and the end of the stream. It buffers bytes only while an item is incomplete.
 //!
 //! | file | subject |
 //! |---|---|
@@ -19,12 +19,13 @@
 //!
 //! The design rests on three decisions:
 //!
-//! - The result, including the error, does not depend on how the bytes are split into chunks, because each token is validated only once it
-//!   is complete.
-//! - A prefix that only the stream header declares is declared again on each stanza that uses it ([`Envelope::attributes`]), so every
-//!   stanza is self-contained.
-//! - A stanza whose own name has a prefix loses the prefix if its default namespace is also the content namespace. Otherwise it is
-//!   rejected with `bad-namespace-prefix`, because its content would be wrong under the unprefixed start tag that the envelope writes.
+//! - The result, including the error, does not depend on how the bytes are split into chunks, because each token is
+//!   validated only once it is complete.
+//! - A prefix that only the stream header declares is declared again on each stanza that uses it
+//!   ([`Envelope::attributes`]), so every stanza is self-contained.
+//! - A stanza whose own name has a prefix loses the prefix if its default namespace is also the content namespace.
+//!   Otherwise it is rejected with `bad-namespace-prefix`, because its content would be wrong under the unprefixed
+//!   start tag that the envelope writes.
 
 mod asserted;
 mod characters;
@@ -70,8 +71,9 @@ impl Limits {
         Limits { stanza_bytes: 10_000, depth: 64, attributes: 64, declarations: 32, name_bytes: 256 };
     /// After authentication: 256 KiB.
     pub const AUTHENTICATED: Limits = Limits { stanza_bytes: 256 * 1024, ..Self::BEFORE_AUTHENTICATION };
-    /// Limits for rereading a stanza that a server has accepted and may have extended with addresses, a language, the stream header's
-    /// declarations, or a wrapping stanza. The owner of the bytes is responsible for limiting their size.
+    /// Limits for rereading a stanza that a server has accepted and may have extended with addresses, a language, the
+    /// stream header's declarations, or a wrapping stanza. The owner of the bytes is responsible for limiting their
+    /// size.
     pub const REPARSE: Limits = Limits {
         stanza_bytes: u32::MAX as usize,
         depth: DEPTH_MAX,
@@ -94,13 +96,13 @@ pub struct StreamHeader {
     pub version: Option<String>,
     /// The attribute `xml:lang`.
     pub lang: Option<String>,
-    /// The stream's content namespace, which is its default namespace. It is `jabber:client` if the default is the stream namespace
-    /// (the prefix-free style of RFC 6120 §4.8.5).
+    /// The stream's content namespace, which is its default namespace. It is `jabber:client` if the default is the
+    /// stream namespace (the prefix-free style of RFC 6120 §4.8.5).
     pub content_namespace: String,
 }
 
-/// A well-formed first-level element that has a stanza's name but is not a valid stanza. It is answered with an error, and the stream
-/// stays open.
+/// A well-formed first-level element that has a stanza's name but is not a valid stanza. It is answered with an error,
+/// and the stream stays open.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RejectedStanza {
     /// The stanza's kind and type, as far as they could be determined.

@@ -19,8 +19,8 @@ pub(super) fn check_references(text: &[u8]) -> Result<(), ScanError> {
     Ok(())
 }
 
-/// Returns an attribute's value with line endings normalized (§2.11), then white space normalized (XML 1.0 §3.3.3) and references
-/// resolved. `raw` is the text between the quotes.
+/// Returns an attribute's value with line endings normalized (§2.11), then white space normalized (XML 1.0 §3.3.3) and
+/// references resolved. `raw` is the text between the quotes.
 pub(super) fn unescape(raw: &[u8]) -> Result<Cow<'_, str>, ScanError> {
     let text = as_text(raw)?;
     if !raw.iter().any(|byte| matches!(byte, b'&' | b'\t' | b'\r' | b'\n')) {
@@ -75,7 +75,8 @@ fn parse_character_code(digits: &[u8], radix: u32) -> Result<char, ScanError> {
     let mut number: u32 = 0;
     for &digit in digits {
         let digit = char::from(digit).to_digit(radix).ok_or(MALFORMED)?;
-        // There may be any number of leading zeros. A saturated value is rejected like any other number that is too large.
+        // There may be any number of leading zeros. A saturated value is rejected like any other number that is too
+        // large.
         number = number.saturating_mul(radix).saturating_add(digit);
     }
     char::from_u32(number).filter(|&character| is_xml_character(character)).ok_or(ILLEGAL_CHARACTER)

@@ -1,7 +1,7 @@
 //! The scanner's state machine, which turns chunks of bytes into [`Item`]s.
 //!
-//! An item that is complete in the input is read in place, and only the result is copied. An incomplete item is buffered with the position
-//! of its [`ElementWalker`], so that no byte is scanned twice.
+//! An item that is complete in the input is read in place, and only the result is copied. An incomplete item is
+//! buffered with the position of its [`ElementWalker`], so that no byte is scanned twice.
 
 use super::characters::leading_whitespace_len;
 use super::stanza::{Kind, StanzaSummary, declare_used_prefixes};
@@ -13,8 +13,8 @@ use super::{Item, Limits, ScanError};
 use crate::Element;
 use crate::envelope::Envelope;
 
-/// An incremental scanner for one XML stream (see [`crate::scan`]). Between items it owns no buffer, and it keeps at most a few bytes of
-/// the stream header.
+/// An incremental scanner for one XML stream (see [`crate::scan`]). Between items it owns no buffer, and it keeps at
+/// most a few bytes of the stream header.
 #[derive(Debug)]
 pub struct Scanner {
     limits: Limits,
@@ -87,8 +87,8 @@ impl Scanner {
         self.buffered_item.is_some()
     }
 
-    /// Reads the next item and advances `input` past the consumed bytes. Call it repeatedly with the same slice until it returns
-    /// `Ok(None)`, which means that all input is consumed and the next item is incomplete.
+    /// Reads the next item and advances `input` past the consumed bytes. Call it repeatedly with the same slice until
+    /// it returns `Ok(None)`, which means that all input is consumed and the next item is incomplete.
     ///
     /// # Errors
     /// The stream's bytes are invalid. The scanner must not be used afterwards.
@@ -165,8 +165,8 @@ impl Scanner {
         error.map_or(Ok(ReadOutcome::NeedMore), Err)
     }
 
-    /// Forgets the first-level element that is incomplete or has failed, and returns its bytes from earlier calls. A call that fails leaves
-    /// the element's other bytes in its input. `None` outside an open stream.
+    /// Forgets the first-level element that is incomplete or has failed, and returns its bytes from earlier calls. A
+    /// call that fails leaves the element's other bytes in its input. `None` outside an open stream.
     pub(super) fn abandon_item(&mut self) -> Option<Vec<u8>> {
         let bytes = self.buffered_item.take().map(|item| item.bytes).unwrap_or_default();
         (self.stage == Stage::Open).then_some(bytes)
@@ -254,8 +254,8 @@ impl ItemState {
             Some(content) => {
                 let kind =
                     Kind::from_name(self.walker.tag().name.local(bytes)).ok_or(ScanError::UnsupportedStanzaType)?;
-                // An envelope's content has the stanza's namespace as its default. A prefixed stanza with a different default namespace
-                // cannot be represented that way.
+                // An envelope's content has the stanza's namespace as its default. A prefixed stanza with a different
+                // default namespace cannot be represented that way.
                 if self.walker.scope().default_namespace(bytes, stream) != namespace {
                     return Err(ScanError::BadNamespacePrefix);
                 }
@@ -281,7 +281,8 @@ impl ItemState {
         }
     }
 
-    /// Parses a non-stanza element into a tree, after adding the namespace declarations that it inherits from the stream header.
+    /// Parses a non-stanza element into a tree, after adding the namespace declarations that it inherits from the
+    /// stream header.
     fn finish_element(&self, tag: &Tag, bytes: &[u8], stream: &Stream) -> Result<Element, ScanError> {
         let name_end = tag.name.span.end as usize;
         let mut standalone = Vec::with_capacity(bytes.len() + 128);
@@ -299,11 +300,12 @@ impl ItemState {
 }
 
 impl Envelope {
-    /// Reads a standalone stanza, as [`Envelope::write_standalone`] writes it, as strictly as the scanner does. The stanza may be in either
-    /// content namespace. Surrounding white space is skipped.
+    /// Reads a standalone stanza, as [`Envelope::write_standalone`] writes it, as strictly as the scanner does. The
+    /// stanza may be in either content namespace. Surrounding white space is skipped.
     ///
     /// # Errors
-    /// The scanner's errors, and [`ScanError::BadFormat`] if the input is not a stanza, would be [`Item::Rejected`], or has trailing data.
+    /// The scanner's errors, and [`ScanError::BadFormat`] if the input is not a stanza, would be [`Item::Rejected`], or
+    /// has trailing data.
     pub fn read_standalone(bytes: &[u8]) -> Result<Self, ScanError> {
         const NOT_ONE_STANZA: ScanError = ScanError::BadFormat("expected exactly one stanza");
         const LIMITS: Limits = Limits::REPARSE;

@@ -1,7 +1,7 @@
 //! Tracks the namespaces in scope at the current position in an item (Namespaces in XML 1.0).
 //!
-//! Only a few namespace declarations are ever in scope ([`Limits::declarations`]), so a list searched from its end is both the simplest and
-//! the fastest structure.
+//! Only a few namespace declarations are ever in scope ([`Limits::declarations`]), so a list searched from its end is
+//! both the simplest and the fastest structure.
 
 use smallvec::SmallVec;
 
@@ -58,7 +58,8 @@ pub(super) struct Scope {
 }
 
 impl Scope {
-    /// The number of declarations in scope. Read it before entering an element, and pass it to [`Scope::leave_element`] at the element's end.
+    /// The number of declarations in scope. Read it before entering an element, and pass it to [`Scope::leave_element`]
+    /// at the element's end.
     pub(super) fn len(&self) -> usize {
         self.bindings.len()
     }
@@ -68,8 +69,8 @@ impl Scope {
         self.bindings.truncate(len);
     }
 
-    /// Enters the element that `tag` starts. Records its declarations, resolves its namespace, and checks that every prefix is declared
-    /// and that no two attributes have the same expanded name.
+    /// Enters the element that `tag` starts. Records its declarations, resolves its namespace, and checks that every
+    /// prefix is declared and that no two attributes have the same expanded name.
     pub(super) fn enter_element(
         &mut self,
         tag: &Tag,
@@ -165,7 +166,8 @@ impl Scope {
         stream.prefixes().enumerate().filter(move |(index, _)| used & (1 << index) != 0).map(|(_, declared)| declared)
     }
 
-    /// Rejects duplicate expanded attribute names. The check is quadratic in the prefixed attributes, which [`Limits::attributes`] bounds.
+    /// Rejects duplicate expanded attribute names. The check is quadratic in the prefixed attributes, which
+    /// [`Limits::attributes`] bounds.
     fn check_attributes(&mut self, tag: &Tag, bytes: &[u8], stream: &Stream) -> Result<(), ScanError> {
         let mut seen = SmallVec::<[(NamespaceRef, &[u8]); 8]>::new();
         for attribute in &tag.attributes {

@@ -99,8 +99,8 @@ impl StanzaSummary {
         Ok(())
     }
 
-    /// Whether an IQ to the client's own server is accepted without an id. iksemel binds its resource without one, and XMPP4R asks for its
-    /// roster so. These requests are never routed, so no other entity sees them.
+    /// Whether an IQ to the client's own server is accepted without an id. iksemel binds its resource without one, and
+    /// XMPP4R asks for its roster so. These requests are never routed, so no other entity sees them.
     fn may_lack_id(&self) -> bool {
         self.content_namespace == ContentNamespace::Client
             && self
@@ -187,8 +187,8 @@ impl<'a> StanzaAttributes<'a> {
     }
 }
 
-/// The attributes that do not become fields of the envelope, as written. They are followed by a declaration for each prefix that the stanza
-/// uses but only the stream header declares.
+/// The attributes that do not become fields of the envelope, as written. They are followed by a declaration for each
+/// prefix that the stanza uses but only the stream header declares.
 fn other_attributes(tag: &Tag, bytes: &[u8], scope: &Scope, stream: &Stream) -> Bytes {
     let mut others = Vec::new();
     for attribute in &tag.attributes {

@@ -40,7 +40,8 @@ pub(super) struct Stream {
     pub(super) content_namespace: ContentNamespace,
     /// The stream's `xml:lang` (RFC 6120 §4.7.4).
     pub(super) lang: Option<Box<str>>,
-    /// Whether the stream namespace is the default, so that each stanza declares its own (the prefix-free style of RFC 6120 §4.8.5).
+    /// Whether the stream namespace is the default, so that each stanza declares its own (the prefix-free style of RFC
+    /// 6120 §4.8.5).
     prefix_free: bool,
     /// The prefix `stream` is bound to the stream's namespace.
     has_stream_prefix: bool,
@@ -92,7 +93,8 @@ impl Stream {
         let prefix_free = default == ns::STREAM.as_bytes();
         let content_namespace = match ContentNamespace::from_namespace(default) {
             Some(content_namespace) => content_namespace,
-            // The stanzas' namespace is not known yet. Assume a client, because servers always declare it in the header.
+            // The stanzas' namespace is not known yet. Assume a client, because servers always declare it in the
+            // header.
             None if prefix_free => ContentNamespace::Client,
             None => return Err(ScanError::InvalidNamespace),
         };
@@ -133,8 +135,8 @@ impl Stream {
     }
 }
 
-/// Reads the XML declaration at the front of `bytes`, which starts with `<?`, and returns its length (XML 1.0 §2.8), or `Ok(None)` if it
-/// is incomplete. Each call rescans from the start, and [`DECLARATION_BYTES_MAX`] bounds that cost.
+/// Reads the XML declaration at the front of `bytes`, which starts with `<?`, and returns its length (XML 1.0 §2.8), or
+/// `Ok(None)` if it is incomplete. Each call rescans from the start, and [`DECLARATION_BYTES_MAX`] bounds that cost.
 pub(super) fn read_declaration(bytes: &[u8]) -> Result<Option<usize>, ScanError> {
     let length = bytes.len().min(DECLARATION_START.len());
     if bytes[..length] != DECLARATION_START[..length] || bytes.get(length).is_some_and(|&byte| !is_space(byte)) {

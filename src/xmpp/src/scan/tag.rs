@@ -130,8 +130,8 @@ impl Tag {
         Ok(Some(at + 1 + usize::from(self.is_self_closing)))
     }
 
-    /// Rejects duplicate attribute names. The check is quadratic, bounded by [`Limits::attributes`]. [`super::scope`] detects the same
-    /// expanded name under two prefixes.
+    /// Rejects duplicate attribute names. The check is quadratic, bounded by [`Limits::attributes`]. [`super::scope`]
+    /// detects the same expanded name under two prefixes.
     fn check_unique_names(&self, bytes: &[u8]) -> Result<(), ScanError> {
         for (at, attribute) in self.attributes.iter().enumerate() {
             let name = attribute.name.span.slice(bytes);

@@ -1,7 +1,7 @@
 //! Finds the end of a token without reading any byte twice, however the input is split.
 //!
-//! A tag that is complete in the input is parsed directly ([`super::tag`]). Only an incomplete tag is first searched for its end, so that
-//! a peer that sends one byte at a time cannot cause quadratic rescanning.
+//! A tag that is complete in the input is parsed directly ([`super::tag`]). Only an incomplete tag is first searched
+//! for its end, so that a peer that sends one byte at a time cannot cause quadratic rescanning.
 
 use memchr::{memchr, memchr2};
 
@@ -73,7 +73,8 @@ impl TokenEndSearch {
     }
 }
 
-/// Checks that the `<!` at the front of `bytes` starts a CDATA section. Returns `Ok(false)` if more bytes are needed to decide.
+/// Checks that the `<!` at the front of `bytes` starts a CDATA section. Returns `Ok(false)` if more bytes are needed to
+/// decide.
 pub(super) fn begins_cdata(bytes: &[u8]) -> Result<bool, ScanError> {
     let length = bytes.len().min(CDATA_START.len());
     if bytes[..length] == CDATA_START[..length] {

@@ -1,7 +1,7 @@
 //! Walks one first-level element token by token, and checks that it is well-formed.
 //!
-//! An [`ElementWalker`] holds no bytes. Each call passes all of the element's available bytes, from its first `<` on, and the walk resumes
-//! where it stopped.
+//! An [`ElementWalker`] holds no bytes. Each call passes all of the element's available bytes, from its first `<` on,
+//! and the walk resumes where it stopped.
 
 use smallvec::SmallVec;
 
@@ -65,8 +65,8 @@ pub(super) struct ElementWalker {
 }
 
 impl ElementWalker {
-    /// Advances to the next step that the caller must see. `bytes` starts at the element's first byte and may extend past its end. It must
-    /// include all bytes passed in earlier calls.
+    /// Advances to the next step that the caller must see. `bytes` starts at the element's first byte and may extend
+    /// past its end. It must include all bytes passed in earlier calls.
     pub(super) fn step(&mut self, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<Step, ScanError> {
         if self.tag.is_self_closing {
             self.tag.is_self_closing = false;
@@ -151,7 +151,8 @@ impl ElementWalker {
         }
         let end = match read {
             Ok(Some(end)) => end,
-            // The tag is incomplete or malformed. Find its end first, so that the error does not depend on how the input is split.
+            // The tag is incomplete or malformed. Find its end first, so that the error does not depend on how the
+            // input is split.
             _ => {
                 let Some(length) = self.token_end_search.find_start_tag_end(&bytes[self.offset..])? else {
                     return Ok(TokenOutcome::Incomplete);

@@ -70,8 +70,8 @@ fn assert_items_match(items: &[Item], stream: &Element, parser: &str) {
             Item::Stanza(envelope) => {
                 let tree = canonical_stanza(trees.next().expect(parser));
                 let element = envelope.to_element().unwrap_or_else(|error| panic!("{error}: {envelope:?}"));
-                // On a server-to-server stream the children are in the server namespace, but a standalone stanza's are in the client
-                // namespace.
+                // On a server-to-server stream the children are in the server namespace, but a standalone stanza's are
+                // in the client namespace.
                 if tree.starts_with("{jabber:client}") {
                     assert_eq!(canonical_stanza(&element), tree, "{parser}");
                 }
@@ -81,13 +81,14 @@ fn assert_items_match(items: &[Item], stream: &Element, parser: &str) {
     assert!(trees.next().is_none(), "{parser} sees more elements");
 }
 
-/// Checks that a stanza is self-contained, and checks the result of stripping the children that only a server may assert.
+/// Checks that a stanza is self-contained, and checks the result of stripping the children that only a server may
+/// assert.
 fn check_standalone(envelope: &Envelope) {
     let mut standalone = Vec::new();
     envelope.write_standalone(&mut standalone);
     let read = Envelope::read_standalone(&standalone).unwrap_or_else(|error| panic!("{error}: {envelope:?}"));
-    // Ignore `flags` and `payload` in the comparison. If a child declares a content namespace explicitly, they depend on the stream's
-    // content namespace.
+    // Ignore `flags` and `payload` in the comparison. If a child declares a content namespace explicitly, they depend
+    // on the stream's content namespace.
     assert_eq!(Envelope { flags: envelope.flags, payload: envelope.payload.clone(), ..read }, *envelope);
     let by_quick_xml = Element::parse(&standalone).expect("quick-xml parses the accepted stanza");
     if rxml_can_parse(&standalone) {

@@ -13,8 +13,8 @@ use crate::{Element, FullJid, Secret, ns};
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Options {
-    /// Identifies this client installation. If set, SASL2, Bind 2 and FAST are used where they are offered, and the configured resource is
-    /// only a prefix of the bound one.
+    /// Identifies this client installation. If set, SASL2, Bind 2 and FAST are used where they are offered, and the
+    /// configured resource is only a prefix of the bound one.
     pub agent: Option<UserAgent>,
     /// The FAST token to try first. It is sent without waiting for the server's features.
     pub token: Option<SavedToken>,
@@ -283,7 +283,8 @@ impl Initiating {
                 ));
             }
             Some(ServerElement::Failed(failed)) => Some(failed),
-            // If the server ignored the inline `<resume/>` and bound nothing, resumption can still be tried after its features arrive.
+            // If the server ignored the inline `<resume/>` and bound nothing, resumption can still be tried after its
+            // features arrive.
             _ => is_bound.then_some(Failed { condition: None, handled: None }),
         };
         let refusal = if refusal.is_some() && self.resumption.take().is_some() { refusal } else { None };

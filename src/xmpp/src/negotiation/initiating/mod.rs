@@ -33,8 +33,8 @@ pub struct Config {
     pub resource: Option<String>,
     /// Whether TLS is required (T7). Turn it off only for development.
     pub require_tls: bool,
-    /// The allowed mechanisms. The strongest one that the server offers is used. A client that remembers its previous mechanism can pin it
-    /// here (XEP-0474 §7). PLAIN is only ever used over TLS.
+    /// The allowed mechanisms. The strongest one that the server offers is used. A client that remembers its previous
+    /// mechanism can pin it here (XEP-0474 §7). PLAIN is only ever used over TLS.
     pub mechanisms: Vec<Mechanism>,
 }
 
@@ -51,8 +51,8 @@ impl Config {
 pub enum Event {
     /// The plaintext connection is established.
     Connected,
-    /// The TLS handshake requested by [`Action::StartTls`] has completed, and the certificate is valid for the domain. With direct TLS,
-    /// this is the first event and replaces [`Event::Connected`].
+    /// The TLS handshake requested by [`Action::StartTls`] has completed, and the certificate is valid for the domain.
+    /// With direct TLS, this is the first event and replaces [`Event::Connected`].
     TlsEstablished(ChannelBindings),
     /// The scanner yielded an item.
     Item(Item),
@@ -118,7 +118,8 @@ pub enum Failure {
     /// The server's challenge is malformed, or its parameters are weaker than a legitimate server's.
     #[error(transparent)]
     Challenge(ClientError),
-    /// The server could not prove that it knows the account's credentials, so it is not the server that it claims to be.
+    /// The server could not prove that it knows the account's credentials, so it is not the server that it claims to
+    /// be.
     #[error("the server's authentication proof is missing or invalid")]
     ServerNotAuthentic,
     /// The server refused to bind a resource.
@@ -215,7 +216,8 @@ impl Initiating {
         Self { options, ..self }
     }
 
-    /// The FAST token for the next login: a newly issued one, else the configured one. `None` if the server refused the configured one.
+    /// The FAST token for the next login: a newly issued one, else the configured one. `None` if the server refused the
+    /// configured one.
     pub fn token(&self) -> Option<&SavedToken> {
         self.options.token.as_ref()
     }
@@ -244,7 +246,8 @@ impl Initiating {
         self.salted_password.as_ref()
     }
 
-    /// Handles one event. `random` fills a slice with unpredictable bytes. The first SCRAM login spends milliseconds of CPU time on PBKDF2.
+    /// Handles one event. `random` fills a slice with unpredictable bytes. The first SCRAM login spends milliseconds of
+    /// CPU time on PBKDF2.
     pub fn handle(&mut self, event: Event, random: &mut dyn FnMut(&mut [u8])) -> Vec<Action> {
         let state = std::mem::replace(&mut self.state, State::Finished);
         if matches!(state, State::Finished) {
@@ -343,8 +346,8 @@ impl Initiating {
     fn start_tls_or_authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
         if let Some(login) = self.pipelined_login.take() {
             if features.child(ns::SASL2, "authentication").is_none() {
-                // The server no longer offers SASL2, so it will end this stream. Drop the token, so that the next stream logs in without
-                // it.
+                // The server no longer offers SASL2, so it will end this stream. Drop the token, so that the next
+                // stream logs in without it.
                 self.options.token = None;
                 return Err(Failure::Closed);
             }

@@ -1,5 +1,5 @@
-//! The server's side of authentication, in the SASL of RFC 6120 §6 and in SASL2 (XEP-0388). The two differ only in their elements, until
-//! the client is authenticated. SASL2's later steps are in `inline`.
+//! The server's side of authentication, in the SASL of RFC 6120 §6 and in SASL2 (XEP-0388). The two differ only in
+//! their elements, until the client is authenticated. SASL2's later steps are in `inline`.
 
 use super::failures::FailureCause;
 use super::inline::{InlineRequests, PendingSuccess};
@@ -39,7 +39,8 @@ enum LoginKind {
     Token(HashedToken),
 }
 
-/// Decodes the base64 data of a SASL element. White space is ignored, because some encoders wrap lines or end with a line feed.
+/// Decodes the base64 data of a SASL element. White space is ignored, because some encoders wrap lines or end with a
+/// line feed.
 pub(super) fn sasl_data(element: &Element) -> Result<Option<Vec<u8>>, SaslCondition> {
     let mut text = element.text();
     text.retain(|character| !character.is_ascii_whitespace());
@@ -206,8 +207,8 @@ impl Receiving {
         }
     }
 
-    /// The client's message for the Kerberos library, if one is waiting. A driver that offers GSSAPI calls this after each
-    /// [`Receiving::step`], and answers with [`Input::Gssapi`](super::Input::Gssapi).
+    /// The client's message for the Kerberos library, if one is waiting. A driver that offers GSSAPI calls this after
+    /// each [`Receiving::step`], and answers with [`Input::Gssapi`](super::Input::Gssapi).
     pub fn take_gssapi_message(&mut self) -> Option<gssapi::Message> {
         match &mut self.state {
             State::AwaitingGssapiStep(_, message) => message.take(),
@@ -228,7 +229,8 @@ impl Receiving {
         }
     }
 
-    /// Builds the login attempt for SASL EXTERNAL. A certificate with several addresses needs an authorization identity (XEP-0178 §2).
+    /// Builds the login attempt for SASL EXTERNAL. A certificate with several addresses needs an authorization identity
+    /// (XEP-0178 §2).
     fn certificate_attempt(&self, host: &BareJid, authzid: &[u8]) -> Result<Attempt, SaslCondition> {
         let wanted =
             (!authzid.is_empty()).then(|| parse_account_name(host, &String::from_utf8_lossy(authzid))).transpose()?;

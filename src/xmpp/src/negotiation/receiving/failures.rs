@@ -1,7 +1,7 @@
 //! Counts a stream's failed authentications (RFC 6120 §6.4.5), and remembers the last one for the server's log.
 //!
-//! Only a failure that tested a credential is a guess. slixmpp 1.8, for example, fails the channel binding of all six SCRAM mechanisms
-//! before it logs in with PLAIN.
+//! Only a failure that tested a credential is a guess. slixmpp 1.8, for example, fails the channel binding of all six
+//! SCRAM mechanisms before it logs in with PLAIN.
 
 use crate::BareJid;
 use crate::sasl::{SaslCondition, SaslFailure};

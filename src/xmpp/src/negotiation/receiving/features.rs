@@ -1,12 +1,12 @@
 //! Builds the stream features for each phase of negotiation (RFC 6120 §4.3.2).
 //!
-//! | stream | features |
-//! |---|---|
-//! | plaintext | STARTTLS, required where SASL is only offered inside TLS; otherwise also SCRAM, never PLAIN |
-//! | inside TLS | SASL, SASL2 (XEP-0388), channel bindings (XEP-0440), registration (XEP-0077) |
-//! | authenticated | resource binding, the no-op session of RFC 3921, stream management (XEP-0198), client state (XEP-0352), the modules' features |
+//! - plaintext: STARTTLS, required where SASL is only offered inside TLS; otherwise also SCRAM, never PLAIN
+//! - inside TLS: SASL, SASL2 (XEP-0388), channel bindings (XEP-0440), registration (XEP-0077)
+//! - authenticated: resource binding, the no-op session of RFC 3921, stream management (XEP-0198), client state
+//!   (XEP-0352), the modules' features
 //!
-//! Each list of features includes the stream limits (XEP-0478) of its phase. Stream compression is never offered (threat T4).
+//! Each list of features includes the stream limits (XEP-0478) of its phase. Stream compression is never offered
+//! (threat T4).
 
 use super::Receiving;
 use super::inline::UPGRADE_HASHES;

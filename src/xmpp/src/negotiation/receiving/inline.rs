@@ -1,5 +1,5 @@
-//! The steps of SASL2 between authentication and `<success/>`: upgrade tasks (XEP-0480), then resumption (XEP-0198 §9) or else Bind 2
-//! (XEP-0386).
+//! The steps of SASL2 between authentication and `<success/>`: upgrade tasks (XEP-0480), then resumption (XEP-0198 §9)
+//! or else Bind 2 (XEP-0386).
 
 use super::authentication::sasl_data;
 use super::{Action, FailureCause, Output, Receiving, Resumed, State, not_authorized, send};

@@ -4,9 +4,9 @@
 //! header → features(starttls) → TLS → header → features(mechanisms) → SASL → header → features(bind) → bound
 //! ```
 //!
-//! Direct TLS skips the first step. With SASL2 (XEP-0388), one exchange authenticates and binds or resumes. Any element out of this order
-//! ends the stream with `not-authorized` (RFC 6120 §4.9.3.12). No stanza is processed before a resource is bound, except for in-band
-//! registration if it is offered.
+//! Direct TLS skips the first step. With SASL2 (XEP-0388), one exchange authenticates and binds or resumes. Any element
+//! out of this order ends the stream with `not-authorized` (RFC 6120 §4.9.3.12). No stanza is processed before a
+//! resource is bound, except for in-band registration if it is offered.
 
 mod authentication;
 mod failures;
@@ -56,9 +56,10 @@ pub enum Event {
     Resumed(Result<Resumed, Refusal>),
     /// The outcome of [`Action::Register`]: a stanza to send.
     Registered(Envelope),
-    /// The driver must end the stream because of a scanner error, an exceeded limit, a timeout or a shutdown. Yields [`Action::Fail`],
-    /// preceded by our header if none has been sent. Yields nothing between [`Action::StartTls`] and the end of the handshake, when there
-    /// is no stream to carry the error (RFC 6120 §5.4.3.2). Always close the connection afterwards.
+    /// The driver must end the stream because of a scanner error, an exceeded limit, a timeout or a shutdown. Yields
+    /// [`Action::Fail`], preceded by our header if none has been sent. Yields nothing between [`Action::StartTls`] and
+    /// the end of the handshake, when there is no stream to carry the error (RFC 6120 §5.4.3.2). Always close the
+    /// connection afterwards.
     Failed(StreamError),
 }
 
@@ -76,8 +77,8 @@ pub struct Resumed {
 pub enum Action {
     /// Write these bytes.
     Send(Bytes),
-    /// Flush the output, check that no input is pending (T6), perform the TLS handshake as server, create a new scanner, and report
-    /// [`Event::TlsEstablished`].
+    /// Flush the output, check that no input is pending (T6), perform the TLS handshake as server, create a new
+    /// scanner, and report [`Event::TlsEstablished`].
     StartTls,
     /// Create a new scanner for the restarted stream. Keep the input that follows the current item.
     Restart,
@@ -102,7 +103,8 @@ pub enum Action {
     },
     /// Answer this XEP-0077 IQ, sent before authentication, then report [`Event::Registered`].
     Register(Envelope),
-    /// The stream is established, and negotiation is complete. An earlier action has sent the result of binding or resuming.
+    /// The stream is established, and negotiation is complete. An earlier action has sent the result of binding or
+    /// resuming.
     Established(FullJid),
     /// Send this error and the stream's end tag, then close the connection. Our stream header has already been sent.
     Fail(StreamError),
@@ -163,7 +165,8 @@ pub struct Offer {
     pub stanza_bytes: (usize, usize),
     /// XEP-0478: the idle timeout of an authenticated stream, in seconds. Not advertised if `None`.
     pub idle_seconds: Option<u32>,
-    /// Rejected credentials after which the stream is closed (RFC 6120 §6.4.5: at least two). Other failures have a limit of their own.
+    /// Rejected credentials after which the stream is closed (RFC 6120 §6.4.5: at least two). Other failures have a
+    /// limit of their own.
     pub attempts_max: u32,
     /// The modules' stream features, as serialized XML. They are advertised after authentication.
     pub features: Bytes,
@@ -274,7 +277,8 @@ impl Receiving {
         self.host_offer().map_or(&policy::DEFAULT_POLICY, |offer| &offer.login)
     }
 
-    /// The account that a stream header names in `from`, if the mechanisms offered on that stream depend on the account's verifiers.
+    /// The account that a stream header names in `from`, if the mechanisms offered on that stream depend on the
+    /// account's verifiers.
     pub fn claimed_account(&self, header: &crate::scan::StreamHeader) -> Option<BareJid> {
         let offers_sasl = matches!(self.state, State::AwaitingHeader { account: None });
         let is_secure = self.channel_bindings.is_some() || !self.offer.require_tls;
@@ -287,7 +291,8 @@ impl Receiving {
         (policy.scram && policy.partial_verifiers).then_some(account)
     }
 
-    /// Leaves the SCRAM mechanisms of these hash functions out of the offer. Call it before the stream header is handled.
+    /// Leaves the SCRAM mechanisms of these hash functions out of the offer. Call it before the stream header is
+    /// handled.
     pub fn exclude_scram_hashes(&mut self, unusable: Vec<crate::sasl::Hash>) {
         self.unusable_hashes = unusable;
     }
@@ -312,7 +317,8 @@ impl Receiving {
         self.failures.last.as_ref()
     }
 
-    /// The account that the client has named last, in a stream header or in SASL. The client need not own it, and it need not exist.
+    /// The account that the client has named last, in a stream header or in SASL. The client need not own it, and it
+    /// need not exist.
     pub fn named_account(&self) -> Option<&BareJid> {
         self.failures.named_account.as_ref()
     }
@@ -336,8 +342,8 @@ impl Receiving {
         self.step(Input::Event(event), random).into_iter().map(action).collect()
     }
 
-    /// Handles one input. Unlike [`Receiving::handle`], it supports any [`LoginPolicy`], and yields [`Output::Verify`] instead of
-    /// [`Action::Ask`].
+    /// Handles one input. Unlike [`Receiving::handle`], it supports any [`LoginPolicy`], and yields [`Output::Verify`]
+    /// instead of [`Action::Ask`].
     pub fn step(&mut self, input: Input, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
         match (std::mem::replace(&mut self.state, State::Finished), input) {
             (state, Input::Event(event)) => self.on_event(state, event, random),
@@ -444,8 +450,9 @@ impl Receiving {
         vec![send(out)]
     }
 
-    /// Offers channel binding only with the default type of the TLS version, unless the host requires it. A client may assume that type
-    /// when it sees a `-PLUS` mechanism (RFC 5802 §6.1), and gloox 1.0 does. For TLS 1.2 it is `tls-unique`, which is not implemented.
+    /// Offers channel binding only with the default type of the TLS version, unless the host requires it. A client may
+    /// assume that type when it sees a `-PLUS` mechanism (RFC 5802 §6.1), and gloox 1.0 does. For TLS 1.2 it is
+    /// `tls-unique`, which is not implemented.
     fn withhold_unusable_bindings(&mut self) {
         if !self.policy().require_channel_binding
             && let Some(bindings) = &mut self.channel_bindings
@@ -630,8 +637,8 @@ impl Receiving {
     }
 }
 
-/// Whether a stanza before authentication is refused without ending the stream. Clients ping while their user fills in a form, and ask for
-/// registration or for the obsolete login of XEP-0078 without looking at the features.
+/// Whether a stanza before authentication is refused without ending the stream. Clients ping while their user fills in
+/// a form, and ask for registration or for the obsolete login of XEP-0078 without looking at the features.
 fn is_harmless_request(stanza: &Envelope) -> bool {
     const NAMESPACES: [&str; 3] = [ns::PING, ns::REGISTER, OBSOLETE_LOGIN];
     matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set))

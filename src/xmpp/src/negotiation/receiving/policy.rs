@@ -137,7 +137,8 @@ impl LoginPolicy {
         rules.into_iter().find_map(|(is_broken, reason)| is_broken.then_some(reason))
     }
 
-    /// The SASL mechanisms to offer on a connection, strongest first, excluding those of FAST. `tls` is `None` for plaintext.
+    /// The SASL mechanisms to offer on a connection, strongest first, excluding those of FAST. `tls` is `None` for
+    /// plaintext.
     pub(super) fn offered_methods(&self, tls: Option<&ChannelBindings>, has_certificate: bool) -> Vec<AuthMethod> {
         let allows_unbound = !self.require_channel_binding;
         let is_offered = |mechanism: &&Mechanism| match mechanism {

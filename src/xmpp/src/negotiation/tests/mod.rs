@@ -43,7 +43,8 @@ fn test_offer() -> Offer {
     }
 }
 
-/// A test driver for the receiving entity. Its output is the XML that it sends, with its requests to the driver in square brackets.
+/// A test driver for the receiving entity. Its output is the XML that it sends, with its requests to the driver in
+/// square brackets.
 struct Server {
     negotiation: Receiving,
     scanner: Scanner,

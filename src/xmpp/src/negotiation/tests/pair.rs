@@ -98,7 +98,8 @@ impl ClientServerPair {
             let answer = (self.tamper)(self.server.feed_xml(&client_output));
             self.transcript += &client_output;
             self.transcript += &answer;
-            // Square brackets mark the test server's requests to its driver, such as to start TLS. Remove them from the client's input.
+            // Square brackets mark the test server's requests to its driver, such as to start TLS. Remove them from the
+            // client's input.
             let client_input = answer.split(['[', ']']).step_by(2).collect::<String>();
             client_output = self.client.feed_xml(&client_input);
             if std::mem::take(&mut self.client.wants_tls) {

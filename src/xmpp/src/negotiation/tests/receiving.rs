@@ -276,7 +276,8 @@ fn no_stream_error_is_sent_between_proceed_and_tls_handshake() {
 
 #[test]
 fn unexpected_element_before_authentication_closes_the_stream() {
-    // Elements out of order end the stream (RFC 6120 §4.9.3.12). So does a request for compression, which is never offered (threat T4).
+    // Elements out of order end the stream (RFC 6120 §4.9.3.12). So does a request for compression, which is never
+    // offered (threat T4).
     for xml in [
         "<message to='romeo@example.net'><body>hi</body></message>",
         "<presence/>",

@@ -1,5 +1,5 @@
-//! Named constants for the status codes of XEP-0045 §16.6. Codes 102 and 103, which say whether a room shows unavailable members, are
-//! omitted.
+//! Named constants for the status codes of XEP-0045 §16.6. Codes 102 and 103, which say whether a room shows
+//! unavailable members, are omitted.
 
 macro_rules! statuses {
     ($($(#[$doc:meta])* $variant:ident = $code:literal,)*) => {

@@ -25,7 +25,8 @@ pub struct User {
     pub versions: Option<AffiliationVersions>,
 }
 
-/// `<invite/>` or `<decline/>` (§7.8.2). It names the recipient when sent to the room, and the sender when the room forwards it.
+/// `<invite/>` or `<decline/>` (§7.8.2). It names the recipient when sent to the room, and the sender when the room
+/// forwards it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Invitation {
     /// The recipient, set when the element is sent to the room.

@@ -1,5 +1,5 @@
-//! Tests the scanner against hostile input: DTDs and entities, deep or wide XML, XML that parsers read differently, and huge stanzas
-//! (threats T1, T2, T3, T5). Also tests the checks that quick-xml leaves to its caller.
+//! Tests the scanner against hostile input: DTDs and entities, deep or wide XML, XML that parsers read differently, and
+//! huge stanzas (threats T1, T2, T3, T5). Also tests the checks that quick-xml leaves to its caller.
 
 use super::{HEADER, error_in_stream, error_with_limits, scan, scan_error, scan_items};
 use crate::StreamError;
