@@ -1,4 +1,5 @@
-//! A release of the Helm chart on the cluster of `tests/kubernetes/lab`. The test itself runs in that cluster's network.
+//! A release of the Helm chart on the cluster of `tests/kubernetes/lab`. The test itself runs in that cluster's
+//! network.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -31,7 +32,8 @@ async fn run_shell(line: &str) -> Result<String, String> {
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stdout) + &text(&output.stderr)) }
 }
 
-/// Starts PostgreSQL where pods can reach it, and returns the URL of its database. The server stops with the test cluster.
+/// Starts PostgreSQL where pods can reach it, and returns the URL of its database. The server stops with the test
+/// cluster.
 ///
 /// # Panics
 /// PostgreSQL does not start.

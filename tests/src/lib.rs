@@ -1,5 +1,5 @@
-//! The harness of the end-to-end tests: real `vesta` processes on loopback, real databases, and transcripts of what clients send and
-//! receive.
+//! The harness of the end-to-end tests: real `vesta` processes on loopback, real databases, and transcripts of what
+//! clients send and receive.
 //!
 //! | module | subject |
 //! |---|---|
@@ -22,8 +22,8 @@
 //! | [`raw`] | raw sockets for sending malformed input |
 //! | [`http`] | a minimal HTTP client for `/readyz` and `/metrics` |
 //!
-//! No test sleeps to wait for a result, and none asserts a duration. A test waits for an event inside [`with_timeout`], whose timeout only makes
-//! a broken server fail the test instead of hanging it.
+//! No test sleeps to wait for a result, and none asserts a duration. A test waits for an event inside [`with_timeout`],
+//! whose timeout only makes a broken server fail the test instead of hanging it.
 
 pub mod deployment;
 pub mod http;
@@ -64,7 +64,8 @@ pub async fn with_timeout<T>(description: &str, event: impl Future<Output = T>) 
     }
 }
 
-/// Polls `condition` until it returns a value. Use it for conditions that emit no event, such as readiness or process exit.
+/// Polls `condition` until it returns a value. Use it for conditions that emit no event, such as readiness or process
+/// exit.
 ///
 /// # Panics
 /// There is no value within [`WAIT_TIMEOUT`].

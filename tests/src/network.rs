@@ -1,7 +1,9 @@
-//! A virtual network with fault injection. Each host is a network namespace, and all hosts and the test itself share one bridge.
+//! A virtual network with fault injection. Each host is a network namespace, and all hosts and the test itself share
+//! one bridge.
 //!
-//! nftables drops packets at the receiver, so a link can be cut in one direction. A cut stalls connections without closing them, like a
-//! broken switch, which is the failure that programs detect last. Only for tests in a [`crate::sandbox`].
+//! nftables drops packets at the receiver, so a link can be cut in one direction. A cut stalls connections without
+//! closing them, like a broken switch, which is the failure that programs detect last. Only for tests in a
+//! [`crate::sandbox`].
 
 use std::fs::File;
 use std::io::Write;
@@ -50,8 +52,8 @@ ip -n \"$1\" addr add \"$2\"/24 dev wire
 ip -n \"$1\" link set wire up
 ip -n \"$1\" link set lo up";
 
-/// The nftables rules. The set `silenced` holds the senders whose packets are all dropped, and the chain `weather` drops packets from any
-/// sender.
+/// The nftables rules. The set `silenced` holds the senders whose packets are all dropped, and the chain `weather`
+/// drops packets from any sender.
 const NFTABLES_RULES: &str = "
 table inet faults {
     set silenced {

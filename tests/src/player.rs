@@ -282,7 +282,8 @@ pub fn stream_header(domain: &str) -> String {
     )
 }
 
-/// Subscribes `subscriber` to `contact`'s presence, and the reverse too if `mutual` is set. Both accounts must exist and be logged out.
+/// Subscribes `subscriber` to `contact`'s presence, and the reverse too if `mutual` is set. Both accounts must exist
+/// and be logged out.
 ///
 /// # Panics
 /// The server refuses.

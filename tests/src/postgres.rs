@@ -1,4 +1,5 @@
-//! Provides PostgreSQL databases for test clusters. One server, at the URL in `VESTA_TEST_POSTGRES`, serves a whole run.
+//! Provides PostgreSQL databases for test clusters. One server, at the URL in `VESTA_TEST_POSTGRES`, serves a whole
+//! run.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -92,7 +93,8 @@ impl Server {
         server.launch().await
     }
 
-    /// Starts a primary with production durability and a synchronous standby. Also returns the URL of an empty database on the primary.
+    /// Starts a primary with production durability and a synchronous standby. Also returns the URL of an empty database
+    /// on the primary.
     ///
     /// # Panics
     /// PostgreSQL is not available.
@@ -172,7 +174,8 @@ impl Server {
         crate::poll_until("the end of PostgreSQL", async || (!file.exists()).then_some(())).await;
     }
 
-    /// Writes to this server, like a client that still considers it the primary, and waits until the commit blocks on the missing standby.
+    /// Writes to this server, like a client that still considers it the primary, and waits until the commit blocks on
+    /// the missing standby.
     ///
     /// # Panics
     /// The write is acknowledged.
@@ -207,14 +210,14 @@ impl Server {
         spawn_psql(url, "BEGIN; LOCK TABLE log_entries IN EXCLUSIVE MODE; SELECT pg_sleep(4)")
     }
 
-    /// Suspends a PostgreSQL backend through which a router writes to the database at `url`, until the result is dropped. The routers'
-    /// other writes are also blocked for two seconds.
+    /// Suspends a PostgreSQL backend through which a router writes to the database at `url`, until the result is
+    /// dropped. The routers' other writes are also blocked for two seconds.
     ///
     /// # Panics
     /// No router writes.
     pub async fn suspend_writer(url: &str) -> SuspendedProcess {
-        // Lock a table, and suspend a backend that waits for that lock: it holds none of the short-lived locks that every backend needs.
-        // Suspending any other backend might stall all of PostgreSQL.
+        // Lock a table, and suspend a backend that waits for that lock: it holds none of the short-lived locks that
+        // every backend needs. Suspending any other backend might stall all of PostgreSQL.
         let _lock = spawn_psql(url, "BEGIN; LOCK TABLE fences IN EXCLUSIVE MODE; SELECT pg_sleep(2)");
         let blocked_backend_query =
             "SELECT pid FROM pg_stat_activity WHERE application_name = 'vesta' AND wait_event_type = 'Lock' LIMIT 1";
@@ -254,8 +257,8 @@ impl Drop for SuspendedProcess {
     }
 }
 
-/// Creates accounts `NAME-1` to `NAME-COUNT` as copies of `NAME-0`, including the password. Creating thousands through the administration
-/// interface would take minutes.
+/// Creates accounts `NAME-1` to `NAME-COUNT` as copies of `NAME-0`, including the password. Creating thousands through
+/// the administration interface would take minutes.
 ///
 /// # Panics
 /// The database rejects the statements.

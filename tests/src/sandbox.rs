@@ -1,8 +1,8 @@
-//! Runs a test in its own Linux namespaces. Its network, mounts and processes are invisible outside and are removed however the test ends.
-//! The test can therefore cut network links and fill disks without leaving anything behind.
+//! Runs a test in its own Linux namespaces. Its network, mounts and processes are invisible outside and are removed
+//! however the test ends. The test can therefore cut network links and fill disks without leaving anything behind.
 //!
-//! `unshare` starts a second process of the test program in the namespaces, and that process runs the test. It cannot reach the shared
-//! database server, so it starts its own with [`crate::postgres::Server`].
+//! `unshare` starts a second process of the test program in the namespaces, and that process runs the test. It cannot
+//! reach the shared database server, so it starts its own with [`crate::postgres::Server`].
 //!
 //! This requires root or sudo without a password prompt. `tests/run` makes sure that sudo does not prompt.
 

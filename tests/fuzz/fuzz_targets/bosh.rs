@@ -1,5 +1,5 @@
-//! Fuzzes the BOSH request parser. The quick session id lookup must agree with the full parse, and the payload must be shorter than the
-//! request.
+//! Fuzzes the BOSH request parser. The quick session id lookup must agree with the full parse, and the payload must be
+//! shorter than the request.
 
 #![no_main]
 

@@ -1,7 +1,8 @@
-//! Fuzzes the scanner with arbitrary bytes, split at arbitrary points, and compares it with quick-xml and rxml. `oracle` has the
-//! invariants.
+//! Fuzzes the scanner with arbitrary bytes, split at arbitrary points, and compares it with quick-xml and rxml.
+//! `oracle` has the invariants.
 //!
-//! An input's first byte encodes how many of the following bytes are split points, and whether the rest follows a stream header.
+//! An input's first byte encodes how many of the following bytes are split points, and whether the rest follows a
+//! stream header.
 
 #![no_main]
 

@@ -1,4 +1,5 @@
-//! Fuzzes the WebSocket codec. Its output must not depend on how the input is split, and must be at most 8 times the input's size.
+//! Fuzzes the WebSocket codec. Its output must not depend on how the input is split, and must be at most 8 times the
+//! input's size.
 
 #![no_main]
 

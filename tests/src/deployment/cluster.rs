@@ -108,8 +108,8 @@ impl Cluster {
         Self::start_with_process_options(INITIAL_ROUTERS, options, database, process_options).await
     }
 
-    /// Starts a cluster with `routers` routers on `database`. `process_options` gives each node's host, environment and binary, by node
-    /// name.
+    /// Starts a cluster with `routers` routers on `database`. `process_options` gives each node's host, environment and
+    /// binary, by node name.
     ///
     /// # Panics
     /// The cluster does not become ready.
@@ -174,8 +174,8 @@ impl Cluster {
         self.routers.push(router);
     }
 
-    /// Starts another connection manager at the next address of [`Cluster::endpoints_with_future_managers`]. Use [`Node::wait_until_ready`] to
-    /// wait for it.
+    /// Starts another connection manager at the next address of [`Cluster::endpoints_with_future_managers`]. Use
+    /// [`Node::wait_until_ready`] to wait for it.
     pub async fn add_manager(&mut self) {
         let number = self.managers.len();
         self.managers.push(self.factory.start_manager(number, ProcessOptions::default()).await);
@@ -184,13 +184,15 @@ impl Cluster {
         self.endpoints.direct_tls_addresses.push(direct_tls);
     }
 
-    /// Client settings that also list the connection managers not yet started, for clients that must know all addresses in advance.
+    /// Client settings that also list the connection managers not yet started, for clients that must know all addresses
+    /// in advance.
     pub fn endpoints_with_future_managers(&self) -> Endpoints {
         let (starttls_addresses, direct_tls_addresses) = self.factory.client_addresses.iter().copied().unzip();
         Endpoints { starttls_addresses, direct_tls_addresses, ..self.endpoints.clone() }
     }
 
-    /// Restarts a stopped router at a new address. All configuration files are updated, which nodes see when they next read them.
+    /// Restarts a stopped router at a new address. All configuration files are updated, which nodes see when they next
+    /// read them.
     ///
     /// # Panics
     /// The files can't be written.
@@ -405,7 +407,8 @@ impl NodeFactory {
     }
 }
 
-/// A router's address for other nodes. On separate hosts all routers use the same port, so that one name can resolve to all of them.
+/// A router's address for other nodes. On separate hosts all routers use the same port, so that one name can resolve to
+/// all of them.
 fn internal_address(host: Option<&Host>) -> SocketAddr {
     host.map_or_else(|| free_address(None), |host| (host.address, INTERNAL_PORT).into())
 }

@@ -82,8 +82,8 @@ impl Endpoints {
         run_vesta(&[&["ctl", "--data", data], arguments].concat(), input).await
     }
 
-    /// Like [`Endpoints::run_ctl`], but retries while the server reports a temporary failure: on an overloaded machine a shard may briefly have
-    /// no leader. Returns the command's output.
+    /// Like [`Endpoints::run_ctl`], but retries while the server reports a temporary failure: on an overloaded machine
+    /// a shard may briefly have no leader. Returns the command's output.
     ///
     /// # Panics
     /// The command fails permanently.

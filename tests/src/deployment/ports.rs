@@ -6,12 +6,13 @@ use std::sync::Mutex;
 
 use crate::network::Host;
 
-/// The ports to allocate. They are below the ephemeral range, so that no outgoing connection takes a port between its allocation and its
-/// use.
+/// The ports to allocate. They are below the ephemeral range, so that no outgoing connection takes a port between its
+/// allocation and its use.
 const PORT_RANGE: Range<u16> = 10_000..20_000;
 const PORTS_PER_BLOCK: u16 = 50;
 
-/// The blocks of ports that this process has reserved. Listening on a block's first port keeps other test processes out of it.
+/// The blocks of ports that this process has reserved. Listening on a block's first port keeps other test processes out
+/// of it.
 struct PortReservations {
     block_guards: Vec<TcpListener>,
     unused_ports: Range<u16>,

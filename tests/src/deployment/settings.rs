@@ -20,7 +20,8 @@ pub struct Options {
     pub node_overrides: std::collections::BTreeMap<String, String>,
     /// Whether the test already runs another cluster, so that this one needs no concurrency permit of its own.
     pub shares_cluster_permit: bool,
-    /// A `.tar.gz` that is unpacked into the data directory of the single process, or of the first router, before it starts.
+    /// A `.tar.gz` that is unpacked into the data directory of the single process, or of the first router, before it
+    /// starts.
     pub data_archive: Option<PathBuf>,
 }
 

@@ -1,5 +1,5 @@
-//! The clients of the ledger test. Pairs of accounts are contacts and write to each other. Other accounts stay offline and receive
-//! messages too. Every client records its events.
+//! The clients of the ledger test. Pairs of accounts are contacts and write to each other. Other accounts stay offline
+//! and receive messages too. Every client records its events.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
@@ -132,8 +132,8 @@ impl EventRecorder {
     }
 }
 
-/// Configures a client that knows every server address and prefers the one chosen by `number`. Its timeouts are short, so that it notices
-/// faults quickly.
+/// Configures a client that knows every server address and prefers the one chosen by `number`. Its timeouts are short,
+/// so that it notices faults quickly.
 pub(super) fn failover_config(access: &Endpoints, address: &str, number: usize) -> Config {
     let mut config = config_preferring_manager(access, address, number);
     config.keepalive = Keepalive::Ping(Duration::from_secs(2));
@@ -161,8 +161,8 @@ fn account_number(jid: &Jid) -> Option<u32> {
 }
 
 impl WorkloadClients {
-    /// Creates the accounts and logs in the online ones. The accounts of each pair see each other's presence. `access` lists the server
-    /// addresses. Every client knows all of them, and the clients prefer different ones.
+    /// Creates the accounts and logs in the online ones. The accounts of each pair see each other's presence. `access`
+    /// lists the server addresses. Every client knows all of them, and the clients prefer different ones.
     ///
     /// # Panics
     /// The server refuses a step.
@@ -236,9 +236,11 @@ impl WorkloadClients {
         }
     }
 
-    /// Logs in a new account with a client that reads nothing. Most messages then go to that account, which later counts as an offline one.
+    /// Logs in a new account with a client that reads nothing. Most messages then go to that account, which later
+    /// counts as an offline one.
     ///
-    /// An account with many offline messages would not do: new messages are stored behind them, so its outbox never overflows.
+    /// An account with many offline messages would not do: new messages are stored behind them, so its outbox never
+    /// overflows.
     ///
     /// # Panics
     /// The login fails.
@@ -283,7 +285,8 @@ impl WorkloadClients {
         samples.into_iter().map(|(_, time)| time).collect()
     }
 
-    /// The highest latency of each pair of contacts, in ascending order. The samples remain available to [`WorkloadClients::take_latencies`].
+    /// The highest latency of each pair of contacts, in ascending order. The samples remain available to
+    /// [`WorkloadClients::take_latencies`].
     pub fn max_latency_per_pair(&self) -> Vec<Duration> {
         let mut slowest = HashMap::<u32, Duration>::new();
         for (test_message, time) in self.latencies.samples.lock().expect("the mutex is not poisoned").iter() {
@@ -338,8 +341,8 @@ impl WorkloadClients {
             (self.acked_count() >= self.submitted_count()).then_some(())
         })
         .await;
-        // Each client sends a final message to itself. Once that message arrives, the client has no messages of its own in flight. Other
-        // senders' messages were already handled before the server acknowledged them.
+        // Each client sends a final message to itself. Once that message arrives, the client has no messages of its own
+        // in flight. Other senders' messages were already handled before the server acknowledged them.
         for member in &self.online_accounts {
             let before = member.recorder.received_count.load(Ordering::Relaxed);
             let own_jid = account_jid(member.account_number);
@@ -416,8 +419,8 @@ impl WorkloadClients {
         }
     }
 
-    /// Logs in an offline account and records its events until all acknowledged messages and a message to itself have arrived. The checker
-    /// reports any that are missing.
+    /// Logs in an offline account and records its events until all acknowledged messages and a message to itself have
+    /// arrived. The checker reports any that are missing.
     async fn receive_offline_messages(&self, number: u32, mut expected: HashSet<TestMessage>) -> Vec<history::Event> {
         let (client, mut events) = with_timeout("an offline account to log in", Client::connect(self.config(number)))
             .await
@@ -479,8 +482,8 @@ struct RecipientSelector {
 }
 
 impl RecipientSelector {
-    /// The recipient's account and address for `message_number`, counted from 1. Half of the online accounts write to their contact's bare
-    /// JID, and half to its full JID.
+    /// The recipient's account and address for `message_number`, counted from 1. Half of the online accounts write to
+    /// their contact's bare JID, and half to its full JID.
     fn recipient(&self, message_number: usize) -> (u32, Jid) {
         let stalled_account = self.stalled_account.load(Ordering::Relaxed);
         if stalled_account != NO_ACCOUNT && !message_number.is_multiple_of(OTHER_RECIPIENT_EVERY_NTH_MESSAGE) {
@@ -609,7 +612,8 @@ async fn record_events(
                 let test_messages =
                     resent.iter().filter_map(|stanza| stanza.id.as_deref().and_then(TestMessage::from_id));
                 test_messages.for_each(|test_message| record.add(history::Event::Resent(test_message)));
-                // Ignore errors: if the new session is already lost too, the next `NewSession` event sends the presence again.
+                // Ignore errors: if the new session is already lost too, the next `NewSession` event sends the presence
+                // again.
                 let _ = client.set_available().await;
             }
             Event::Ended { reason, unacknowledged } => {

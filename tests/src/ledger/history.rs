@@ -9,10 +9,11 @@ use super::test_message::TestMessage;
 pub struct History(pub BTreeMap<u32, AccountHistory>);
 
 impl History {
-    /// Builds the history for checking which messages one occupant received in `room`. The room is modelled as the recipient account.
+    /// Builds the history for checking which messages one occupant received in `room`. The room is modelled as the
+    /// recipient account.
     ///
-    /// `sender_events` holds the events of all occupants. Only `Sent`, `Acked` and `Bounced` events for messages to `room` are used.
-    /// `occupant_events` holds the events that the checked occupant recorded in the room.
+    /// `sender_events` holds the events of all occupants. Only `Sent`, `Acked` and `Bounced` events for messages to
+    /// `room` are used. `occupant_events` holds the events that the checked occupant recorded in the room.
     pub fn for_room(
         room: u32,
         sender_events: impl IntoIterator<Item = Event>,

@@ -1,4 +1,5 @@
-//! The ledger test: many accounts exchange messages while faults are injected, and the recorded history is checked afterwards.
+//! The ledger test: many accounts exchange messages while faults are injected, and the recorded history is checked
+//! afterwards.
 //!
 //! | module | subject |
 //! |---|---|
@@ -13,8 +14,9 @@
 //! | [`nemesis`] | the faults, each with a check that it took effect |
 //! | [`partition`] | the faults of the network between the nodes |
 //!
-//! A run has one of three results: the history is correct; it breaks a rule ([`check::Violation`]); or the run is *invalid*, because there
-//! was too little traffic or a fault did not take effect. An invalid run panics with "the run is invalid".
+//! A run has one of three results: the history is correct; it breaks a rule ([`check::Violation`]); or the run is
+//! *invalid*, because there was too little traffic or a fault did not take effect. An invalid run panics with "the run
+//! is invalid".
 
 pub mod balancer;
 pub mod check;
@@ -38,7 +40,8 @@ pub fn number_from_env(name: &str, default: u64) -> u64 {
     }
 }
 
-/// Polls `probe` for evidence of something that must happen for the test run to be valid, such as a fault taking effect.
+/// Polls `probe` for evidence of something that must happen for the test run to be valid, such as a fault taking
+/// effect.
 ///
 /// # Panics
 /// The evidence does not appear, so the run is invalid.

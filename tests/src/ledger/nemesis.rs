@@ -16,30 +16,35 @@ use crate::{http, postgres};
 /// A fault. Ids such as F6 refer to the faults in `docs/developers/threats.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// The connection manager with the most clients is killed (fault F1), and restarts once all its clients have moved to another.
+    /// The connection manager with the most clients is killed (fault F1), and restarts once all its clients have moved
+    /// to another.
     KillManager,
     /// The router that leads the most shards is killed (fault F2).
     KillLeader,
-    /// The connection manager with the most clients and the router that leads the most shards are killed at once (fault F3).
+    /// The connection manager with the most clients and the router that leads the most shards are killed at once (fault
+    /// F3).
     KillManagerAndLeader,
     /// All routers but the one that leads the most shards are killed, and restart once clients have noticed (fault F4).
     KillMajority,
     /// The database crashes (fault F11).
     CrashDatabase,
-    /// The database crashes, and before it is back the router that leads the most shards is killed (faults F11 and F2). That router's
-    /// unstored data is lost.
+    /// The database crashes, and before it is back the router that leads the most shards is killed (faults F11 and F2).
+    /// That router's unstored data is lost.
     KillLeaderWithoutDatabase,
     /// The router that leads the most shards is paused, then continued (fault F9).
     PauseLeader,
-    /// The connection manager with the most clients is paused (fault F9), and continued once all its clients have moved to another.
+    /// The connection manager with the most clients is paused (fault F9), and continued once all its clients have moved
+    /// to another.
     PauseManager,
     /// The connections of the clients of one connection manager are cut.
     CutClients,
-    /// All connections to the router that leads the most shards are cut: those of connection managers and of other routers.
+    /// All connections to the router that leads the most shards are cut: those of connection managers and of other
+    /// routers.
     CutLinks,
     /// The database delays every write by some seconds (fault F13).
     SlowDatabase,
-    /// The database process through which a router writes is paused (fault F13), and continued once a backlog has built up.
+    /// The database process through which a router writes is paused (fault F13), and continued once a backlog has built
+    /// up.
     StopWriter,
     /// All connection managers are killed, and all clients come back at once (fault F21).
     KillManagers,
@@ -203,8 +208,8 @@ impl Testbed {
             Fault::KillLeaderWithoutDatabase => self.kill_leader_without_database().await,
         }
         self.cluster.wait_until_ready().await;
-        // After most faults, shard leadership is rebalanced among the routers. Wait for that to end: another fault meanwhile would be a
-        // double fault, which loses state that only an old leader had.
+        // After most faults, shard leadership is rebalanced among the routers. Wait for that to end: another fault
+        // meanwhile would be a double fault, which loses state that only an old leader had.
         self.cluster.wait_for_stable_placement().await;
     }
 
@@ -229,15 +234,15 @@ impl Testbed {
         .await;
         self.wait_for_leader_failover(router).await;
         self.clients.wait_for_progress(0).await;
-        // Allow the failed resumptions so far. A session's count of handled stanzas (XEP-0198) is lost only if both its connection manager
-        // and its shard's leader die, as they did here.
+        // Allow the failed resumptions so far. A session's count of handled stanzas (XEP-0198) is lost only if both its
+        // connection manager and its shard's leader die, as they did here.
         self.allowed_new_sessions = self.clients.new_sessions();
         self.cluster.managers[manager].restart();
         self.cluster.routers[router].restart();
     }
 
-    /// Managers disconnect only the killed routers' clients. The survivor's clients stay until they give up themselves, which depends on how
-    /// fast they send, so the run is valid without them.
+    /// Managers disconnect only the killed routers' clients. The survivor's clients stay until they give up themselves,
+    /// which depends on how fast they send, so the run is valid without them.
     async fn kill_majority(&mut self) {
         const REMAINING_CLIENTS_TIMEOUT: Duration = Duration::from_secs(30);
         let survivor = self.busiest_router().await;

@@ -1,5 +1,5 @@
-//! Injects network faults between the nodes one at a time, and verifies that each took effect. Clients can always reach every connection
-//! manager, even one that is cut off from all other nodes.
+//! Injects network faults between the nodes one at a time, and verifies that each took effect. Clients can always reach
+//! every connection manager, even one that is cut off from all other nodes.
 
 use futures_util::future::join_all;
 use tokio::time::Instant;
@@ -14,15 +14,16 @@ use crate::{http, poll_until};
 /// A network fault. Ids such as F6 refer to the faults in `docs/developers/threats.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Partition {
-    /// The connection manager with the most clients and the router that leads the most shards are cut off from all others and from
-    /// the database (fault F6).
+    /// The connection manager with the most clients and the router that leads the most shards are cut off from all
+    /// others and from the database (fault F6).
     Minority,
     /// The router that leads the most shards and the other routers don't reach each other (fault F6).
     Router,
-    /// The connection manager with the most clients and the router that leads the most shards don't reach each other, and everybody else
-    /// reaches both (fault F6).
+    /// The connection manager with the most clients and the router that leads the most shards don't reach each other,
+    /// and everybody else reaches both (fault F6).
     Link,
-    /// Packets from the router that leads the most shards to the other routers are lost, while it still receives theirs (fault F7).
+    /// Packets from the router that leads the most shards to the other routers are lost, while it still receives theirs
+    /// (fault F7).
     OneWay,
     /// Two routers can't reach each other, and the third can reach both (fault F7).
     Bridge,
@@ -90,8 +91,8 @@ impl Testbed {
             }
             Partition::Link => {
                 let manager = require_host(&self.cluster.managers[self.busiest_manager()].process_options.host);
-                // The connection manager and the router both stay healthy. The clients that the manager can't serve move to another
-                // manager.
+                // The connection manager and the router both stay healthy. The clients that the manager can't serve
+                // move to another manager.
                 self.expect_disconnection(async |_| network.cut_link(&manager, &router_host)).await;
                 self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
             }
@@ -151,8 +152,8 @@ impl Testbed {
         self.expect_disconnection(async |testbed| testbed.relays[manager].redirect_to(to)).await;
         self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
         self.relays[manager].redirect_to(from);
-        // Some sessions cannot be resumed: only the isolated connection manager and router know their counts of handled stanzas (XEP-0198).
-        // The same happens when both are killed.
+        // Some sessions cannot be resumed: only the isolated connection manager and router know their counts of handled
+        // stanzas (XEP-0198). The same happens when both are killed.
         self.clients.wait_for_progress(0).await;
         self.allowed_new_sessions = self.clients.new_sessions();
     }
@@ -162,8 +163,8 @@ impl Testbed {
         for (number, one) in ring.iter().enumerate() {
             network.cut_link(one, &ring[(number + 2) % ring.len()]);
         }
-        // Wait twice, because messages already in flight can satisfy the first wait, whichever routers lead the shards. A message that
-        // can't reach its recipient's router bounces after a while, and is acknowledged too.
+        // Wait twice, because messages already in flight can satisfy the first wait, whichever routers lead the shards.
+        // A message that can't reach its recipient's router bounces after a while, and is acknowledged too.
         for _ in 0..2 {
             self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
         }
@@ -189,7 +190,8 @@ impl Testbed {
         self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
     }
 
-    /// Waits until every connection manager reports that its limits are shared through Redis, or not shared, as `are_shared` says.
+    /// Waits until every connection manager reports that its limits are shared through Redis, or not shared, as
+    /// `are_shared` says.
     async fn wait_for_shared_limits_state(&self, are_shared: bool) {
         for manager in &self.cluster.managers {
             poll_until(&format!("{} to know whether it shares its limits: {are_shared}", manager.name), async || {

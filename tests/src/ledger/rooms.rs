@@ -1,5 +1,5 @@
-//! The room occupants of the ledger test. They send messages while processes are killed, and each room's history is then checked for each
-//! occupant.
+//! The room occupants of the ledger test. They send messages while processes are killed, and each room's history is
+//! then checked for each occupant.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -56,8 +56,8 @@ struct EventRecorder {
     events: Mutex<Vec<history::Event>>,
     /// The joins and leaves that the occupant saw after all had joined. There must be none, because no occupant leaves.
     membership_changes: Mutex<Vec<String>>,
-    /// Whether all occupants have joined and none should join or leave. Before that, every occupant sees every join, which is too much to
-    /// record.
+    /// Whether all occupants have joined and none should join or leave. Before that, every occupant sees every join,
+    /// which is too much to record.
     all_joined: AtomicBool,
     acked_count: AtomicUsize,
     submitted_count: AtomicUsize,
@@ -102,7 +102,8 @@ impl RoomWorkload {
             stop: CancellationToken::new(),
             send_tasks: JoinSet::new(),
         };
-        // Once this probe message has reached every occupant, each has seen every join. Any later join or leave is unexpected.
+        // Once this probe message has reached every occupant, each has seen every join. Any later join or leave is
+        // unexpected.
         all.probe_all_rooms().await;
         for occupant in all.occupants_by_room.iter().flatten() {
             occupant.recorder.membership_changes.lock().expect("the mutex is not poisoned").clear();
@@ -119,8 +120,8 @@ impl RoomWorkload {
             .for_each(|it| it.recorder.all_joined.store(all_joined, Ordering::Relaxed));
     }
 
-    /// Makes every occupant send one message per `message_interval`, until [`RoomWorkload::stop_and_check`]. Start times are spread over the
-    /// interval in whole seconds, so that thousands of occupants do not send in one burst.
+    /// Makes every occupant send one message per `message_interval`, until [`RoomWorkload::stop_and_check`]. Start
+    /// times are spread over the interval in whole seconds, so that thousands of occupants do not send in one burst.
     pub fn start_sending(&mut self, message_interval: Duration) {
         let started_at = Instant::now();
         let rooms = self.occupants_by_room.len();
@@ -148,8 +149,8 @@ impl RoomWorkload {
         }
     }
 
-    /// Sends a probe message in each room and waits until all occupants have it. Earlier messages have then arrived or never will. Returns
-    /// the time taken in the slowest room.
+    /// Sends a probe message in each room and waits until all occupants have it. Earlier messages have then arrived or
+    /// never will. Returns the time taken in the slowest room.
     ///
     /// # Panics
     /// An occupant does not receive the probe.
@@ -184,8 +185,8 @@ impl RoomWorkload {
         self.occupants_by_room.iter().flatten().map(|it| counter(&it.recorder).load(Ordering::Relaxed)).sum()
     }
 
-    /// Stops sending and checks each room's history for each occupant. Also checks that all occupants received the same messages in
-    /// the same order.
+    /// Stops sending and checks each room's history for each occupant. Also checks that all occupants received the same
+    /// messages in the same order.
     ///
     /// # Panics
     /// A message is never acknowledged, or an archive can't be read.
@@ -292,8 +293,8 @@ async fn log_in_and_join(
     let account = format!("occupant-{number}@{DOMAIN}");
     let management = Some(StreamManagementConfig { resend: true, ..StreamManagementConfig::default() });
     let config = failover_config(access, &format!("{account}/ledger"), number as usize);
-    // Use a long login timeout, since no server hangs in this test. When thousands of clients reconnect at once, each must wait until the
-    // server admits its login, instead of timing out and starting again.
+    // Use a long login timeout, since no server hangs in this test. When thousands of clients reconnect at once, each
+    // must wait until the server admits its login, instead of timing out and starting again.
     let timeouts = Timeouts { negotiate: WAIT_TIMEOUT, ..config.timeouts };
     let config = Config { management, timeouts, known: login_cache.clone(), ..config };
     let (client, events) =

@@ -1,4 +1,5 @@
-//! The messages that the ledger test sends. Each body is derived from the message's identity, so any alteration is detected.
+//! The messages that the ledger test sends. Each body is derived from the message's identity, so any alteration is
+//! detected.
 
 /// A test message, identified by its sender, recipient and sequence number. Accounts are identified by number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -31,8 +31,8 @@ pub struct LoginStats {
 }
 
 impl LoginProbes {
-    /// Starts `count` clients that log in repeatedly, with `pause` between logins. `access` lists the addresses to connect to. A client
-    /// that is turned away tries the next address.
+    /// Starts `count` clients that log in repeatedly, with `pause` between logins. `access` lists the addresses to
+    /// connect to. A client that is turned away tries the next address.
     pub async fn start(count: usize, pause: Duration, admin_access: &Endpoints, access: &Endpoints) -> Self {
         let stop = CancellationToken::new();
         let mut tasks = JoinSet::new();
@@ -74,7 +74,8 @@ impl LoginProbes {
 }
 
 impl LoginStats {
-    /// Logs in, requests the roster and logs out. Tries the next address whenever a draining manager refuses the client.
+    /// Logs in, requests the roster and logs out. Tries the next address whenever a draining manager refuses the
+    /// client.
     async fn record_login(&mut self, configs: &[Config], first: usize) {
         let started_at = Instant::now();
         for attempt in 0..configs.len() {

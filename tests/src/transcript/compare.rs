@@ -115,7 +115,8 @@ impl ElementMatcher<'_> {
             && expected.children().zip(actual).all(|(wanted, child)| self.match_element(wanted, child, bindings, false))
     }
 
-    /// Whether `child` is the stanza id from the recipient's archive (XEP-0359). Only transcripts that test this id spell it out.
+    /// Whether `child` is the stanza id from the recipient's archive (XEP-0359). Only transcripts that test this id
+    /// spell it out.
     fn is_own_stanza_id(self, child: &Element) -> bool {
         child.is(ns::STANZA_ID, "stanza-id") && child.attribute("by").is_some_and(|by| self.is_own_jid(by))
     }

@@ -1,5 +1,5 @@
-//! Transcript tests, which script the XML that each client sends and receives. The files in `tests/transcripts` run against every kind of
-//! deployment.
+//! Transcript tests, which script the XML that each client sends and receives. The files in `tests/transcripts` run
+//! against every kind of deployment.
 //!
 //! ```text
 //! # RFC 6121 §8.5.3.1: a message to a full JID goes to that resource alone
@@ -15,9 +15,9 @@
 //! Romeo receives nothing.
 //! ```
 //!
-//! The first line states the tested behaviour and the section that specifies it. The actors follow, each with a newly created account. In
-//! a cluster, they are assigned to the connection managers round-robin. `vesta.example` stands for the transcript's own virtual host. Each
-//! step is one line:
+//! The first line states the tested behaviour and the section that specifies it. The actors follow, each with a newly
+//! created account. In a cluster, they are assigned to the connection managers round-robin. `vesta.example` stands for
+//! the transcript's own virtual host. Each step is one line:
 //!
 //! | line | meaning |
 //! |---|---|
@@ -40,10 +40,11 @@
 //! | `Romeo leaves.` | ends the stream and waits for the server's end tag |
 //! | `Romeo vanishes.` | drops the connection |
 //!
-//! Elements are equal if their names, namespaces, attributes, children and text are equal. Attribute order and white space between
-//! elements are ignored. An expected element may omit `to` if it is the actor's own address, `xml:lang`, and the id from the actor's own
-//! archive (XEP-0359). In values, `{name}` matches any text and then stands for that text, in sent XML as well. `{_}` matches anything. In
-//! sent XML, `{plain:USER:PASSWORD}` is the initial response of SASL PLAIN, and `{a*10000}` is `a` repeated ten thousand times.
+//! Elements are equal if their names, namespaces, attributes, children and text are equal. Attribute order and white
+//! space between elements are ignored. An expected element may omit `to` if it is the actor's own address, `xml:lang`,
+//! and the id from the actor's own archive (XEP-0359). In values, `{name}` matches any text and then stands for that
+//! text, in sent XML as well. `{_}` matches anything. In sent XML, `{plain:USER:PASSWORD}` is the initial response of
+//! SASL PLAIN, and `{a*10000}` is `a` repeated ten thousand times.
 
 mod compare;
 mod parse;

@@ -139,8 +139,9 @@ impl Runner {
 
     /// Reads everything that has been sent to an actor so far, and passes each such item to `on_unexpected`.
     ///
-    /// Every online client sends a marker message to the client `actor`, and every account, including that client's own, is sent a request.
-    /// Order between two addresses is guaranteed (RFC 6120 §10.1), so all earlier stanzas have arrived once the markers and responses have.
+    /// Every online client sends a marker message to the client `actor`, and every account, including that client's
+    /// own, is sent a request. Order between two addresses is guaranteed (RFC 6120 §10.1), so all earlier stanzas have
+    /// arrived once the markers and responses have.
     async fn drain_pending(&mut self, actor: usize, on_unexpected: impl Fn(&str, &Incoming)) {
         self.marker_count += 1;
         let address = self.clients[actor].address().to_owned();

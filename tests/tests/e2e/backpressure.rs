@@ -6,12 +6,12 @@ use vesta_client::xmpp::ns;
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer};
 use vesta_tests::player::TestClient;
 
-/// How long the client takes to answer an ack request. Without backpressure, the server's queue of stanzas for the client would fill up
-/// meanwhile.
+/// How long the client takes to answer an ack request. Without backpressure, the server's queue of stanzas for the
+/// client would fill up meanwhile.
 const ACK_DELAY: Duration = Duration::from_millis(50);
 
-/// Sends `count` copies of a stanza at once and reads as many answers, in order. If `enable` is set, stream management is turned on with
-/// these attributes on `<enable/>`.
+/// Sends `count` copies of a stanza at once and reads as many answers, in order. If `enable` is set, stream management
+/// is turned on with these attributes on `<enable/>`.
 async fn check_pipelined_requests(access: &Endpoints, enable: Option<&str>, count: usize, stanza: &str) {
     let mut player = TestClient::new_logged_in("romeo", access.client_config(&format!("romeo@{DOMAIN}/bot"), 0)).await;
     if let Some(attributes) = enable {

@@ -1,4 +1,5 @@
-//! The ledger on Citus with two workers. `VESTA_TEST_CITUS` names the coordinator. The tests share a database, so they run one at a time.
+//! The ledger on Citus with two workers. `VESTA_TEST_CITUS` names the coordinator. The tests share a database, so they
+//! run one at a time.
 
 use std::time::Duration;
 
@@ -48,7 +49,8 @@ async fn start_testbed_on(url: &str) -> Testbed {
     let cluster = Cluster::start_on_database(&Options::with_overrides(SETTINGS), url).await;
     // Only the faults that crash the database use this server, and a URL does not allow those.
     let (unused, _) = postgres::Server::start().await;
-    // Send more slowly: three database servers may share the CPU with the cluster, and each fault's backlog must clear before the next.
+    // Send more slowly: three database servers may share the CPU with the cluster, and each fault's backlog must clear
+    // before the next.
     start_testbed(cluster, unused, url.to_owned(), 3 * SEND_INTERVAL).await
 }
 

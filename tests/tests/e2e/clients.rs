@@ -1,4 +1,5 @@
-//! Tests logins of clients built on other libraries: go-sendxmpp (go-xmpp), libstrophe, and slixmpp with passwords that SASLprep changes.
+//! Tests logins of clients built on other libraries: go-sendxmpp (go-xmpp), libstrophe, and slixmpp with passwords that
+//! SASLprep changes.
 
 use tokio::process::Command;
 use vesta_client::xmpp::ns;
@@ -18,8 +19,8 @@ async fn run_to_success(command: &mut Command) {
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// Checks that an external client can send Juliet a message over STARTTLS and direct TLS, with each password. `client` builds the command
-/// from: whether TLS is direct, the port, the sender, the password and the body.
+/// Checks that an external client can send Juliet a message over STARTTLS and direct TLS, with each password. `client`
+/// builds the command from: whether TLS is direct, the port, the sender, the password and the body.
 async fn assert_client_can_send(access: &Endpoints, client: impl Fn(bool, u16, &str, &str, &str) -> Command) {
     access.add_user(&format!("juliet@{DOMAIN}")).await;
     let mut juliet =

@@ -1,4 +1,5 @@
-//! Tests that subscriptions in progress complete, and that both sides are notified, when a router stops or dies (guarantee P5).
+//! Tests that subscriptions in progress complete, and that both sides are notified, when a router stops or dies
+//! (guarantee P5).
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -38,7 +39,8 @@ async fn subscriptions_complete_while_routers_are_stopped_and_killed() {
     subscribe_all(&mut users, USER_COUNT / 2..USER_COUNT, cluster.routers[1].process.kill()).await;
 }
 
-/// Each user subscribes to the users at `distances` ahead in the ring. The fault is injected when the first request is approved.
+/// Each user subscribes to the users at `distances` ahead in the ring. The fault is injected when the first request is
+/// approved.
 async fn subscribe_all(users: &mut [TestClient], distances: Range<usize>, fault: impl Future<Output = ()>) {
     let approved = Notify::new();
     let all = users
@@ -51,8 +53,8 @@ async fn subscribe_all(users: &mut [TestClient], distances: Range<usize>, fault:
     });
 }
 
-/// Sends each subscription request once, approves all incoming requests, and reads until roster pushes and presence have confirmed them
-/// all.
+/// Sends each subscription request once, approves all incoming requests, and reads until roster pushes and presence
+/// have confirmed them all.
 async fn subscribe_and_confirm(player: &mut TestClient, index: usize, distances: Range<usize>, approved: &Notify) {
     let mut pending = BTreeSet::new();
     for distance in distances {

@@ -1,5 +1,5 @@
-//! Tests slow disks, and disk failures under a router's Raft log: untrustworthy data is never used, and the other routers keep working.
-//! `src/router/src/raft/tests/damage.rs` tests the log's own corruption detection.
+//! Tests slow disks, and disk failures under a router's Raft log: untrustworthy data is never used, and the other
+//! routers keep working. `src/router/src/raft/tests/damage.rs` tests the log's own corruption detection.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -57,7 +57,8 @@ impl FsyncFaultInjector {
         files.map(|(variable, name)| (variable.to_owned(), value(name))).into()
     }
 
-    /// Sets the behaviour of further syncs: `fail`, an extra delay in milliseconds, or an empty string for normal operation.
+    /// Sets the behaviour of further syncs: `fail`, an extra delay in milliseconds, or an empty string for normal
+    /// operation.
     fn set_mode(&self, mode: &str) {
         fs::write(self.file_path("syncs"), mode).expect("a writable directory");
     }
@@ -71,8 +72,8 @@ impl FsyncFaultInjector {
     }
 }
 
-/// Fault F13 and guarantee P7: only operations that must be stored wait for the database's disk. A router with a slow disk delays no
-/// client.
+/// Fault F13 and guarantee P7: only operations that must be stored wait for the database's disk. A router with a slow
+/// disk delays no client.
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn f13_slow_disks_delay_only_operations_that_write_to_them() {
@@ -136,8 +137,8 @@ async fn move_to_small_disk(cluster: &mut Cluster) -> PathBuf {
     log
 }
 
-/// Logs in repeatedly until the router exits on a failed write. Each login writes an entry to a shard's Raft log. Returns the router's
-/// diagnostic output.
+/// Logs in repeatedly until the router exits on a failed write. Each login writes an entry to a shard's Raft log.
+/// Returns the router's diagnostic output.
 pub async fn log_in_until_router_exits(cluster: &mut Cluster) -> String {
     let mut logins = 0;
     while cluster.routers[FAULTY_ROUTER].process.is_running() {

@@ -1,5 +1,5 @@
-//! Injects faults into a cluster of real processes, and tests that the other nodes notice and keep working. The tests assert on events,
-//! not on durations, which are only printed.
+//! Injects faults into a cluster of real processes, and tests that the other nodes notice and keep working. The tests
+//! assert on events, not on durations, which are only printed.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -102,7 +102,8 @@ fn f6_partitioned_minority_stops_serving_and_the_majority_continues() {
     sandbox::run(partition_minority(1));
 }
 
-/// Partitions a router and a connection manager from all other nodes, `times` times, and reports how soon they stop answering clients.
+/// Partitions a router and a connection manager from all other nodes, `times` times, and reports how soon they stop
+/// answering clients.
 pub async fn partition_minority(times: usize) {
     /// Enough clients that each router leads the shard of at least one.
     const PINGING_CLIENTS: usize = 12;
@@ -243,8 +244,9 @@ async fn f11_requests_wait_out_a_short_database_outage() {
     assert_eq!(read.attribute("type"), Some("result"), "{read:?}");
 }
 
-/// Guarantee P7: an endless flood delays a message to another account only by what its senders have unacked. Links and write queues are
-/// first in, first out, so about that many flood messages are handled meanwhile. The test allows twice as many.
+/// Guarantee P7: an endless flood delays a message to another account only by what its senders have unacked. Links and
+/// write queues are first in, first out, so about that many flood messages are handled meanwhile. The test allows twice
+/// as many.
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn message_flood_to_one_account_does_not_block_other_accounts() {

@@ -36,8 +36,9 @@ pub async fn online_client(cluster: &Cluster, name: &str, resource: &str, manage
     TestClient::new_online(name, config).await
 }
 
-/// Sends messages from `from` to `to` until one arrives, because a message may be bounced during a leader change. A message that is
-/// neither delivered nor bounced is resent after a timeout, as a user would do, and the test's output reports how many were.
+/// Sends messages from `from` to `to` until one arrives, because a message may be bounced during a leader change. A
+/// message that is neither delivered nor bounced is resent after a timeout, as a user would do, and the test's output
+/// reports how many were.
 pub async fn send_until_delivered(from: &mut TestClient, to: &mut TestClient) {
     let recipient = to.address().to_owned();
     let delivery = with_timeout("a message to arrive", async {

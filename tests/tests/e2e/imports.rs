@@ -1,4 +1,5 @@
-//! Checks that a crate's folders form layers: files of one folder may import each other, but no import cycle crosses a folder's boundary.
+//! Checks that a crate's folders form layers: files of one folder may import each other, but no import cycle crosses a
+//! folder's boundary.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

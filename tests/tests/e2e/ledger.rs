@@ -1,7 +1,8 @@
-//! The ledger tests, which check that no acked message is lost, duplicated or reordered, whichever process dies meanwhile.
+//! The ledger tests, which check that no acked message is lost, duplicated or reordered, whichever process dies
+//! meanwhile.
 //!
-//! `VESTA_LEDGER_SEED` selects another order of faults, `VESTA_LEDGER_ROUNDS` adds rounds of faults, and `VESTA_LEDGER_FAULT` selects a
-//! single fault.
+//! `VESTA_LEDGER_SEED` selects another order of faults, `VESTA_LEDGER_ROUNDS` adds rounds of faults, and
+//! `VESTA_LEDGER_FAULT` selects a single fault.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -121,7 +122,8 @@ pub async fn start_testbed(
     Testbed { cluster, database, database_url, redis: None, relays, clients: workload, allowed_new_sessions: 0 }
 }
 
-/// Runs client traffic while injecting the faults one at a time, then checks the clients' history against the delivery guarantees.
+/// Runs client traffic while injecting the faults one at a time, then checks the clients' history against the delivery
+/// guarantees.
 pub async fn run_with_faults<F: Copy + Debug>(
     testbed: Testbed,
     faults: &[F],
@@ -167,8 +169,8 @@ async fn record_history<F: Copy + Debug>(
 async fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
     let faults = plan_faults(&Fault::ALL);
     let (database, url) = postgres::Server::start().await;
-    // Raise the offline message quota, so that all messages sent to a client that reads nothing become offline messages when its
-    // session ends. Those over the quota would only be in its archive.
+    // Raise the offline message quota, so that all messages sent to a client that reads nothing become offline messages
+    // when its session ends. Those over the quota would only be in its archive.
     let large_quota = Options::with_overrides("modules.offline.messages_max = 100_000");
     let cluster = Cluster::start_on_database(&large_quota, &url).await;
     let stats =
@@ -194,8 +196,8 @@ async fn short_run_loses_no_message_when_nodes_are_killed() {
     assert!(stats.resumptions > 0, "the run is invalid: no session was resumed: {stats:?}");
 }
 
-/// Tests durability (guarantee P1) with the archive disabled: messages for online users are not stored, so two nodes hold each message in
-/// memory.
+/// Tests durability (guarantee P1) with the archive disabled: messages for online users are not stored, so two nodes
+/// hold each message in memory.
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL, root: tests/run --full faults"]
 async fn nothing_acknowledged_is_lost_without_archives() {
@@ -224,16 +226,16 @@ fn short_run_loses_no_message_during_a_partition() {
     sandbox::run(run_with_partitions(3, &[Partition::Minority]));
 }
 
-/// Five routers in a ring reach only their neighbours (fault F7). Of any three that hold a shard, two can reach each other, so all clients
-/// are served.
+/// Five routers in a ring reach only their neighbours (fault F7). Of any three that hold a shard, two can reach each
+/// other, so all clients are served.
 #[test]
 #[ignore = "slow; needs PostgreSQL, root, Redis: tests/run --full faults"]
 fn nothing_acknowledged_is_lost_when_routers_reach_only_their_neighbours() {
     sandbox::run(run_with_partitions(5, &[Partition::Ring]));
 }
 
-/// Runs client traffic while partitioning the network of a cluster with `routers` routers, then checks the clients' history against the
-/// delivery guarantees.
+/// Runs client traffic while partitioning the network of a cluster with `routers` routers, then checks the clients'
+/// history against the delivery guarantees.
 async fn run_with_partitions(routers: usize, partitions: &[Partition]) {
     let mut network = Network::build();
     let (database, url) = postgres::Server::start_on(network.add_host("database")).await;
@@ -256,7 +258,8 @@ async fn nothing_acknowledged_is_lost_when_the_database_fails_over() {
     async { assert_no_violations(&record_database_failover(true).await) }.await;
 }
 
-/// Prints how much is lost in a database failover (fault F12) to an asynchronous standby, for which Vesta gives no guarantee (rule D4).
+/// Prints how much is lost in a database failover (fault F12) to an asynchronous standby, for which Vesta gives no
+/// guarantee (rule D4).
 #[tokio::test]
 #[ignore = "asserts nothing; needs PostgreSQL: by hand"]
 async fn failover_to_an_asynchronous_standby_reports_data_loss() {
@@ -264,8 +267,8 @@ async fn failover_to_an_asynchronous_standby_reports_data_loss() {
     println!("{violations} violations resulted from the loss of the primary");
 }
 
-/// Fault F12: the database address points to the standby before it is promoted, and the old primary later returns unaware of the failover.
-/// `is_synchronous` says whether commits wait for the standby.
+/// Fault F12: the database address points to the standby before it is promoted, and the old primary later returns
+/// unaware of the failover. `is_synchronous` says whether commits wait for the standby.
 async fn record_database_failover(is_synchronous: bool) -> History {
     let (primary, standby, url) = postgres::Server::start_with_standby().await;
     if !is_synchronous {

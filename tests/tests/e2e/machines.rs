@@ -1,5 +1,6 @@
-//! Tests a cluster under machine faults while clients send messages: clock jumps, CPU starvation and power loss. The clients' history is
-//! then checked against the delivery guarantees. Also tests overload: a burst of logins, and memory exhaustion.
+//! Tests a cluster under machine faults while clients send messages: clock jumps, CPU starvation and power loss. The
+//! clients' history is then checked against the delivery guarantees. Also tests overload: a burst of logins, and memory
+//! exhaustion.
 
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
@@ -38,8 +39,8 @@ async fn restart_with_fake_clock(node: &mut Node, library: &Path) -> PathBuf {
     clock
 }
 
-/// Fault F10. Every clock jumps by an hour, some forward and some back. Finally, some run 10% fast and some 10% slow. No client loses its
-/// connection, no leader changes, and archives keep growing.
+/// Fault F10. Every clock jumps by an hour, some forward and some back. Finally, some run 10% fast and some 10% slow.
+/// No client loses its connection, no leader changes, and archives keep growing.
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 async fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
@@ -53,7 +54,8 @@ async fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
     }
     cluster.wait_until_ready().await;
     cluster.wait_for_stable_placement().await;
-    // Offsets each node's clock by `seconds` and makes it run `percent` too fast. The direction of both alternates from node to node.
+    // Offsets each node's clock by `seconds` and makes it run `percent` too fast. The direction of both alternates from
+    // node to node.
     let skew_clocks = async |testbed: &mut Testbed, (seconds, percent): (i64, i64)| {
         let before = (testbed.clients.disconnections(), testbed.cluster.status().await.terms);
         let directions = || [1, -1].into_iter().cycle();
@@ -87,8 +89,8 @@ fn starve_of_cpu(process: u32) -> Child {
     command.args(["-c", line, "sh", &process.to_string()]).kill_on_drop(true).spawn().expect("sh runs")
 }
 
-/// Fault F23. The router that leads the most shards gets a tenth of a core. It serves slowly or loses its leaderships, and every client
-/// makes progress. Leadership does not flap back to it.
+/// Fault F23. The router that leads the most shards gets a tenth of a core. It serves slowly or loses its leaderships,
+/// and every client makes progress. Leadership does not flap back to it.
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 async fn f23_cpu_starved_router_does_not_block_clients_permanently() {
@@ -111,13 +113,14 @@ async fn f23_cpu_starved_router_does_not_block_clients_permanently() {
     run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &["starvation"; 2], inject).await;
 }
 
-/// Fault F21. Many clients connect to one connection manager at once, as after the loss of another. All of them log in, and existing
-/// sessions keep working meanwhile. `VESTA_CROWD` sets the number of clients.
+/// Fault F21. Many clients connect to one connection manager at once, as after the loss of another. All of them log in,
+/// and existing sessions keep working meanwhile. `VESTA_CROWD` sets the number of clients.
 #[test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn f21_login_storm_is_admitted_without_blocking_existing_sessions() {
     let client_count = number_from_env("VESTA_CROWD", 1_000) as usize;
-    // The new clients need a multi-threaded runtime. Otherwise they would delay the existing clients within the test process itself.
+    // The new clients need a multi-threaded runtime. Otherwise they would delay the existing clients within the test
+    // process itself.
     Runtime::new().expect("a runtime").block_on(async {
         // Raise the limit on open files, because each client has a connection.
         run_shell("prlimit --pid \"$PPID\" --nofile=\"$(ulimit -Hn)\":", &[]).await;
@@ -168,8 +171,8 @@ async fn log_in_with_retries(config: Config, logged_in: Arc<AtomicUsize>) -> Tes
     guest
 }
 
-/// Fault F22. A connection manager near its memory limit refuses new logins. Existing sessions continue, and new clients log in at another
-/// manager.
+/// Fault F22. A connection manager near its memory limit refuses new logins. Existing sessions continue, and new
+/// clients log in at another manager.
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
@@ -213,7 +216,8 @@ async fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
     send_until_delivered(&mut elsewhere, &mut juliet).await;
 }
 
-/// Limits a process to the memory that it already has, so that the kernel kills it when it allocates more. Returns its new control group.
+/// Limits a process to the memory that it already has, so that the kernel kills it when it allocates more. Returns its
+/// new control group.
 fn cap_memory_at_current_use(process: u32) -> PathBuf {
     // The paths for cgroup v1 and v2.
     let [first, second] = ["/sys/fs/cgroup/memory", "/sys/fs/cgroup"].map(Path::new);
@@ -227,7 +231,8 @@ fn cap_memory_at_current_use(process: u32) -> PathBuf {
     group
 }
 
-/// Fault F22. A router that runs out of memory is killed, and the cluster continues as after any other crash (fault F2).
+/// Fault F22. A router that runs out of memory is killed, and the cluster continues as after any other crash (fault
+/// F2).
 #[test]
 #[ignore = "makes a control group on this machine; needs PostgreSQL, root: by hand"]
 fn f22_cluster_continues_after_a_router_runs_out_of_memory() {
@@ -268,8 +273,8 @@ impl Disk {
         disk
     }
 
-    /// Mounts the image with direct I/O, bypassing the outer file system's cache. The image then holds only what the inner file system has
-    /// written out.
+    /// Mounts the image with direct I/O, bypassing the outer file system's cache. The image then holds only what the
+    /// inner file system has written out.
     async fn mount(&self) {
         let line = "mount \"$(losetup --find --show --direct-io=on \"$2\")\" \"$1\"";
         run_shell(line, &[&self.mount_point, &self.image]).await;

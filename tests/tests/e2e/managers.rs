@@ -8,7 +8,8 @@ use vesta_tests::{http, poll_until};
 
 use crate::fixtures::{account_jid, wait_until};
 
-/// Waits until a connection manager's metrics report that its limits are shared through Redis, or not shared, as `is_shared` says.
+/// Waits until a connection manager's metrics report that its limits are shared through Redis, or not shared, as
+/// `is_shared` says.
 async fn wait_for_shared_limits_state(node: &Node, is_shared: bool) {
     let wanted = format!("\nxmpp_server_limits_shared {}\n", u8::from(is_shared));
     poll_until(&format!("{} to say{wanted}", node.name), async || {
@@ -17,8 +18,8 @@ async fn wait_for_shared_limits_state(node: &Node, is_shared: bool) {
     .await;
 }
 
-/// Fault F24 and threat T11: limits are shared while Redis is available, and each connection manager continues on its own while Redis is
-/// unavailable.
+/// Fault F24 and threat T11: limits are shared while Redis is available, and each connection manager continues on its
+/// own while Redis is unavailable.
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL, Redis: tests/run --full extended"]
 async fn f24_limits_are_shared_through_redis_and_managers_tolerate_its_outage() {

@@ -111,7 +111,8 @@ async fn surplus_router_moves_its_shards_despite_sigterm_and_rejoins_only_if_con
     let mut cluster = Cluster::start().await;
     cluster.endpoints.run_ctl_with_retry(&["cluster", "size", "1"], "").await;
     for router in &mut cluster.routers[1..] {
-        // Kubernetes signals all surplus pods at once. A router that has already left the cluster has exited and needs no signal.
+        // Kubernetes signals all surplus pods at once. A router that has already left the cluster has exited and needs
+        // no signal.
         if router.process.is_running() {
             router.process.signal("TERM").await;
         }

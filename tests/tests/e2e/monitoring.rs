@@ -19,7 +19,8 @@ use vesta_tests::{http, poll_until, postgres};
 use crate::first_events::extension_settings;
 use crate::fixtures::{start_program, wait_until};
 
-/// Series that must be positive under this load. The other checks would miss a metric that is registered but never updated.
+/// Series that must be positive under this load. The other checks would miss a metric that is registered but never
+/// updated.
 const EXPECTED_NONZERO_SERIES: [&str; 17] = [
     "xmpp_server_delivery_duration_seconds_sum{kind='direct'}",
     "xmpp_server_delivery_duration_seconds_sum{kind='room'}",
@@ -60,8 +61,8 @@ pub fn dashboard_queries() -> [Vec<String>; 2] {
     ]
 }
 
-/// Puts the cluster under load, and checks that every query is valid and has data. Counters are exported from zero, so every query must
-/// have data, even for events that never happened.
+/// Puts the cluster under load, and checks that every query is valid and has data. Counters are exported from zero, so
+/// every query must have data, even for events that never happened.
 async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
     let plan = Workload { account_pairs: 2, offline_accounts: 0, message_interval: Duration::from_millis(100) };
     let mut workload = WorkloadClients::start(plan, "monitoring", &cluster.endpoints, cluster.endpoints.clone()).await;
@@ -102,7 +103,8 @@ async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
 async fn assert_alert_fires(prometheus: &Prometheus, alert: &str, fault: impl Future<Output = ()>) {
     let (_, expression) =
         prometheus.alert_rules().await.into_iter().find(|(name, _)| name == alert).expect("the alert");
-    // The previous fault can make it true for a moment: a killed router's shards have no leader until their elections end.
+    // The previous fault can make it true for a moment: a killed router's shards have no leader until their elections
+    // end.
     let is_false = async || prometheus.query_values(&expression).await.is_empty().then_some(());
     poll_until(&format!("{alert} to be false before its fault"), is_false).await;
     fault.await;

@@ -1,4 +1,5 @@
-//! Tests that an outage raises a critical alert and a critical problem within two minutes, and that an unnoticed fault raises neither.
+//! Tests that an outage raises a critical alert and a critical problem within two minutes, and that an unnoticed fault
+//! raises neither.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Tests the client library against an independent server, because Vesta's server and client could share the same mistake.
+//! Tests the client library against an independent server, because Vesta's server and client could share the same
+//! mistake.
 //!
 //! The server is Prosody, which `tests/install` installs and `loadtest/peers` runs on loopback.
 
@@ -149,7 +150,8 @@ fn numbered_bodies(numbers: std::ops::RangeInclusive<u32>) -> Vec<String> {
     numbers.map(|number| number.to_string()).collect()
 }
 
-/// XEP-0198: the connection is cut repeatedly while messages flow both ways. No message is lost, duplicated or reordered.
+/// XEP-0198: the connection is cut repeatedly while messages flow both ways. No message is lost, duplicated or
+/// reordered.
 #[tokio::test]
 #[ignore = "needs Prosody, OpenSSL: tests/run --ci"]
 async fn prosody_resumes_sessions_whose_connections_were_cut() {
@@ -175,7 +177,8 @@ async fn prosody_resumes_sessions_whose_connections_were_cut() {
     romeo.client.close().await;
 }
 
-/// XEP-0198 §5: a restarted server has forgotten the session. The client starts a new one, and reports the stanzas that may be lost.
+/// XEP-0198 §5: a restarted server has forgotten the session. The client starts a new one, and reports the stanzas that
+/// may be lost.
 #[tokio::test]
 #[ignore = "needs Prosody, OpenSSL: tests/run --ci"]
 async fn prosody_forgets_sessions_when_it_is_restarted() {

@@ -19,8 +19,8 @@ fn has_body(body: &str) -> impl Fn(&Element) -> bool {
     move |stanza| stanza.child(ns::CLIENT, "body").is_some_and(|it| it.text() == body)
 }
 
-/// Joins Romeo and Juliet's phone to a room, enables push and resumption on the phone, and drops its connection. Returns Romeo's client,
-/// which also acts as the push app server, and the phone's resumption id.
+/// Joins Romeo and Juliet's phone to a room, enables push and resumption on the phone, and drops its connection.
+/// Returns Romeo's client, which also acts as the push app server, and the phone's resumption id.
 async fn set_up_sleeping_phone(access: &Endpoints, manager: usize) -> (TestClient, String) {
     add_users(access, &["romeo", "juliet"]).await;
     let mut romeo = online_client(access, "romeo@/pc", manager).await;

@@ -1,5 +1,5 @@
-//! Benchmarks of how quickly a cluster recovers from a failure. They are not tests, because timings differ between machines. Each failure
-//! is repeated five times, and the median is compared with the target.
+//! Benchmarks of how quickly a cluster recovers from a failure. They are not tests, because timings differ between
+//! machines. Each failure is repeated five times, and the median is compared with the target.
 //!
 //! `tests/run --full large` runs these benchmarks.
 
@@ -22,7 +22,8 @@ pub fn report_durations(label: &str, mut times: Vec<Duration>, target: Duration)
     println!("{label}: {times:?}, median {median:?}; target {target:?}: {result_text}");
 }
 
-/// Kills the router that leads a third of the shards. All clients send continuously, so the slowest message measures the outage.
+/// Kills the router that leads a third of the shards. All clients send continuously, so the slowest message measures
+/// the outage.
 #[tokio::test]
 #[ignore = "a benchmark; needs PostgreSQL: tests/run --full large"]
 async fn messages_flow_again_after_a_leader_was_killed() {

@@ -61,7 +61,8 @@ async fn meta_leader(cluster: &Cluster) -> usize {
     cluster.routers.iter().position(|router| leader["name"] == router.name).expect("a router")
 }
 
-/// Checks the ledger's rules. They let a client with a new session find messages only in its archive, which is not enough here.
+/// Checks the ledger's rules. They let a client with a new session find messages only in its archive, which is not
+/// enough here.
 pub async fn assert_all_delivered(mut workload: WorkloadClients, archives: ArchiveMode) {
     workload.stop_and_drain().await;
     let history = workload.into_history(archives).await;

@@ -16,8 +16,8 @@ use vesta_tests::ledger::number_from_env;
 use vesta_tests::ledger::rooms::RoomWorkload;
 use vesta_tests::postgres;
 
-/// Guarantee P5: no occupant leaves or rejoins, all occupants receive every message once and in the same order, and the archive has every
-/// message.
+/// Guarantee P5: no occupant leaves or rejoins, all occupants receive every message once and in the same order, and the
+/// archive has every message.
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn rooms_survive_the_loss_of_server_processes() {
@@ -40,8 +40,8 @@ async fn rooms_survive_the_loss_of_server_processes() {
         println!("without router {router} after {} ms", rooms.probe_all_rooms().await.as_millis());
         cluster.routers[router].restart();
         cluster.wait_until_ready().await;
-        // Wait until the router leads its shards again and the connection managers have announced every session to its shard's leader.
-        // If a manager dies before that, no node knows which stanzas its clients have sent.
+        // Wait until the router leads its shards again and the connection managers have announced every session to its
+        // shard's leader. If a manager dies before that, no node knows which stanzas its clients have sent.
         cluster.wait_for_stable_placement().await;
         rooms.probe_all_rooms().await;
     }

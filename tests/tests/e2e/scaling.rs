@@ -1,4 +1,5 @@
-//! Tests adding and removing routers while clients send messages. Every acknowledged message is delivered, and no client notices.
+//! Tests adding and removing routers while clients send messages. Every acknowledged message is delivered, and no
+//! client notices.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -52,8 +53,8 @@ async fn routers_and_connection_managers_scale_without_losing_a_session() {
         cluster.routers[router].wait_until_ready().await;
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
     }
-    // The original nodes are among those that leave: the bootstrap router, and every connection manager that the clients have used so
-    // far.
+    // The original nodes are among those that leave: the bootstrap router, and every connection manager that the
+    // clients have used so far.
     cluster.endpoints.admin_data_directory = cluster.routers[1].data_directory();
     for leaving in 0..4 {
         assert_stops_cleanly(&mut cluster.managers[leaving].process).await;
@@ -90,7 +91,8 @@ async fn routers_and_connection_managers_scale_without_losing_a_session() {
     assert_eq!((stats.bounced_count, stats.new_sessions), (0, 0));
 }
 
-/// A short version of the test above, for the default test run: scales from one router to three, then decommissions the first.
+/// A short version of the test above, for the default test run: scales from one router to three, then decommissions the
+/// first.
 #[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn short_run_scales_up_and_decommissions_without_losing_a_session() {
@@ -129,8 +131,8 @@ async fn a_router_that_lost_its_disk_rejoins_the_cluster() {
     stop_and_verify(workload).await;
 }
 
-/// The other routers must use the address that a router announced at its latest start. Each shard's Raft membership still has the address
-/// with which that router joined.
+/// The other routers must use the address that a router announced at its latest start. Each shard's Raft membership
+/// still has the address with which that router joined.
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 async fn routers_survive_a_rolling_change_of_addresses() {
@@ -150,8 +152,8 @@ async fn routers_survive_a_rolling_change_of_addresses() {
     stop_and_verify(workload).await;
 }
 
-/// The metadata Raft group, `meta`, keeps its quorum, but some shards have only one voter left. Quorum recovery rebuilds those shards from
-/// that voter's state, and clients wait meanwhile.
+/// The metadata Raft group, `meta`, keeps its quorum, but some shards have only one voter left. Quorum recovery
+/// rebuilds those shards from that voter's state, and clients wait meanwhile.
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 async fn two_of_five_routers_fail_permanently_and_sessions_survive() {
@@ -182,8 +184,8 @@ async fn two_of_five_routers_fail_permanently_and_sessions_survive() {
     assert_eq!(stats.new_sessions, 0);
 }
 
-/// Fault F5. Without a quorum, the remaining routers neither acknowledge stanzas nor bootstrap a new cluster. After `vesta ctl cluster
-/// recover`, everything that was acknowledged is still there, and clients only have to log in again.
+/// Fault F5. Without a quorum, the remaining routers neither acknowledge stanzas nor bootstrap a new cluster. After
+/// `vesta ctl cluster recover`, everything that was acknowledged is still there, and clients only have to log in again.
 #[tokio::test]
 #[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 async fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
@@ -274,7 +276,8 @@ fn nodes_discover_peers_by_one_dns_name_and_replicas_span_zones() {
     });
 }
 
-/// Scales from 1 router to 16 and back to 3, with as many shards as a large deployment has, and restarts every router in between.
+/// Scales from 1 router to 16 and back to 3, with as many shards as a large deployment has, and restarts every router
+/// in between.
 #[tokio::test]
 #[ignore = "eighteen processes of a release build; needs PostgreSQL: tests/run --full large"]
 async fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
@@ -324,8 +327,8 @@ async fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() 
     stop_and_verify(workload).await;
 }
 
-/// Fault F18 and guarantee P7: upgrades each node to the next release, routers first, while clients send messages. The first router and the
-/// first connection manager are rolled back once and then upgraded again.
+/// Fault F18 and guarantee P7: upgrades each node to the next release, routers first, while clients send messages. The
+/// first router and the first connection manager are rolled back once and then upgraded again.
 #[tokio::test]
 #[ignore = "uses a release's binary; needs PostgreSQL: tests/run --full upgrade"]
 async fn cluster_survives_a_rolling_upgrade_with_rollback() {

@@ -1,5 +1,5 @@
-//! Tests the server with slixmpp, an independent client. It covers login, subscriptions, chat, unavailable presence, session resumption,
-//! carbons, the archive, offline messages, client states and rooms.
+//! Tests the server with slixmpp, an independent client. It covers login, subscriptions, chat, unavailable presence,
+//! session resumption, carbons, the archive, offline messages, client states and rooms.
 
 use std::path::{Path, PathBuf};
 

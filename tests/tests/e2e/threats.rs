@@ -1,5 +1,5 @@
-//! Tests real processes against hostile clients: the server survives, other clients notice nothing, and memory stays bounded. Each test's
-//! name begins with its threat's number. Cases that unit tests cover are not repeated.
+//! Tests real processes against hostile clients: the server survives, other clients notice nothing, and memory stays
+//! bounded. Each test's name begins with its threat's number. Cases that unit tests cover are not repeated.
 
 use rustls::version::{TLS12, TLS13};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -12,8 +12,8 @@ use vesta_tests::with_timeout;
 
 use crate::fixtures::{account_jid, add_users, open_tls_stream, start_server};
 
-/// The memory growth that these tests allow in a process that no longer holds any of their data: buffers, caches and the allocator's
-/// reserve. Without limits, the data sent would take many times as much.
+/// The memory growth that these tests allow in a process that no longer holds any of their data: buffers, caches and
+/// the allocator's reserve. Without limits, the data sent would take many times as much.
 const MEMORY_GROWTH_BYTES_MAX: u64 = 96 * 1024 * 1024;
 
 async fn log_in(single: &SingleServer, name: &str, resource: &str) -> TestClient {
@@ -230,7 +230,8 @@ async fn t14_absent_and_existing_accounts_look_alike_in_every_mechanism() {
     assert_ne!(fetch_scram_salt(&single, "nobody").await, fetch_scram_salt(&single, "nobody-else").await);
 }
 
-/// The server's replies to a wrong password: element names and the structure of the challenges, without their random parts.
+/// The server's replies to a wrong password: element names and the structure of the challenges, without their random
+/// parts.
 async fn failed_login_replies(single: &SingleServer, mechanism: &str, user: &str) -> Vec<String> {
     let mut config = single.endpoints.client_config(&account_jid(user), 0);
     config.password = "wrong".into();
@@ -287,8 +288,8 @@ fn decode_base64(text: &str) -> String {
 #[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn t17_t60_no_log_of_any_process_shows_a_password() {
-    // Trace all of Vesta's own code and every library that sees requests. The per-frame traces of Raft and HTTP/2 would only slow the
-    // test.
+    // Trace all of Vesta's own code and every library that sees requests. The per-frame traces of Raft and HTTP/2 would
+    // only slow the test.
     let log = "telemetry.log = \"trace,openraft=info,h2=info,hyper=info,hyper_util=info,tower=info\"";
     let mut cluster = Cluster::start_with(&Options::with_overrides(log)).await;
     let account = account_jid("romeo");

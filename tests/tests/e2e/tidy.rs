@@ -1,5 +1,5 @@
-//! Checks the allowed dependencies between the workspace's crates. A new dependency is a design decision: record it in ARCHITECTURE.md
-//! first, and then here.
+//! Checks the allowed dependencies between the workspace's crates. A new dependency is a design decision: record it in
+//! ARCHITECTURE.md first, and then here.
 //!
 //! Also checks that the manual defines every threat and fault that a comment cites.
 

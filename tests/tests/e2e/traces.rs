@@ -38,7 +38,8 @@ async fn deliver_message(sender: &mut TestClient, to: &str, kind: &str, recipien
     recipient.wait_for("the message", |it| it.child(ns::CLIENT, "body").is_some()).await;
 }
 
-/// Waits for a trace with this root span name and sampling reason, whose spans form one tree and include the names in `steps`.
+/// Waits for a trace with this root span name and sampling reason, whose spans form one tree and include the names in
+/// `steps`.
 async fn wait_for_trace(receiver: &Receiver, root: &str, reason: &str, steps: &[&str]) -> Vec<Span> {
     poll_until(&format!("a {reason} trace of a {root} with {steps:?}"), async || {
         let spans = &receiver.received_telemetry().spans;

@@ -25,8 +25,8 @@ pub(super) fn lost_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     lost
 }
 
-/// Finds acked messages that never reached the recipient (rule C1). A recipient that lost a session is exempt, because it finds them in its
-/// archive.
+/// Finds acked messages that never reached the recipient (rule C1). A recipient that lost a session is exempt, because
+/// it finds them in its archive.
 pub(super) fn undelivered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     let missing =
         accepted_messages(index).filter(|it| !index.has_lost_session(it.to) && !index.received_messages.contains(it));

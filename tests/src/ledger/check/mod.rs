@@ -1,5 +1,5 @@
-//! Checks a history against the invariants that must hold despite any failure (`C1`–`C10`, as far as clients can observe them). Each
-//! guarantee has its own file:
+//! Checks a history against the invariants that must hold despite any failure (`C1`–`C10`, as far as clients can
+//! observe them). Each guarantee has its own file:
 //!
 //! | file | guarantee |
 //! |---|---|
@@ -9,9 +9,9 @@
 //! | `presence` | a session survives a lost connection without its contacts noticing |
 //! | `integrity` | nothing is altered or invented; archives are consistent |
 //!
-//! The rules cover only what is *guaranteed*. An unacked message may be present or absent, but at most once and unaltered. A message that
-//! was bounced with an error is the sender's responsibility again. In a new session the server may redeliver a message whose delivery it
-//! cannot confirm, but never within one session.
+//! The rules cover only what is *guaranteed*. An unacked message may be present or absent, but at most once and
+//! unaltered. A message that was bounced with an error is the sender's responsibility again. In a new session the
+//! server may redeliver a message whose delivery it cannot confirm, but never within one session.
 
 mod durable;
 mod integrity;
@@ -29,8 +29,8 @@ use super::test_message::TestMessage;
 pub enum Rule {
     /// Rule C1: an acked message is in the archives of its sender and its recipient.
     NothingLost,
-    /// Rule C1: an acked message eventually reaches its recipient. If the recipient's session was lost in the meantime, its archive has the
-    /// message instead.
+    /// Rule C1: an acked message eventually reaches its recipient. If the recipient's session was lost in the meantime,
+    /// its archive has the message instead.
     AllDelivered,
     /// Rule C2: no message is in an archive twice, or is delivered twice in one session.
     NoDuplicates,

@@ -81,7 +81,8 @@ async fn password_api_secret_and_sso_attempts_are_throttled_per_network() {
         let expected = if number <= 12 { 401 } else { 429 };
         assert_eq!(try_wrong_password(&http, &url, &format!("2001:db8:1::{number}"), &account).await, expected);
         assert_eq!(get("/plugins/restapi/v1/users", format!("2001:db8:2::{number}")).await, expected);
-        // An exempt address may fail logins for many different accounts. It is still throttled per account, and for the API secret.
+        // An exempt address may fail logins for many different accounts. It is still throttled per account, and for the
+        // API secret.
         assert_eq!(try_wrong_password(&http, &url, "2001:db8:e::1", &account).await, 401);
         assert_eq!(
             try_wrong_password(&http, &url, "2001:db8:e::1", ANN_JID).await,

@@ -1,5 +1,5 @@
-//! Tests the administration commands through the REST API, `vesta ctl` and XMPP. The console's pages and Openfire's API are tested in
-//! `tests/browser`.
+//! Tests the administration commands through the REST API, `vesta ctl` and XMPP. The console's pages and Openfire's API
+//! are tested in `tests/browser`.
 
 mod access;
 mod archive;
@@ -63,7 +63,8 @@ pub struct ApiClient {
 }
 
 impl ApiClient {
-    /// Creates a token and an API client that uses it. `grant` is the role, followed by any options of `vesta ctl token create`.
+    /// Creates a token and an API client that uses it. `grant` is the role, followed by any options of
+    /// `vesta ctl token create`.
     pub async fn new(process: &Process, access: &Endpoints, grant: &str) -> Self {
         let issued = ctl_json(access, &format!("token create test {grant}")).await;
         Self {

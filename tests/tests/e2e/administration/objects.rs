@@ -1,4 +1,5 @@
-//! Tests that API objects round-trip, that lists can be searched and sorted, and that every front end runs the same command.
+//! Tests that API objects round-trip, that lists can be searched and sorted, and that every front end runs the same
+//! command.
 
 use reqwest::StatusCode;
 use serde_json::{Value, json};

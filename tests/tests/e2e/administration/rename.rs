@@ -21,7 +21,8 @@ const ROSTER: &str = "<query xmlns='jabber:iq:roster'/>";
 const BOOKMARKS: &str = "<items node='urn:xmpp:bookmarks:1'/>";
 const BLOCK_LIST: &str = "<blocklist xmlns='urn:xmpp:blocking'/>";
 
-/// Sends a request, and returns the XML of the messages before its response, and of the response. An empty `to` is the sender's account.
+/// Sends a request, and returns the XML of the messages before its response, and of the response. An empty `to` is the
+/// sender's account.
 async fn request(client: &mut TestClient, kind: &str, to: &str, payload: &str) -> String {
     client.ping().await;
     let to = if to.is_empty() { String::new() } else { format!("to='{to}'") };

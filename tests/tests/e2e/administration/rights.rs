@@ -1,5 +1,5 @@
-//! Tests indirect privilege escalation: through derived credentials (threat T20), settings that name accounts (threat T49), and service
-//! domains (threat T63).
+//! Tests indirect privilege escalation: through derived credentials (threat T20), settings that name accounts (threat
+//! T49), and service domains (threat T63).
 
 use reqwest::StatusCode;
 use serde_json::{Value, json};
@@ -165,7 +165,8 @@ async fn service_domain_with_stored_data_cannot_move_to_another_host() {
     run_ctl(access, &format!("setting reset modules.muc.enabled --domain {eu}")).await;
     run_ctl(access, &format!("room close den@rooms.{eu}")).await;
 
-    // The parent domain's disabled MUC module claims the pubsub domain of the host `eu`, and would take it over once `eu` is removed.
+    // The parent domain's disabled MUC module claims the pubsub domain of the host `eu`, and would take it over once
+    // `eu` is removed.
     run_ctl(access, &format!("setting set modules.muc.enabled false --domain {DOMAIN}")).await;
     assert_eq!(claim("pubsub.eu").await, 200);
     assert!(refusal(format!("domain remove {eu}")).await.contains("holds data of"));

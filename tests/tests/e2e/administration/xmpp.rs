@@ -8,7 +8,8 @@ use crate::fixtures::{new_user, to_xml, wait_for_text};
 
 const COMMANDS_NS: &str = "http://jabber.org/protocol/commands";
 
-/// Executes an ad-hoc command and returns the response's XML. Without `fields`, no form is submitted, so the command is only started.
+/// Executes an ad-hoc command and returns the response's XML. Without `fields`, no form is submitted, so the command is
+/// only started.
 async fn execute_ad_hoc_command(player: &mut TestClient, name: &str, fields: Option<&[(&str, &str)]>) -> String {
     let field = |(name, value): &(&str, &str)| format!("<field var='{name}'><value>{value}</value></field>");
     let form = fields.map(|fields| {

@@ -18,7 +18,8 @@ use crate::federation::user::{User, to_xml};
 use crate::fixtures::{run_ctl, start_program, start_server, wait_until, write_file};
 use crate::plugins::online_users;
 
-/// Debian's configuration of ngIRCd, with another address and PID file. It asks no DNS or ident server about its clients.
+/// Debian's configuration of ngIRCd, with another address and PID file. It asks no DNS or ident server about its
+/// clients.
 pub(super) fn stock_ngircd_config(directory: &Path, address: SocketAddr) -> String {
     let stock = std::fs::read_to_string("/etc/ngircd/ngircd.conf").expect("ngIRCd is installed");
     format!(

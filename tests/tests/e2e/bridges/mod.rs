@@ -82,8 +82,8 @@ async fn start_server_as_in_manual(protocol: &str, replacements: &[(&str, &str)]
     single
 }
 
-/// Starts a server with the room, and writes the configuration file for a separate bridge process. `keys` is extra TOML for the bridge's
-/// table. Returns the server and the file's path.
+/// Starts a server with the room, and writes the configuration file for a separate bridge process. `keys` is extra TOML
+/// for the bridge's table. Returns the server and the file's path.
 async fn start_server_with_bridge_config(protocol: &str, keys: &str) -> (SingleServer, String) {
     let listen = free_address(None);
     let domain = format!("{protocol}.{DOMAIN}");

@@ -67,7 +67,8 @@ impl Broker {
         self.process.take().expect("the process runs").terminate().await;
     }
 
-    /// Runs `mosquitto_pub` with QoS 1. `input` is empty, or a shell command ending in `|` that supplies its standard input.
+    /// Runs `mosquitto_pub` with QoS 1. `input` is empty, or a shell command ending in `|` that supplies its standard
+    /// input.
     pub(super) async fn publish(&self, input: &str, arguments: &str) {
         run_program(
             "sh",
@@ -192,8 +193,8 @@ async fn nothing_acknowledged_is_lost_when_any_side_restarts() {
     let mut watcher = broker.subscribe("watcher", "-t out").await;
     wait_until_connected(&single.endpoints).await;
 
-    // The target pubsub node does not exist yet, so this MQTT message stays unacknowledged at the broker and survives the bridge's
-    // restart.
+    // The target pubsub node does not exist yet, so this MQTT message stays unacknowledged at the broker and survives
+    // the bridge's restart.
     broker.publish("", "-t home/early -m kept").await;
     wait_for_bridge_status(&single.endpoints, "the refusal", |it| {
         it["description"].as_str().is_some_and(|it| it.contains("delivery to XMPP"))

@@ -202,7 +202,8 @@ async fn unavailable_features_and_refused_subscriptions_fail_only_their_routes()
     let url = format!("url = 'mqtt://{}'", listener.local_addr().unwrap());
     let (single, _bridge, mut romeo) = start(&url, &format!("client_id = ''\nroutes = [{routes}]")).await;
     let broker = &mut listener.accept().await.unwrap().0;
-    // No wildcards, identifiers or shared subscriptions; a keep-alive of 1 s, a session of 60 s, and the client id "id7".
+    // No wildcards, identifiers or shared subscriptions; a keep-alive of 1 s, a session of 60 s, and the client id
+    // "id7".
     answer(broker, 0x10, b"\x20\x17\0\0\x14\x28\0\x29\0\x2a\0\x13\0\x01\x11\0\0\0\x3c\x12\0\x03id7").await;
     assert_eq!(answer(broker, 0x82, b"\x90\x04\xff\xfe\0\x87").await, b"\xff\xfe\0\0\x01d\x05");
     answer(broker, 0x82, b"\x90\x04\xff\xfe\0\x01").await;

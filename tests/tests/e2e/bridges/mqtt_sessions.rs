@@ -139,7 +139,8 @@ async fn silently_ended_node_subscription_is_reported_and_renewed() {
     wait_until_connected(access).await;
 }
 
-/// The QoS 0 route retries as IRC and Matrix links do. Without `is_crash`, the database answers every statement with an error.
+/// The QoS 0 route retries as IRC and Matrix links do. Without `is_crash`, the database answers every statement with an
+/// error.
 async fn check_database_failure(is_crash: bool) {
     let broker = Broker::start("").await;
     let (server, database) = postgres::Server::start().await;

@@ -25,7 +25,8 @@ pub(super) struct Synapse {
 }
 
 impl Synapse {
-    /// Apart from `settings`, only the port differs from the generated configuration, and that Synapse contacts no other server.
+    /// Apart from `settings`, only the port differs from the generated configuration, and that Synapse contacts no
+    /// other server.
     pub(super) async fn configure(address: SocketAddr, registration: &str, mut settings: Value) -> Self {
         let python = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/plugins/install"), &["synapse"]).await;
         let directory = world_writable_directory();

@@ -1,4 +1,5 @@
-//! Tests how the server, the client library and the DNS check read the same records, in a network namespace with its own DNS servers.
+//! Tests how the server, the client library and the DNS check read the same records, in a network namespace with its
+//! own DNS servers.
 
 use futures_util::future::join_all;
 use serde_json::Value;
@@ -118,7 +119,8 @@ async fn check_lookups(name_servers: &str) {
     }));
     let mismatches = String::from_iter(outcomes.await.into_iter().flatten());
     assert!(mismatches.is_empty(), "{mismatches}");
-    // That domain has no address, but its SRV records are unknown, so the message must wait instead of bouncing as not found.
+    // That domain has no address, but its SRV records are unknown, so the message must wait instead of bouncing as not
+    // found.
     romeo.expect_stanza(&["id='queued'", "<remote-server-timeout"]).await;
 }
 

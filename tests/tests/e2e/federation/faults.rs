@@ -60,8 +60,8 @@ async fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
         more_traffic().await;
         verona.managers[connected_manager].process.kill().await;
         more_traffic().await;
-        // Find the router that leads the shard of the outgoing federation queue. Only its count of stanzas sent to the remote server
-        // rises.
+        // Find the router that leads the shard of the outgoing federation queue. Only its count of stanzas sent to the
+        // remote server rises.
         let mut counts = Vec::new();
         for _ in 0..2 {
             for router in &verona.routers {

@@ -1,4 +1,5 @@
-//! Tests what gateways such as Slidge, and services such as Prosody's pubsub, need from the server. The test acts as the component.
+//! Tests what gateways such as Slidge, and services such as Prosody's pubsub, need from the server. The test acts as
+//! the component.
 
 use std::net::SocketAddr;
 

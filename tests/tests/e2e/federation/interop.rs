@@ -40,8 +40,8 @@ async fn wait_for_port(port: u16) {
     wait_for_listener(&format!("the server on port {port}"), ("127.0.0.1", port)).await;
 }
 
-/// Starts dnsmasq with an SRV record for each (service, domain, port), and the same for the domain's `rooms.` subdomain. The target has an
-/// IPv4 and an IPv6 address; only Prosody listens on the IPv6 one.
+/// Starts dnsmasq with an SRV record for each (service, domain, port), and the same for the domain's `rooms.`
+/// subdomain. The target has an IPv4 and an IPv6 address; only Prosody listens on the IPv6 one.
 async fn start_dns(directory: &Path, records: &[(&str, &str, u16)]) -> Process {
     let resolver = write_file(directory, "resolv.conf", "nameserver 127.0.0.1\n");
     assert!(
@@ -158,7 +158,8 @@ async fn check_block_list(verona: &SingleServer, owner: &mut User) {
     wait_for_entries(3).await;
 }
 
-/// Federates Vesta with the server that `server` starts. With dialback, both sides have certificates from a CA that neither trusts.
+/// Federates Vesta with the server that `server` starts. With dialback, both sides have certificates from a CA that
+/// neither trusts.
 fn check_federation(server: fn(&Path, &Certificate, &str, bool) -> Process, is_dialback: bool, has_direct_tls: bool) {
     sandbox::run(async {
         let trusted = TestCa::new("CA");

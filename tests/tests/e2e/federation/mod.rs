@@ -51,7 +51,8 @@ impl TestCa {
         self.directory.path().join("ca.pem").display().to_string()
     }
 
-    /// Issues a certificate for a domain and its subdomains. The result's `der` field holds the CA's certificate, for clients to trust.
+    /// Issues a certificate for a domain and its subdomains. The result's `der` field holds the CA's certificate, for
+    /// clients to trust.
     fn issue(&self, domain: &str, usages: &[ExtendedKeyUsagePurpose]) -> Certificate {
         let mut parameters = certificate_params(&[domain.into(), format!("*.{domain}")]);
         parameters.distinguished_name.push(DnType::CommonName, domain);
@@ -109,8 +110,8 @@ impl FederatedDomain {
     }
 }
 
-/// Returns the last row of `vesta ctl federation list` for the peer `domain`. That row belongs to the local virtual host, not to its MUC
-/// service.
+/// Returns the last row of `vesta ctl federation list` for the peer `domain`. That row belongs to the local virtual
+/// host, not to its MUC service.
 async fn peer_status(access: &Endpoints, domain: &str) -> Value {
     let list = ctl_json(access, "federation list").await;
     list["items"]

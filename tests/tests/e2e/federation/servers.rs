@@ -204,8 +204,8 @@ async fn peer_over_its_rate_limit_is_throttled_without_losing_stanzas() {
     );
 }
 
-/// A remote server must not be able to forge dialback answers or sender addresses (threats T54, T55). The test acts as the server of
-/// `mantua.test`, at first without a client certificate.
+/// A remote server must not be able to forge dialback answers or sender addresses (threats T54, T55). The test acts as
+/// the server of `mantua.test`, at first without a client certificate.
 #[tokio::test]
 async fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {
     let ca = TestCa::new("CA");

@@ -1,4 +1,5 @@
-//! Tests that every kind of recipient gets a room's messages, or is told that it does not, across a rolling upgrade and its rollback.
+//! Tests that every kind of recipient gets a room's messages, or is told that it does not, across a rolling upgrade and
+//! its rollback.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -122,7 +122,8 @@ impl User {
     }
 }
 
-/// Tests chat, subscriptions, presence, rooms and PEP between two users, each in both directions. Rooms are at `rooms.DOMAIN`.
+/// Tests chat, subscriptions, presence, rooms and PEP between two users, each in both directions. Rooms are at
+/// `rooms.DOMAIN`.
 pub async fn exercise_features(first: Config, second: Config) -> [User; 2] {
     let mut users = [User::new_online(first.clone()).await, User::new_online(second.clone()).await];
     for _ in 0..2 {

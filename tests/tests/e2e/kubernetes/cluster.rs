@@ -18,8 +18,8 @@ use crate::fixtures::{start_workload, stop_and_verify};
 #[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 async fn trial_install_needs_only_a_domain_and_keeps_accounts_across_an_upgrade() {
     let release = HelmRelease::create_namespace("trial").await;
-    // With `enableServiceLinks`, Kubernetes sets the environment variable `VESTA_PORT` for the Service named `vesta`. The server must
-    // still start.
+    // With `enableServiceLinks`, Kubernetes sets the environment variable `VESTA_PORT` for the Service named `vesta`.
+    // The server must still start.
     release.install("overrides.StatefulSet/vesta-trial.merge.spec.template.spec.enableServiceLinks=true").await;
     assert!(release.helm("test vesta --logs").await.contains("The smoke test passed"));
     release.kubectl(&format!("exec -i vesta-trial-0 -- vesta ctl user add romeo@{DOMAIN} <<<secret")).await;
@@ -159,7 +159,8 @@ async fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
     steps.finish_step("pod and volume deleted", 3, 2).await;
     rotate_certificates(&release, &certificate).await;
     steps.finish_step("certificates rotated", 3, 2).await;
-    // `helm test` deletes a connection manager, so the replacement pod and the clients connect with the new certificates.
+    // `helm test` deletes a connection manager, so the replacement pod and the clients connect with the new
+    // certificates.
     let renewed = release.helm("test vesta --logs").await;
     assert!(renewed.contains("The smoke test passed"), "{renewed}");
     steps.finish_step("helm test", 3, 2).await;

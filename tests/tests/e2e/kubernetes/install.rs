@@ -1,4 +1,5 @@
-//! Tests what one `helm install` gives: the trial's trust and log, and a cluster with its own database and first administrator.
+//! Tests what one `helm install` gives: the trial's trust and log, and a cluster with its own database and first
+//! administrator.
 
 use std::net::SocketAddr;
 

@@ -1,4 +1,5 @@
-//! Tests the client library's typed APIs: discovery, pubsub, profiles, rooms, messages, extensions, settings and accounts.
+//! Tests the client library's typed APIs: discovery, pubsub, profiles, rooms, messages, extensions, settings and
+//! accounts.
 
 use vesta_client::bookmarks::Bookmark;
 use vesta_client::extension::Payload;

@@ -130,8 +130,8 @@ async fn the_proxy_works_across_connection_managers() {
         .map(|(name, at)| (name.into(), format!("proxy.listen = ['{at}']")))
         .into();
     let cluster = Cluster::start_with(&settings).await;
-    // The sender and the recipient of a SOCKS5 bytestream connect one after the other, so round-robin sends them to different
-    // connection managers.
+    // The sender and the recipient of a SOCKS5 bytestream connect one after the other, so round-robin sends them to
+    // different connection managers.
     let balancer = format!(
         "listen proxy\n bind {public}\n timeout client 1m\n timeout server 1m\n timeout connect 5s\n balance roundrobin\n server a {first}\n server b {second}\n"
     );

@@ -34,7 +34,8 @@ async fn check_file_round_trip(program: &Path, arguments: &[&str]) {
         assert_eq!((offer.file.name.as_str(), offer.file.size), ("rose.bin", 150_001));
         with_timeout("the file", offer.accept(&mut returned, &Options::default())).await.expect("the file comes back");
         assert!(returned == bytes);
-        // The two SOCKS5 transfers, one in each direction, have used the proxy. The in-band transfers must not add to that count.
+        // The two SOCKS5 transfers, one in each direction, have used the proxy. The in-band transfers must not add to
+        // that count.
         let metrics = vesta_tests::http::get(server.vesta_server().http_address, "/metrics").await.expect("metrics").1;
         assert!(metrics.lines().any(|it| it.contains("\"activated\"") && it.ends_with(" 2")), "{method}");
     }

@@ -1,4 +1,5 @@
-//! Tests the limits of streams and of the web listener. One loopback address floods the server, and another must still be served.
+//! Tests the limits of streams and of the web listener. One loopback address floods the server, and another must still
+//! be served.
 
 use std::net::SocketAddr;
 
@@ -49,7 +50,8 @@ async fn upload(player: &mut TestClient, web: SocketAddr, size: usize) -> String
     get
 }
 
-/// Slightly exceeds the limit `limit_name`, and returns the server's refusal. Returns `None` if this file does not test that limit.
+/// Slightly exceeds the limit `limit_name`, and returns the server's refusal. Returns `None` if this file does not test
+/// that limit.
 pub async fn exceed_limit(
     server: &SingleServer,
     [web, proxy]: [SocketAddr; 2],

@@ -1,5 +1,5 @@
-//! Tests each limit in the table of `docs/operators/moderation/limits.md` (guarantee P7). Just past each limit, the server must give the documented
-//! refusal, stay under a memory cap, and keep serving another user's round trips.
+//! Tests each limit in the table of `docs/operators/moderation/limits.md` (guarantee P7). Just past each limit, the
+//! server must give the documented refusal, stay under a memory cap, and keep serving another user's round trips.
 //!
 //! | file | limits |
 //! |---|---|
@@ -24,7 +24,8 @@ use vesta_tests::process::run_vesta;
 const LIMITS_PAGE: &str = include_str!("../../../../docs/operators/moderation/limits.md");
 const MEMORY_BYTES_MAX: u64 = 160 << 20;
 
-/// Limits that other tests cover, each with that test's name. They affect the whole process, take long to reach or cause no refusal.
+/// Limits that other tests cover, each with that test's name. They affect the whole process, take long to reach or
+/// cause no refusal.
 const LIMITS_TESTED_ELSEWHERE: &[(&str, &str)] = &[
     ("`modules.inbox.conversations_max`", "strangers_displace_only_each_other"),
     ("`modules.inbox.strangers_max`", "strangers_displace_only_each_other"),
@@ -117,7 +118,8 @@ const LIMITS_TESTED_ELSEWHERE: &[(&str, &str)] = &[
     ("attempts to connect to other servers", "party_that_takes_its_whole_share"),
 ];
 
-/// Options with limits low enough to reach. Messages to `far.example` stay queued, because nothing listens at its address.
+/// Options with limits low enough to reach. Messages to `far.example` stay queued, because nothing listens at its
+/// address.
 fn server_options(proxy: SocketAddr) -> Options {
     let listener = free_address(None);
     let closed_address = free_address(None);
@@ -196,7 +198,8 @@ async fn each_exceeded_limit_returns_a_clear_error_while_other_clients_are_serve
                 continue;
             }
             current.set(name);
-            // `exceed_limit` panics if it gets no answer. Catch the panic, so that the remaining limits are still tested.
+            // `exceed_limit` panics if it gets no answer. Catch the panic, so that the remaining limits are still
+            // tested.
             let probe = AssertUnwindSafe(exceed_limit(&server, [web, proxy], name, format!("user{number}")));
             let refusal = probe.catch_unwind().await.unwrap_or_else(|_| "the probe has panicked".into());
             if !refusal.contains(outcome.split('`').nth(1).unwrap_or("closed")) {

@@ -23,7 +23,8 @@ async fn send_message_flood(sender: &mut TestClient, to: &str, count: usize) {
     }
 }
 
-/// Slightly exceeds the limit `limit_name`, and returns the server's refusal. Returns `None` if this file does not test that limit.
+/// Slightly exceeds the limit `limit_name`, and returns the server's refusal. Returns `None` if this file does not test
+/// that limit.
 pub async fn exceed_limit(server: &SingleServer, limit_name: &str, name: &str) -> Option<String> {
     let reader = format!("{name}-reader@{DOMAIN}");
     match limit_name {

@@ -7,7 +7,8 @@ use vesta_xmpp::{Element, ns};
 use super::new_user;
 use crate::fixtures::to_xml;
 
-/// Sends a stanza after replacing `ID` with a fresh id. Returns the answer: a response, a room's echo or a stream error.
+/// Sends a stanza after replacing `ID` with a fresh id. Returns the answer: a response, a room's echo or a stream
+/// error.
 async fn send_and_get_answer(player: &mut TestClient, stanza: &str) -> Element {
     let id = player.fresh_id();
     player.try_send(&stanza.replacen("ID", &id, 1)).await;
@@ -30,8 +31,8 @@ async fn send_all_and_get_last_answer(player: &mut TestClient, stanzas: impl Int
     to_xml(&send_and_get_answer(player, &last).await)
 }
 
-/// Sends `accepted` messages that should pass, and one more that should bounce. Returns that bounce, or "too early" if an earlier message
-/// bounces.
+/// Sends `accepted` messages that should pass, and one more that should bounce. Returns that bounce, or "too early" if
+/// an earlier message bounces.
 async fn send_until_bounce(
     player: &mut TestClient,
     to: impl Fn(usize) -> String,
@@ -157,8 +158,8 @@ fn slot_request(size: usize) -> String {
     )
 }
 
-/// Sends ids that grow when escaped: each quotation mark becomes 6 bytes. If delivered, the IQ result would end the bystander's stream,
-/// because its client library reads at most 1 MiB per stanza.
+/// Sends ids that grow when escaped: each quotation mark becomes 6 bytes. If delivered, the IQ result would end the
+/// bystander's stream, because its client library reads at most 1 MiB per stanza.
 async fn exceed_limit_with_escaped_id(player: &mut TestClient) -> String {
     let id = "\"".repeat(165_000);
     player.send(&format!("<iq type='result' to='bystander@{DOMAIN}/pc' id='{}'/>", "\"".repeat(250_000))).await;
@@ -181,7 +182,8 @@ async fn exceed_offline_quota(server: &SingleServer, flooder: &mut TestClient) -
     refusal
 }
 
-/// Opens outgoing federation queues to 2,049 domains, so that at least one of the four shards exceeds its share of the limit on queues.
+/// Opens outgoing federation queues to 2,049 domains, so that at least one of the four shards exceeds its share of the
+/// limit on queues.
 async fn exceed_federation_queue_limit(player: &mut TestClient) -> String {
     for number in 0..2_049 {
         player.send(&format!("<message type='headline' to='a@{number}.far.example'/>")).await;

@@ -1,4 +1,5 @@
-//! Tests logins against Samba as an Active Directory domain controller. Its ports are fixed, so it runs in a network namespace.
+//! Tests logins against Samba as an Active Directory domain controller. Its ports are fixed, so it runs in a network
+//! namespace.
 
 use std::os::unix::fs::PermissionsExt;
 

@@ -1,4 +1,5 @@
-//! Tests that each account belongs to one identity provider, and that only that provider's password logs in to it (threat T62).
+//! Tests that each account belongs to one identity provider, and that only that provider's password logs in to it
+//! (threat T62).
 
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer, free_address};
 use vesta_tests::pki::Ca;

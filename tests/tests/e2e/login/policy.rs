@@ -134,8 +134,8 @@ async fn weak_passwords_and_weak_connections_are_refused_with_the_reason() {
     }
 }
 
-/// Checks that a guest cannot reach remote servers through rooms, pubsub nodes or push registrations, which all send to JIDs that the user
-/// supplies.
+/// Checks that a guest cannot reach remote servers through rooms, pubsub nodes or push registrations, which all send to
+/// JIDs that the user supplies.
 async fn assert_guest_cannot_relay_to_remote_servers(guest: &mut TestClient, host: &str) {
     const MUC_NS: &str = "http://jabber.org/protocol/muc";
     const PUBSUB_NS: &str = "http://jabber.org/protocol/pubsub";

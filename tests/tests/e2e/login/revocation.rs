@@ -1,5 +1,5 @@
-//! Tests that streams, resumption and push registrations are revoked when the account's earlier logins are invalidated, which raises its
-//! credential generation counter (threat T20).
+//! Tests that streams, resumption and push registrations are revoked when the account's earlier logins are invalidated,
+//! which raises its credential generation counter (threat T20).
 
 use vesta_client::xmpp::ns;
 use vesta_client::xmpp::sasl::encode_base64;
@@ -97,8 +97,8 @@ async fn device_revocation_and_password_change_remove_push_registrations() {
         assert_eq!(ann.send_iq("type='set'", &request).await.attribute("type"), Some("result"));
         ann.close_stream().await;
     };
-    // Push notifications are sent in the order of their registrations, so the first notification proves that no older registration
-    // remains.
+    // Push notifications are sent in the order of their registrations, so the first notification proves that no older
+    // registration remains.
     let mut assert_first_notified = async |expected: &str| {
         pusher.send(&format!("<message to='{ANN_JID}' type='chat'><body>wake up</body></message>")).await;
         let notification = to_xml(&pusher.wait_for("a notification", |it| to_xml(it).contains("<publish")).await);

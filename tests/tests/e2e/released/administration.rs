@@ -1,5 +1,5 @@
-//! Writes and verifies the data that transcripts cannot create: roles, tokens, locks, groups, run-time settings, the audit log and uploaded
-//! files.
+//! Writes and verifies the data that transcripts cannot create: roles, tokens, locks, groups, run-time settings, the
+//! audit log and uploaded files.
 
 use vesta_client::xmpp::ns;
 use vesta_tests::deployment::Endpoints;

@@ -1,5 +1,5 @@
-//! Writes and verifies the data that release 0e77ce3 added: inboxes, room subscriptions, shared bookmarks, recovery addresses, the indexes
-//! of users and of words, and the traces of a rename.
+//! Writes and verifies the data that release 0e77ce3 added: inboxes, room subscriptions, shared bookmarks, recovery
+//! addresses, the indexes of users and of words, and the traces of a rename.
 
 use vesta_tests::deployment::Endpoints;
 use vesta_tests::player::TestClient;

@@ -1,5 +1,5 @@
-//! Writes and verifies the data that release 70077d00 added: encrypted secrets, second factors, scoped tokens, timed locks and groups of
-//! all accounts.
+//! Writes and verifies the data that release 70077d00 added: encrypted secrets, second factors, scoped tokens, timed
+//! locks and groups of all accounts.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -1,7 +1,8 @@
 //! Tests compatibility with past releases: their stored data and their default configurations.
 //!
-//! `tests/released/COMMIT` holds files that a release's binary wrote while it performed the `write*.xmpp` transcripts there. The tests
-//! start the current server on those files and perform the `read*.xmpp` transcripts. Recorded files never change.
+//! `tests/released/COMMIT` holds files that a release's binary wrote while it performed the `write*.xmpp` transcripts
+//! there. The tests start the current server on those files and perform the `read*.xmpp` transcripts. Recorded files
+//! never change.
 
 mod administration;
 mod apps;
@@ -64,8 +65,8 @@ impl Release {
     fn server_options(self, data: Option<&str>) -> Options {
         let base_config = self.read_file("vesta.toml");
         let data_archive = data.map(|name| self.file_path(name));
-        // The test harness sets `drain_timeout` by its original name, `drain`, which every release accepts. Use the same name in the base
-        // configuration.
+        // The test harness sets `drain_timeout` by its original name, `drain`, which every release accepts. Use the
+        // same name in the base configuration.
         let base_config = base_config.replace("\ndrain_timeout =", "\ndrain =");
         let web = if self.has_administration() { administration::WEB_SETTINGS } else { "" };
         let apps = if self.has_apps() { apps::SETTINGS } else { "" };

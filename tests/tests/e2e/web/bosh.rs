@@ -137,7 +137,8 @@ async fn bad_requests_get_their_terminal_conditions() {
     juliet.wait_for("the last message", |it| body_text(it) == "bye").await;
 }
 
-/// The browser aborts a held request: in one round at the manager that owns the session, and in the next at the other manager.
+/// The browser aborts a held request: in one round at the manager that owns the session, and in the next at the other
+/// manager.
 #[tokio::test]
 #[ignore = "needs PostgreSQL: tests/run"]
 async fn message_sent_during_a_page_reload_is_delivered_afterwards() {

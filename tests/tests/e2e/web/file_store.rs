@@ -1,4 +1,5 @@
-//! Tests a misconfigured or failing file store. Every test gives credentials and a loopback endpoint, so nothing asks AWS.
+//! Tests a misconfigured or failing file store. Every test gives credentials and a loopback endpoint, so nothing asks
+//! AWS.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::Path;

@@ -134,7 +134,8 @@ async fn slots_and_files_expire() {
     assert_eq!(put_file(web, &unused.put_path, b"1").await, 403);
 }
 
-/// The account's quota of upload buffer memory allows only ten of this test's 24 uploads at a time, so the rest are queued.
+/// The account's quota of upload buffer memory allows only ten of this test's 24 uploads at a time, so the rest are
+/// queued.
 #[tokio::test]
 async fn queued_uploads_do_not_block_others_on_the_same_connection() {
     const FILE_BYTES: usize = 1 << 20;

@@ -1,4 +1,5 @@
-//! Tests S3 access through a web identity, as with IRSA on EKS. S3, STS and the metadata service all point to mocks on loopback.
+//! Tests S3 access through a web identity, as with IRSA on EKS. S3, STS and the metadata service all point to mocks on
+//! loopback.
 
 use std::path::Path;
 use std::sync::Arc;

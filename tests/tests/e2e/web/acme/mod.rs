@@ -49,7 +49,8 @@ async fn one_manager_orders_the_acme_certificate_and_all_nodes_use_it() {
          [acme]\nenabled = true\nhttp = []\n{}",
         pebble.settings(pebble.address)
     );
-    // This listener acts as the load balancer on port 80. ACME challenges wait in its backlog until the managers' addresses are known.
+    // This listener acts as the load balancer on port 80. ACME challenges wait in its backlog until the managers'
+    // addresses are known.
     let balancer = tokio::net::TcpListener::bind(port_80).await.unwrap();
     let mut cluster = Cluster::start_with(&server_options(&settings)).await;
     let first = listener_address(&mut cluster.managers[0].process, "http").await;
