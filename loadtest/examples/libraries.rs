@@ -20,7 +20,8 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 const PASSWORD: &str = "the benchmark's password";
 const MESSAGES_PER_BATCH: u64 = 100_000;
 
-/// The client configuration, without stream management to match the Smack benchmark. `SSL_CERT_FILE` names the certificate.
+/// The client configuration, without stream management to match the Smack benchmark. `SSL_CERT_FILE` names the
+/// certificate.
 fn config(number: u64, port: u16) -> Result<Config> {
     let config =
         Config::new(&format!("user{number}@localhost"), PASSWORD)?.with_server("127.0.0.1", port, Security::StartTls);

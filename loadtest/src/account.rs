@@ -1,5 +1,5 @@
-//! The accounts file, with one line per account. It holds precomputed SCRAM keys (RFC 5802 §5.1 lets a client cache them), so that a login
-//! costs the load generator only microseconds.
+//! The accounts file, with one line per account. It holds precomputed SCRAM keys (RFC 5802 §5.1 lets a client cache
+//! them), so that a login costs the load generator only microseconds.
 //!
 //! ```text
 //! name TAB password TAB hash TAB salt TAB iterations TAB SaltedPassword
@@ -25,7 +25,8 @@ pub struct Account {
 }
 
 impl Account {
-    /// Formats the account's line, without a newline. Returns `None` if it has no keys because it has never logged in with SCRAM.
+    /// Formats the account's line, without a newline. Returns `None` if it has no keys because it has never logged in
+    /// with SCRAM.
     pub fn to_line(&self) -> Option<String> {
         let Account { name, password, salted_password: Some(salted) } = self else { return None };
         let salt = encode_base64(&salted.salt);

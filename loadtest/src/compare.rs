@@ -1,5 +1,5 @@
-//! The `compare` command: shows two files of runs side by side, such as before and after a change. It prints the medians, their
-//! difference, and whether that exceeds the variation between runs of the same kind.
+//! The `compare` command: shows two files of runs side by side, such as before and after a change. It prints the
+//! medians, their difference, and whether that exceeds the variation between runs of the same kind.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -63,8 +63,8 @@ fn compare(before: &[Run], after: &[Run]) -> String {
 enum LabelMatching {
     /// Runs with the same label are compared.
     ByName,
-    /// In each result file, all runs have the same label. The two files are compared even if their labels differ (such as `main` and
-    /// `faster-scan`).
+    /// In each result file, all runs have the same label. The two files are compared even if their labels differ (such
+    /// as `main` and `faster-scan`).
     SingleLabel,
 }
 

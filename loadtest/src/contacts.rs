@@ -1,7 +1,8 @@
-//! Builds rosters for load tests. Users form contact groups, in which every user has a mutual subscription with every other.
+//! Builds rosters for load tests. Users form contact groups, in which every user has a mutual subscription with every
+//! other.
 //!
-//! Missing subscriptions are created with the stanzas of RFC 6121 §3, so an interrupted run can be restarted. A group never spans two
-//! processes.
+//! Missing subscriptions are created with the stanzas of RFC 6121 §3, so an interrupted run can be restarted. A group
+//! never spans two processes.
 
 use std::collections::HashSet;
 use std::ops::Range;
@@ -175,8 +176,8 @@ pub async fn send_initial_presence(stream: &mut Stream, jid: &FullJid) -> Result
     await_subscriptions(stream, jid, HashSet::new()).await
 }
 
-/// Processes stanzas until all of `missing` have mutual subscriptions and the server has echoed the session's own presence (RFC 6121
-/// §4.2.2).
+/// Processes stanzas until all of `missing` have mutual subscriptions and the server has echoed the session's own
+/// presence (RFC 6121 §4.2.2).
 async fn await_subscriptions(stream: &mut Stream, jid: &FullJid, mut missing: HashSet<BareJid>) -> Result<(), Error> {
     let mut is_available = false;
     while !is_available || !missing.is_empty() {
@@ -211,7 +212,8 @@ async fn fetch_roster(stream: &mut Stream) -> Result<Roster, Error> {
     }
 }
 
-/// Returns the next stanza, skipping all other items. An error stanza is a failure, because what is `awaited` would never follow.
+/// Returns the next stanza, skipping all other items. An error stanza is a failure, because what is `awaited` would
+/// never follow.
 async fn next_stanza(stream: &mut Stream, awaited: &'static str) -> Result<Envelope, Error> {
     loop {
         let item = timeout(READ_TIMEOUT, stream.next()).await.map_err(|_| Error::TimedOut(awaited))??;

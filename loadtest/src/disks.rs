@@ -1,7 +1,7 @@
 //! Reads the bytes written to this machine's disks from their own counters (`/sys/block`).
 //!
-//! The kernel also counts writes per process (`write_bytes` in `/proc/PID/io`), but that counter charges the whole folio that a write
-//! dirties: up to 2 MiB for one 8 KiB page of PostgreSQL's write-ahead log.
+//! The kernel also counts writes per process (`write_bytes` in `/proc/PID/io`), but that counter charges the whole
+//! folio that a write dirties: up to 2 MiB for one 8 KiB page of PostgreSQL's write-ahead log.
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +9,8 @@ use std::path::Path;
 /// The unit of the disks' counters.
 const SECTOR_BYTES: u64 = 512;
 
-/// Bytes written to all disks since boot, or 0 if the system does not report them. Unsynced writes are counted later or never.
+/// Bytes written to all disks since boot, or 0 if the system does not report them. Unsynced writes are counted later or
+/// never.
 pub fn written_bytes() -> u64 {
     let Ok(disks) = fs::read_dir("/sys/block") else { return 0 };
     disks.flatten().filter_map(|disk| disk_written_bytes(&disk.path())).sum()

@@ -7,8 +7,8 @@ use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use crate::error::Error;
 use crate::progress::Progress;
 
-/// Runs one future per item, at most `concurrency` at a time, and counts the completed ones. The results are unordered. The first error
-/// aborts the rest.
+/// Runs one future per item, at most `concurrency` at a time, and counts the completed ones. The results are unordered.
+/// The first error aborts the rest.
 pub async fn for_each_concurrently<I, T, F>(
     items: I,
     concurrency: usize,

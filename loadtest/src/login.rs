@@ -1,5 +1,5 @@
-//! Stream negotiation that is cheap for the load generator (RFC 6120 §4–7). The client library's own negotiation derives SCRAM keys at
-//! each account's first login, and uses TLS whenever it is offered.
+//! Stream negotiation that is cheap for the load generator (RFC 6120 §4–7). The client library's own negotiation
+//! derives SCRAM keys at each account's first login, and uses TLS whenever it is offered.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -148,8 +148,8 @@ async fn authenticate_scram(stream: &mut Stream, account: &Account, hash: Hash) 
     Ok(salted)
 }
 
-/// The account's SCRAM keys. They are derived only if the account has none, because deriving them during a measurement adds load on the
-/// generator.
+/// The account's SCRAM keys. They are derived only if the account has none, because deriving them during a measurement
+/// adds load on the generator.
 fn scram_keys(account: &Account, hash: Hash, salt: Vec<u8>, iterations: u32) -> Result<SaltedPassword, Error> {
     match &account.salted_password {
         None => Ok(SaltedPassword::derive(hash, &account.password.as_str().into(), salt, iterations)),

@@ -1,5 +1,5 @@
-//! A pair of connections, one of which sends numbered, timestamped messages to the other. The pair runs in a closed loop (as many messages
-//! in flight as the window allows) or an open loop (on a schedule, regardless of responses).
+//! A pair of connections, one of which sends numbered, timestamped messages to the other. The pair runs in a closed
+//! loop (as many messages in flight as the window allows) or an open loop (on a schedule, regardless of responses).
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -22,10 +22,11 @@ use crate::tally::Tally;
 
 /// How long to wait without receiving anything before the messages in flight count as lost.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long to wait for messages after the measurement window. Later ones count as lost, and those not sent by then as unsent.
+/// How long to wait for messages after the measurement window. Later ones count as lost, and those not sent by then as
+/// unsent.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
-/// The maximum number of scheduled messages per write. If more are due, the pair first reads its input and yields to other pairs, so that
-/// the generator does not keep an overloaded server from responding.
+/// The maximum number of scheduled messages per write. If more are due, the pair first reads its input and yields to
+/// other pairs, so that the generator does not keep an overloaded server from responding.
 const BATCH_MESSAGES_MAX: u64 = 8;
 
 /// The name under which reports list the latency from sending a message to its ack.
@@ -133,15 +134,16 @@ impl Pair {
         }
     }
 
-    /// Makes the pair use acks (XEP-0198). Both streams must have stream management enabled and must not have received any stanza yet.
-    /// The sender requests acks and measures their latency, and the receiver answers ack requests.
+    /// Makes the pair use acks (XEP-0198). Both streams must have stream management enabled and must not have received
+    /// any stanza yet. The sender requests acks and measures their latency, and the receiver answers ack requests.
     pub fn with_acks(mut self) -> Self {
         self.acks = Some(SenderAcks::default());
         self.incoming.ack_counter = Some(AckCounter::default());
         self
     }
 
-    /// Sends and receives until the measurement window has ended and no message is in flight, or until receiving times out.
+    /// Sends and receives until the measurement window has ended and no message is in flight, or until receiving times
+    /// out.
     ///
     /// # Errors
     /// A connection broke.
@@ -177,8 +179,8 @@ impl Pair {
         self.recorder.now_us() > ended_us + DRAIN_TIMEOUT.as_micros() as u64
     }
 
-    /// How many messages should have been sent by now. In the open loop, messages scheduled within the measurement window are sent even
-    /// after it ends.
+    /// How many messages should have been sent by now. In the open loop, messages scheduled within the measurement
+    /// window are sent even after it ends.
     fn due_count(&self) -> u64 {
         let now_us = self.recorder.now_us();
         match (self.pacing, self.recorder.ended_us()) {
@@ -218,7 +220,8 @@ impl Pair {
         Ok(batch.end < due)
     }
 
-    /// Writes `bytes`, and keeps receiving while the write blocks, because the server may be waiting for this side to read.
+    /// Writes `bytes`, and keeps receiving while the write blocks, because the server may be waiting for this side to
+    /// read.
     async fn send(&mut self, bytes: &[u8]) -> Result<(), Error> {
         let Self { sender, incoming, .. } = self;
         let mut sending = pin!(sender.send_raw(bytes));

@@ -1,5 +1,5 @@
-//! Probes: messages and presence stanzas that carry a sequence number and their send time. The receiver finds them by a marker in the raw
-//! bytes, without parsing XML, to keep the load generator cheap.
+//! Probes: messages and presence stanzas that carry a sequence number and their send time. The receiver finds them by a
+//! marker in the raw bytes, without parsing XML, to keep the load generator cheap.
 
 use std::io::Write as _;
 use std::sync::LazyLock;
@@ -23,8 +23,8 @@ pub struct Probe {
     pub sent_us: u64,
 }
 
-/// Builds the marker that starts a probe in `element`. It needs no escaping, so a server has no reason to change it. It includes the
-/// process id, so offline messages from an earlier run do not count as probes.
+/// Builds the marker that starts a probe in `element`. It needs no escaping, so a server has no reason to change it. It
+/// includes the process id, so offline messages from an earlier run do not count as probes.
 fn build_marker(element: &str) -> Vec<u8> {
     format!("<{element}>probe:{:08x}:", std::process::id()).into_bytes()
 }

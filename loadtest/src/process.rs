@@ -1,5 +1,5 @@
-//! Reads the resource usage of processes from Linux's `/proc`. A process's usage includes its descendants, such as a database's
-//! worker processes.
+//! Reads the resource usage of processes from Linux's `/proc`. A process's usage includes its descendants, such as a
+//! database's worker processes.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -16,11 +16,12 @@ const TICKS_PER_SECOND: f64 = 100.0;
 /// The processes whose resource usage is measured.
 #[derive(Clone, Debug, Default, Args)]
 pub struct MonitoredProcesses {
-    /// A process of the server (or of its database), by its id; its child processes count too. May be given several times: the
-    /// figures are sums.
+    /// A process of the server (or of its database), by its id; its child processes count too. May be given several
+    /// times: the figures are sums.
     #[arg(long = "pid", value_name = "PID")]
     pids: Vec<u32>,
-    /// The `administration.http` address of a Vesta router or single process, to count its SQL statements. May be given several times.
+    /// The `administration.http` address of a Vesta router or single process, to count its SQL statements. May be given
+    /// several times.
     #[arg(long, value_name = "ADDRESS")]
     metrics: Vec<SocketAddr>,
 }
@@ -133,8 +134,8 @@ fn child_pids(pid: u32) -> Vec<u32> {
 
 fn read_process_usage(pid: u32) -> Result<ResourceUsage, Error> {
     let stat = read_proc_file(&format!("/proc/{pid}/stat"))?;
-    // In `/proc/PID/stat`, the process name in parentheses may contain spaces. `state` is the first field after the name. `utime`, `stime`,
-    // `cutime` and `cstime` (the last two for exited children) are the 12th to 15th.
+    // In `/proc/PID/stat`, the process name in parentheses may contain spaces. `state` is the first field after the
+    // name. `utime`, `stime`, `cutime` and `cstime` (the last two for exited children) are the 12th to 15th.
     let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
     let seconds = |at: usize| fields.get(at).and_then(|field| field.parse().ok()).unwrap_or(0.0) / TICKS_PER_SECOND;
     Ok(ResourceUsage {

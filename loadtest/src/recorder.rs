@@ -8,8 +8,9 @@ use tokio::time::Instant;
 
 use crate::tally::{Latencies, Tally};
 
-/// A clock that starts with the run, and the measurements taken between [`Recorder::start_measurement`] and [`Recorder::end_measurement`]. The tasks of a process
-/// share it. The process has one thread, so the lock is never contended.
+/// A clock that starts with the run, and the measurements taken between [`Recorder::start_measurement`] and
+/// [`Recorder::end_measurement`]. The tasks of a process share it. The process has one thread, so the lock is never
+/// contended.
 #[derive(Debug)]
 pub struct Recorder {
     started_at: Instant,
@@ -64,9 +65,10 @@ impl Recorder {
         Some(self.window_end_us.load(Ordering::Relaxed)).filter(|until_us| *until_us != u64::MAX)
     }
 
-    /// Records operations, such as deliveries or logins, that completed at `now_us`, each given by its scheduled start time. An operation
-    /// is counted if it completes within the measurement window. Its latency is recorded if it was scheduled within the window, however
-    /// late it completes. Otherwise the figures would omit the requests that the server answers too late.
+    /// Records operations, such as deliveries or logins, that completed at `now_us`, each given by its scheduled start
+    /// time. An operation is counted if it completes within the measurement window. Its latency is recorded if it was
+    /// scheduled within the window, however late it completes. Otherwise the figures would omit the requests that the
+    /// server answers too late.
     pub fn record(&self, now_us: u64, scheduled_us: impl IntoIterator<Item = u64>) {
         let window = self.window_start_us.load(Ordering::Relaxed)..self.window_end_us.load(Ordering::Relaxed);
         if now_us < window.start {
@@ -89,8 +91,8 @@ impl Recorder {
         }
     }
 
-    /// Records latencies under `name` without adding to the throughput. Only operations scheduled within the measurement window are
-    /// recorded.
+    /// Records latencies under `name` without adding to the throughput. Only operations scheduled within the
+    /// measurement window are recorded.
     pub fn record_named(&self, name: &'static str, now_us: u64, scheduled_us: impl IntoIterator<Item = u64>) {
         let window = self.window_start_us.load(Ordering::Relaxed)..self.window_end_us.load(Ordering::Relaxed);
         let mut recorded = self.measurements.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,5 +1,5 @@
-//! A plain byte relay that serves as a baseline for the cost of sockets alone. Connections come in pairs, and the relay copies bytes
-//! between them without parsing.
+//! A plain byte relay that serves as a baseline for the cost of sockets alone. Connections come in pairs, and the relay
+//! copies bytes between them without parsing.
 //!
 //! A connection starts with a [`Hello`] line that names its pair and side. This line replaces the login.
 
@@ -14,7 +14,8 @@ use tokio::time::timeout;
 
 use crate::error::Error;
 
-/// The first line of a connection: `PAIR 000000000000002a A`. Its length is fixed, so reading it never consumes the following bytes.
+/// The first line of a connection: `PAIR 000000000000002a A`. Its length is fixed, so reading it never consumes the
+/// following bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hello {
     /// The pair's number, which both ends send.

@@ -40,8 +40,8 @@ impl Report {
         self.with(name, (value * digits).round() / digits)
     }
 
-    /// Adds the count and rate of the measured operations, and the resource cost for the server and the load generator. `events` names the
-    /// operations, such as `logins`.
+    /// Adds the count and rate of the measured operations, and the resource cost for the server and the load generator.
+    /// `events` names the operations, such as `logins`.
     #[must_use]
     pub fn with_cost(self, events: &'static str, count: u64, cost: &ResourceCost) -> Self {
         let per_100_000 = |amount: f64| amount * 100_000.0 / count.max(1) as f64;

@@ -1,8 +1,9 @@
-//! The open-loop schedule: each message's intended send time, independent of earlier messages. Latency is measured from that time, so a
-//! server that stalls for a second is charged for all messages of that second (no coordinated omission).
+//! The open-loop schedule: each message's intended send time, independent of earlier messages. Latency is measured from
+//! that time, so a server that stalls for a second is charged for all messages of that second (no coordinated
+//! omission).
 
-/// A schedule of messages at a fixed rate, sent round-robin by `pair_count` sender and recipient pairs, in one burst per clock tick. All
-/// times are microseconds.
+/// A schedule of messages at a fixed rate, sent round-robin by `pair_count` sender and recipient pairs, in one burst
+/// per clock tick. All times are microseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Schedule {
     /// The intended send time of the first messages.

@@ -1,5 +1,5 @@
-//! A cheap client side of XEP-0198. On an established stream, it counts stanzas and finds the server's ack requests and acks by matching
-//! their start or end in the raw bytes.
+//! A cheap client side of XEP-0198. On an established stream, it counts stanzas and finds the server's ack requests and
+//! acks by matching their start or end in the raw bytes.
 
 use std::time::Duration;
 
@@ -28,8 +28,8 @@ pub async fn enable(stream: &mut Stream, resume: bool) -> Result<Option<String>,
     }
 }
 
-/// Resumes the stream `id`, on which we received `handled` stanzas. Returns the number of our stanzas that the server handled, or its
-/// refusal.
+/// Resumes the stream `id`, on which we received `handled` stanzas. Returns the number of our stanzas that the server
+/// handled, or its refusal.
 ///
 /// # Errors
 /// The server sent another response, or the connection broke.
@@ -60,8 +60,8 @@ async fn send_command(stream: &mut Stream, command: &Command) -> Result<ServerEl
     timeout(RESPONSE_TIMEOUT, exchange).await.map_err(|_| Error::TimedOut("a stream management response"))?
 }
 
-/// Tracks both sides' XEP-0198 counts from a stream's raw bytes, starting at `<enabled/>`. It counts only messages, so the stream must
-/// carry no other stanzas and no nested messages.
+/// Tracks both sides' XEP-0198 counts from a stream's raw bytes, starting at `<enabled/>`. It counts only messages, so
+/// the stream must carry no other stanzas and no nested messages.
 #[derive(Debug, Default)]
 pub struct AckCounter {
     handled_count: u32,
@@ -150,7 +150,8 @@ mod tests {
 
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-    /// Runs `operation` on an established stream whose server sends `server_reply`. Returns its result and the text that it sent.
+    /// Runs `operation` on an established stream whose server sends `server_reply`. Returns its result and the text
+    /// that it sent.
     async fn run_with_server_reply<T>(
         server_reply: &str,
         operation: impl AsyncFnOnce(&mut Stream) -> Result<T, Error>,

@@ -53,7 +53,8 @@ impl Tally {
     }
 }
 
-/// A histogram of microseconds up to 100 seconds, with three significant digits. It is serialized as pairs of a value and its count.
+/// A histogram of microseconds up to 100 seconds, with three significant digits. It is serialized as pairs of a value
+/// and its count.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(from = "Vec<(u64, u64)>", into = "Vec<(u64, u64)>")]
 pub struct Latencies(Histogram<u64>);
@@ -79,8 +80,8 @@ impl Latencies {
         self.0.value_at_percentile(percentile) as f64 / 1000.0
     }
 
-    /// Buckets for a plot: each upper bound in milliseconds, about 10% above the previous one, and the number of samples between the two.
-    /// Empty buckets are omitted.
+    /// Buckets for a plot: each upper bound in milliseconds, about 10% above the previous one, and the number of
+    /// samples between the two. Empty buckets are omitted.
     pub fn buckets_ms(&self) -> Vec<(f64, u64)> {
         /// The histogram spans eight powers of ten, so this gives fewer than 200 buckets.
         const BUCKETS_PER_POWER_OF_TEN: f64 = 24.0;

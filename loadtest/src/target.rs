@@ -1,5 +1,5 @@
-//! Connects to the server under test. Connections use many local addresses, to avoid both port exhaustion and the server's per-address
-//! limits.
+//! Connects to the server under test. Connections use many local addresses, to avoid both port exhaustion and the
+//! server's per-address limits.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -28,7 +28,8 @@ pub struct TargetArguments {
     /// The transport security of the connections. The certificate is not checked.
     #[arg(long, value_enum, default_value_t = Security::Starttls)]
     security: Security,
-    /// The number of source addresses 127.1.y.z, used round-robin. With 0, or a server that is not on loopback, the system chooses.
+    /// The number of source addresses 127.1.y.z, used round-robin. With 0, or a server that is not on loopback, the
+    /// system chooses.
     #[arg(long, default_value_t = 64, value_name = "N")]
     local_addresses: u32,
 }

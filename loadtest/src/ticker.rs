@@ -1,4 +1,5 @@
-//! A ticker with finer resolution than the runtime's timers, which round up to milliseconds. A dedicated thread sleeps until each tick.
+//! A ticker with finer resolution than the runtime's timers, which round up to milliseconds. A dedicated thread sleeps
+//! until each tick.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -90,8 +90,8 @@ impl AccountsScenario {
     }
 }
 
-/// Registers an account (XEP-0077 §3.1). Returns `false` on an error reply: either the account exists or registration is disabled, and the
-/// login shows which.
+/// Registers an account (XEP-0077 §3.1). Returns `false` on an error reply: either the account exists or registration
+/// is disabled, and the login shows which.
 async fn register(stream: &mut Stream, account: &Account) -> Result<bool, Error> {
     let query = Register {
         username: Some(account.name.clone()),

@@ -1,9 +1,9 @@
-//! The `archive` command: measures page reads at the start, middle and end of archives (XEP-0313) of a given size, to show whether a
-//! page's position matters.
+//! The `archive` command: measures page reads at the start, middle and end of archives (XEP-0313) of a given size, to
+//! show whether a page's position matters.
 //!
-//! It first fills each archive to that size over several connections, because a single one would mostly wait for the server's disk. It
-//! then reads the whole archive once to find the three positions. Finally it reads pages at each position in turn, so that a temporary
-//! slowdown affects all equally. It requests one page at a time.
+//! It first fills each archive to that size over several connections, because a single one would mostly wait for the
+//! server's disk. It then reads the whole archive once to find the three positions. Finally it reads pages at each
+//! position in turn, so that a temporary slowdown affects all equally. It requests one page at a time.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -75,7 +75,8 @@ pub struct ArchiveScenario {
 /// An archive's size and page boundaries.
 struct ArchiveIndex {
     message_count: u64,
-    /// For each page read: the number of messages before the page, and the paging position that requests it. Never empty.
+    /// For each page read: the number of messages before the page, and the paging position that requests it. Never
+    /// empty.
     page_starts: Vec<(u64, Position)>,
 }
 
@@ -184,7 +185,8 @@ impl ArchiveScenario {
         }
         let mut writing = pin!(try_join_all(pairs));
         let tallies = tokio::select! {
-            // A sender and receiver pair ends early only on an error, or if the server has lost the pair's messages in flight.
+            // A sender and receiver pair ends early only on an error, or if the server has lost the pair's messages in
+            // flight.
             tallies = &mut writing => tallies?,
             () = progress.wait_until_finished() => {
                 shared.recorder.end_measurement();

@@ -1,6 +1,8 @@
-//! Simulates an audience: clients that all receive the same numbered messages, such as a room's occupants or a node's subscribers.
+//! Simulates an audience: clients that all receive the same numbered messages, such as a room's occupants or a node's
+//! subscribers.
 //!
-//! The clients that send (speakers) do so round-robin. On receiving message n, a speaker sends message n + window if that one is its own.
+//! The clients that send (speakers) do so round-robin. On receiving message n, a speaker sends message n + window if
+//! that one is its own.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -23,8 +25,8 @@ use crate::tally::Tally;
 /// After this long without data, outstanding messages count as lost, and a request has timed out.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Adds the participants' lost and duplicate messages to `tally`, and counts those participants who received the messages in a different
-/// order than the first participant.
+/// Adds the participants' lost and duplicate messages to `tally`, and counts those participants who received the
+/// messages in a different order than the first participant.
 pub(super) fn tally_audience(audience: &[Participant], tally: &mut Tally) {
     for participant in audience {
         participant.add_to_tally(tally);
@@ -52,8 +54,8 @@ pub(super) async fn wait_for_stanza(
     }
 }
 
-/// Sends `messages` more messages to each audience (a room's occupants or a node's subscribers), and waits until every participant has
-/// received them.
+/// Sends `messages` more messages to each audience (a room's occupants or a node's subscribers), and waits until every
+/// participant has received them.
 pub(super) async fn exchange_messages(
     participants: Vec<Participant>,
     messages: u64,

@@ -1,10 +1,12 @@
 //! The `chat` command: measures one-to-one messages between pairs.
 //!
-//! In the closed loop, one user of each pair sends, with at most `--window` messages in flight. Each received message lets the sender send
-//! another. In the open loop (`--rate`), messages are sent at a fixed rate, and latency is measured from each message's scheduled time.
+//! In the closed loop, one user of each pair sends, with at most `--window` messages in flight. Each received message
+//! lets the sender send another. In the open loop (`--rate`), messages are sent at a fixed rate, and latency is
+//! measured from each message's scheduled time.
 //!
-//! With `--acknowledge`, both users enable XEP-0198. The sender requests an ack after every message (in the closed loop, after every
-//! batch), like a client that marks each message as sent. The time until the covering ack is also measured.
+//! With `--acknowledge`, both users enable XEP-0198. The sender requests an ack after every message (in the closed
+//! loop, after every batch), like a client that marks each message as sent. The time until the covering ack is also
+//! measured.
 //!
 //! With `--relay`, the same connections and bytes go through a relay that only copies bytes, instead of the server.
 
@@ -68,10 +70,12 @@ pub struct ChatScenario {
     /// Messages per second, across all pairs. Selects the open loop.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     rate: Option<u64>,
-    /// Seconds to measure, instead of a number of messages. A warm-up of one fifth of this time comes first. Default in the open loop: 20.
+    /// Seconds to measure, instead of a number of messages. A warm-up of one fifth of this time comes first. Default in
+    /// the open loop: 20.
     #[arg(long, value_name = "N")]
     seconds: Option<u64>,
-    /// Tick interval of the open loop, in microseconds. One tick's messages are sent in a burst, each by a different pair.
+    /// Tick interval of the open loop, in microseconds. One tick's messages are sent in a burst, each by a different
+    /// pair.
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u64).range(50..=1_000_000))]
     tick_us: u64,
     /// Size of a sent message, in bytes.
@@ -157,7 +161,8 @@ impl ChatScenario {
         }
         tokio::select! {
             measured = self.measure(worker, &shared.recorder) => measured?,
-            // A sender and receiver pair ends early only on an error, or if the server has lost all the pair's messages in flight.
+            // A sender and receiver pair ends early only on an error, or if the server has lost all the pair's messages
+            // in flight.
             Some(ended) = tasks.join_next() => {
                 task_result(ended)?;
                 return Err(Error::TimedOut("a message"));

@@ -1,5 +1,5 @@
-//! The `day` command: simulated phones that are online chat with their contacts. Each conversation turn is a chat state, a message, a
-//! receipt and a read marker.
+//! The `day` command: simulated phones that are online chat with their contacts. Each conversation turn is a chat
+//! state, a message, a receipt and a read marker.
 
 use std::num::NonZeroU32;
 use std::time::Duration;

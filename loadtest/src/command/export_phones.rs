@@ -1,5 +1,5 @@
-//! The `export-phones` command: writes the phones' accounts, contacts and personal nodes as an XEP-0227 file. For many thousands of phones,
-//! importing that file is much faster than `accounts` and `populate`.
+//! The `export-phones` command: writes the phones' accounts, contacts and personal nodes as an XEP-0227 file. For many
+//! thousands of phones, importing that file is much faster than `accounts` and `populate`.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write};

@@ -1,6 +1,6 @@
-//! The `mixed` command: simulates a typical day in a short time. Some users are idle. The others message their contacts, change their
-//! presence, and log out and in again, at seeded random times. Latency is measured from an action's scheduled time until a contact
-//! receives it.
+//! The `mixed` command: simulates a typical day in a short time. Some users are idle. The others message their
+//! contacts, change their presence, and log out and in again, at seeded random times. Latency is measured from an
+//! action's scheduled time until a contact receives it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -143,8 +143,8 @@ struct SimulatedUser {
     behavior: UserBehavior,
     random: Random,
     recorder: Arc<Recorder>,
-    /// The time of the last login. The latency of stanzas sent before that time is not measured, because they were delayed while the user
-    /// was offline.
+    /// The time of the last login. The latency of stanzas sent before that time is not measured, because they were
+    /// delayed while the user was offline.
     logged_in_at_us: u64,
     message_reader: ProbeReader,
     presence_reader: ProbeReader,
@@ -238,8 +238,8 @@ impl SimulatedUser {
         self.send(&ProbeWriter::for_presence(), due).await
     }
 
-    /// Sends a latency probe: a stanza that carries the time at which it was `due`, and its sender's index, which lets users ignore their
-    /// own probes.
+    /// Sends a latency probe: a stanza that carries the time at which it was `due`, and its sender's index, which lets
+    /// users ignore their own probes.
     async fn send(&mut self, writer: &ProbeWriter, due: Instant) -> Result<(), Error> {
         let mut out = Vec::new();
         let sent_us = self.recorder.now_us().saturating_sub(due.elapsed().as_micros() as u64);

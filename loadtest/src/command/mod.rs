@@ -37,8 +37,8 @@ use crate::run_metadata::RunMetadata;
 use crate::target::{Target, TargetArguments};
 use crate::workers::{Scenario, WorkerArguments};
 
-/// Generates load on an XMPP server and reports its resource use. Writes one line of JSON to standard output, and a readable summary to
-/// standard error.
+/// Generates load on an XMPP server and reports its resource use. Writes one line of JSON to standard output, and a
+/// readable summary to standard error.
 #[derive(Debug, Parser)]
 #[command(version, about, max_term_width = 100)]
 pub struct Command {

@@ -1,5 +1,5 @@
-//! The `morning` command: everybody logs in as a phone does. Each fetches its roster, block list, bookmarks and archive, asks for its
-//! contacts' presence and last items, and joins three rooms.
+//! The `morning` command: everybody logs in as a phone does. Each fetches its roster, block list, bookmarks and
+//! archive, asks for its contacts' presence and last items, and joins three rooms.
 
 use std::time::Duration;
 
@@ -27,7 +27,8 @@ pub struct PhoneLoginScenario {
     /// Concurrent logins per process.
     #[arg(long, default_value_t = 20, value_name = "N")]
     at_once: usize,
-    /// Phones per process that are online before, and chat with each other throughout. Their latency is reported as `message_…`.
+    /// Phones per process that are online before, and chat with each other throughout. Their latency is reported as
+    /// `message_…`.
     #[arg(long, default_value_t = 0, value_name = "N")]
     bystanders: usize,
     /// Leaves the sessions to time out, which saves time if the server is stopped next.

@@ -1,7 +1,8 @@
-//! The `offline` command: sends messages to offline accounts (XEP-0160), which then log in and receive them. It measures the rate and cost
-//! of storing and delivering them, and checks that each arrives once and in order.
+//! The `offline` command: sends messages to offline accounts (XEP-0160), which then log in and receive them. It
+//! measures the rate and cost of storing and delivering them, and checks that each arrives once and in order.
 //!
-//! Senders use XEP-0198 with a window of unacknowledged messages, so the measured time is the time until the server has stored a message.
+//! Senders use XEP-0198 with a window of unacknowledged messages, so the measured time is the time until the server has
+//! stored a message.
 
 use std::ops::Deref;
 use std::time::Duration;
@@ -90,7 +91,8 @@ impl Scenario for OfflineScenario {
         let senders = for_each_concurrently(pair_accounts.chunks_exact(2), self.at_once, &progress, connect).await?;
         worker.wait_at_barrier(Barrier::Connected).await?;
         context.recorder.start_measurement();
-        // The progress display counts messages, so `for_each_concurrently` gets a separate, hidden counter for sender and recipient pairs.
+        // The progress display counts messages, so `for_each_concurrently` gets a separate, hidden counter for sender
+        // and recipient pairs.
         let concurrency = senders.len();
         let messages = senders.len() as u64 * self.messages_each;
         let hidden_progress = Progress::default();
@@ -183,7 +185,8 @@ impl OfflineScenario {
         Ok(Recipient { account: to, bounced_count })
     }
 
-    /// Logs in, receives the offline messages and logs out. It reads to the end of the stream, so it also sees duplicates.
+    /// Logs in, receives the offline messages and logs out. It reads to the end of the stream, so it also sees
+    /// duplicates.
     async fn receive_offline_messages(
         &self,
         context: &TaskContext<'_>,

@@ -41,8 +41,8 @@ impl Scenario for PopulateScenario {
         // Use two rounds, so that all subscription requests are stored before the first is approved.
         if !self.rooms_only {
             for kind in ["subscribe", "subscribed"].into_iter() {
-                // Reset the counts, so that only the second round's error replies count: ejabberd sometimes refuses the publish request that
-                // creates a node.
+                // Reset the counts, so that only the second round's error replies count: ejabberd sometimes refuses the
+                // publish request that creates a node.
                 population.start_measurement();
                 let send_to_contacts = async |number| {
                     let mut phone = Phone::connect(&population, number).await?;

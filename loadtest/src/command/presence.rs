@@ -1,6 +1,8 @@
-//! The `presence` command: users change their presence in rounds, and the updates that reach their contacts are counted.
+//! The `presence` command: users change their presence in rounds, and the updates that reach their contacts are
+//! counted.
 //!
-//! A user starts the next round after receiving the previous round's presence from all contacts, so each user has one change in flight.
+//! A user starts the next round after receiving the previous round's presence from all contacts, so each user has one
+//! change in flight.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +25,8 @@ use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// Presence in flight counts as lost after this long without incoming data.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
-/// The number of low bits of a presence update's sequence number that hold the round. The higher bits identify the sender.
+/// The number of low bits of a presence update's sequence number that hold the round. The higher bits identify the
+/// sender.
 const ROUND_BITS: u32 = 24;
 
 /// Arguments of the `presence` command.
@@ -152,7 +155,8 @@ impl Member {
         Ok(self)
     }
 
-    /// Counts the presences in the received bytes and returns their number. Echoes of the user's own presence are ignored.
+    /// Counts the presences in the received bytes and returns their number. Echoes of the user's own presence are
+    /// ignored.
     fn handle_input(&mut self, bytes: &[u8]) -> Result<u64, Error> {
         if bytes.is_empty() {
             return Err(vesta_client::Error::Closed.into());

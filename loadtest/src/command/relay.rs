@@ -1,5 +1,5 @@
-//! The `relay` command: a bare relay that serves as the baseline. It is a separate process, so its resource use can be measured like a
-//! server's.
+//! The `relay` command: a bare relay that serves as the baseline. It is a separate process, so its resource use can be
+//! measured like a server's.
 
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;

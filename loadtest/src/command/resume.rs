@@ -1,5 +1,5 @@
-//! The `resume` command: sessions with stream management (XEP-0198) all lose their connections at once, and then resume. Times are
-//! measured from the disconnection, so they include any wait for login admission.
+//! The `resume` command: sessions with stream management (XEP-0198) all lose their connections at once, and then
+//! resume. Times are measured from the disconnection, so they include any wait for login admission.
 //!
 //! With several server addresses, each session resumes at the address that follows its original one in the list.
 

@@ -1,8 +1,8 @@
 //! The `rooms` command: occupants send messages to rooms, and the messages that reach each occupant are counted.
 //!
-//! A room's messages are numbered, and its occupants send them in turn. On receiving message n, an occupant sends message n + window if
-//! that one is theirs. Each room thus has a constant number of messages in flight without a coordinator. In a very large room, only some
-//! occupants send, and all receive.
+//! A room's messages are numbered, and its occupants send them in turn. On receiving message n, an occupant sends
+//! message n + window if that one is theirs. Each room thus has a constant number of messages in flight without a
+//! coordinator. In a very large room, only some occupants send, and all receive.
 
 use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -1,5 +1,6 @@
-//! The `storm` command: all users log in at once, as after a power cut. Each fetches the roster, becomes available, and is done once it
-//! has presence from all contacts. Times are measured from the start of the storm, so they include any wait for login admission.
+//! The `storm` command: all users log in at once, as after a power cut. Each fetches the roster, becomes available, and
+//! is done once it has presence from all contacts. Times are measured from the start of the storm, so they include any
+//! wait for login admission.
 
 use std::collections::HashSet;
 use std::sync::Arc;

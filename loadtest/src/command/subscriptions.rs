@@ -1,4 +1,5 @@
-//! The `subscriptions` command: subscribers of rooms (MUC/Sub) send messages without joining, while most of the others are offline.
+//! The `subscriptions` command: subscribers of rooms (MUC/Sub) send messages without joining, while most of the others
+//! are offline.
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;

@@ -8,7 +8,8 @@ use super::scale::Scale;
 /// The width of charts in SVG units. It is about the pixel width of a narrow screen, so that text stays legible there.
 pub const WIDTH: f64 = 400.0;
 const HEIGHT: f64 = 230.0;
-/// The range of the horizontal axis. It leaves space for tick labels on the left, and for half of the last label on the right.
+/// The range of the horizontal axis. It leaves space for tick labels on the left, and for half of the last label on the
+/// right.
 pub const X_RANGE: (f64, f64) = (44.0, 376.0);
 /// The range of the vertical axis. Values grow upwards, while SVG coordinates grow downwards.
 pub const Y_RANGE: (f64, f64) = (204.0, 10.0);
@@ -41,7 +42,8 @@ pub struct Axis {
 pub struct Line {
     /// The label of the series.
     pub label: String,
-    /// The index of the line's label among all series labels of the page, so that a series has the same colour in every chart.
+    /// The index of the line's label among all series labels of the page, so that a series has the same colour in every
+    /// chart.
     pub colour_index: usize,
     /// The data points.
     pub points: Vec<(f64, f64)>,

@@ -1,7 +1,7 @@
 //! Converts latency histograms to percentile curves.
 
-/// A percentile and its latency. The percentile is stored as the negative decimal logarithm of the fraction of slower samples: 1 is the
-/// 90th percentile, and 2 is the 99th.
+/// A percentile and its latency. The percentile is stored as the negative decimal logarithm of the fraction of slower
+/// samples: 1 is the 90th percentile, and 2 is the 99th.
 pub type Point = (f64, f64);
 
 /// The percentiles that the axis shows, with their positions.
@@ -11,7 +11,8 @@ pub const PERCENTILE_TICKS: [(f64, &str); 5] =
 /// Points closer than this along the axis are merged.
 const POINT_MERGE_DISTANCE: f64 = 0.01;
 
-/// The combined curve of several histograms. Each consists of pairs of a bucket's upper bound and its count, in any order.
+/// The combined curve of several histograms. Each consists of pairs of a bucket's upper bound and its count, in any
+/// order.
 pub fn percentile_curve(histograms: impl IntoIterator<Item = Vec<(f64, f64)>>) -> Vec<Point> {
     let mut buckets: Vec<(f64, f64)> = histograms.into_iter().flatten().filter(|(_, count)| *count > 0.0).collect();
     buckets.sort_by(|one, other| one.0.total_cmp(&other.0));

@@ -60,7 +60,8 @@ fn text_with_note(cell: &Cell) -> String {
     }
 }
 
-/// Writes the command line of the first run against each system under test. The other runs' command lines differ in ports and process ids.
+/// Writes the command line of the first run against each system under test. The other runs' command lines differ in
+/// ports and process ids.
 fn write_commands(out: &mut fmt::Formatter<'_>, group: &RunGroup) -> fmt::Result {
     let commands = group.series.iter().filter_map(|series| series.distinct_values("command").into_iter().next());
     let commands: Vec<String> = commands.map(|command| command.replace(['\n', '\r'], " ")).collect();

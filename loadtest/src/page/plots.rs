@@ -9,8 +9,8 @@ use crate::runs::{RunGroup, Series, figure};
 /// Rates that differ by more than this factor are drawn on a logarithmic axis.
 const LOG_SCALE_RATIO: f64 = 20.0;
 
-/// A bar chart of the server's CPU time per 100,000 measured operations, or else its memory per session, with one bar per system under
-/// test. Returns `None` if no run measured either.
+/// A bar chart of the server's CPU time per 100,000 measured operations, or else its memory per session, with one bar
+/// per system under test. Returns `None` if no run measured either.
 pub fn cost_chart(group: &RunGroup, labels: &[&str]) -> Option<BarChart> {
     const COST_FIGURES: [(&str, &str); 2] = [
         (figure::SERVER_CPU_FIGURE, "CPU seconds of the server per 100,000 events"),

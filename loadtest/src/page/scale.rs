@@ -34,7 +34,8 @@ impl Scale {
         Self { low: 0.0, high: max.max(f64::MIN_POSITIVE), range, kind: Kind::Linear }
     }
 
-    /// A logarithmic scale between the powers of ten that enclose `min` and `max`. Non-positive values map to the start.
+    /// A logarithmic scale between the powers of ten that enclose `min` and `max`. Non-positive values map to the
+    /// start.
     pub fn logarithmic(min: f64, max: f64, range: (f64, f64)) -> Self {
         let low = if min > 0.0 { min.log10().floor() } else { 0.0 };
         let high = if max > 0.0 { max.log10().ceil() } else { 0.0 };

@@ -22,8 +22,8 @@ pub fn environment_table(groups: &[RunGroup]) -> Table {
     }
 }
 
-/// A table of CPU time per 100,000 operations, such as messages or logins: a row for each scenario, a column for each system under test.
-/// `None` if no run measured CPU time.
+/// A table of CPU time per 100,000 operations, such as messages or logins: a row for each scenario, a column for each
+/// system under test. `None` if no run measured CPU time.
 pub fn overview_table(groups: &[RunGroup]) -> Option<Table> {
     let labels = labels(groups);
     let row = |group: &RunGroup| {

@@ -1,4 +1,5 @@
-//! A phone's stream with stream management (XEP-0198). When the connection is lost, it resumes at the next server address.
+//! A phone's stream with stream management (XEP-0198). When the connection is lost, it resumes at the next server
+//! address.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -15,7 +15,8 @@ use crate::error::Error;
 use crate::for_each::for_each_concurrently;
 use crate::progress::Progress;
 
-/// The maximum number of queued writes for one simulated phone. Further writes delay the send schedule, and that delay counts as latency.
+/// The maximum number of queued writes for one simulated phone. Further writes delay the send schedule, and that delay
+/// counts as latency.
 const OUTBOX_CAPACITY: usize = 32;
 const CONCURRENT_LOGOUTS: usize = 20;
 
@@ -63,8 +64,8 @@ impl Fleet {
         self.bring_online(numbers, at_once, async |number| Phone::log_in(&self.population, number).await).await
     }
 
-    /// Has the phones send `count` batches of stanzas at a fixed interval. `next` gets the time at which a batch is due, and returns the
-    /// sending phone and the stanzas.
+    /// Has the phones send `count` batches of stanzas at a fixed interval. `next` gets the time at which a batch is
+    /// due, and returns the sending phone and the stanzas.
     pub async fn send_paced(&self, count: u32, interval: Duration, mut next: impl FnMut(u64) -> (usize, Vec<String>)) {
         let began = Instant::now();
         let began_us = stanzas::wall_clock_us();

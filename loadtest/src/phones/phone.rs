@@ -48,7 +48,8 @@ impl Phone {
         self.0.send(stanzas, false).await
     }
 
-    /// Sends IQ requests together, and waits for their answers. An error response is counted in the report's `refused` figure.
+    /// Sends IQ requests together, and waits for their answers. An error response is counted in the report's `refused`
+    /// figure.
     pub async fn request(&mut self, requests: Vec<String>) -> Result<(), Error> {
         let count = requests.len();
         self.send(requests).await?;
@@ -73,7 +74,8 @@ impl Phone {
         self.request(vec![stanzas::configure_room_iq(room)]).await
     }
 
-    /// Answers incoming stanzas and sends those from `outbox`, until that channel is closed. Logs in again if the session is lost.
+    /// Answers incoming stanzas and sends those from `outbox`, until that channel is closed. Logs in again if the
+    /// session is lost.
     pub(super) async fn stay_online(mut self, mut outbox: mpsc::Receiver<Vec<String>>) -> Result<(), Error> {
         loop {
             let outcome = tokio::select! {

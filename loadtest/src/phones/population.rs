@@ -1,4 +1,5 @@
-//! Derives each simulated phone's contacts and rooms from its index, and holds the counters that one process's phones share.
+//! Derives each simulated phone's contacts and rooms from its index, and holds the counters that one process's phones
+//! share.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,5 +1,5 @@
-//! Reads the results that scenarios write, one JSON object per run and line. Every field except `scenario` is optional, so that results
-//! from other versions and other programs can be read too.
+//! Reads the results that scenarios write, one JSON object per run and line. Every field except `scenario` is optional,
+//! so that results from other versions and other programs can be read too.
 //!
 //! | file | subject |
 //! |---|---|
@@ -23,7 +23,8 @@ pub use spread::MedianAndRange;
 /// The metadata fields of a run, which are neither parameters nor figures.
 const METADATA_FIELDS: [&str; 7] = ["scenario", "label", "server", "started", "command", "machine", "version"];
 
-/// The numeric fields that are a scenario's inputs rather than its results. Text fields (`security`, `mechanism`) are always inputs.
+/// The numeric fields that are a scenario's inputs rather than its results. Text fields (`security`, `mechanism`) are
+/// always inputs.
 const PARAMETER_FIELDS: [&str; 18] = [
     "pairs",
     "window",

@@ -1,4 +1,5 @@
-//! The median, minimum and maximum of a figure over several runs. Three runs are too few for a meaningful standard deviation.
+//! The median, minimum and maximum of a figure over several runs. Three runs are too few for a meaningful standard
+//! deviation.
 
 /// A summary of one figure over several runs.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -33,7 +34,8 @@ impl MedianAndRange {
         self.max - self.min
     }
 
-    /// Whether the medians differ by more than the range of either side. `None` if a side has only one run, which gives no range.
+    /// Whether the medians differ by more than the range of either side. `None` if a side has only one run, which gives
+    /// no range.
     pub fn differs_from(&self, other: &MedianAndRange) -> Option<bool> {
         let has_ranges = self.count.min(other.count) > 1;
         has_ranges.then(|| (self.median - other.median).abs() > self.range_width().max(other.range_width()))

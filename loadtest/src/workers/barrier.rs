@@ -24,7 +24,8 @@ pub enum Barrier {
     End,
 }
 
-/// The cumulative resource usage of the server and of all load generator processes at a barrier, and the bytes written to disks.
+/// The cumulative resource usage of the server and of all load generator processes at a barrier, and the bytes written
+/// to disks.
 #[derive(Clone, Copy, Debug)]
 pub struct UsageReading {
     taken_at: Instant,
@@ -35,8 +36,8 @@ pub struct UsageReading {
 }
 
 impl UsageReading {
-    /// Reads the current resource usage. Memory use is read only at the barriers that need it, because reading it briefly stalls a large
-    /// process.
+    /// Reads the current resource usage. Memory use is read only at the barriers that need it, because reading it
+    /// briefly stalls a large process.
     ///
     /// # Errors
     /// A measured process has exited.
@@ -57,7 +58,8 @@ impl UsageReading {
     }
 }
 
-/// The results of a whole run: the resource usage at each barrier, and the combined counters and latencies of all workers.
+/// The results of a whole run: the resource usage at each barrier, and the combined counters and latencies of all
+/// workers.
 #[derive(Debug, Default)]
 pub struct RunResults {
     pub(super) readings: Vec<(Barrier, UsageReading)>,

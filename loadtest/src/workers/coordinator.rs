@@ -1,5 +1,5 @@
-//! The coordinator process. It starts the workers, reads the resource usage when all of them reach a barrier, and sums their counters and
-//! latencies.
+//! The coordinator process. It starts the workers, reads the resource usage when all of them reach a barrier, and sums
+//! their counters and latencies.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};

@@ -1,8 +1,9 @@
-//! Runs a scenario in this process, or in several that a coordinator starts. One process is limited in open files and in how much of a
-//! machine it can use.
+//! Runs a scenario in this process, or in several that a coordinator starts. One process is limited in open files and
+//! in how much of a machine it can use.
 //!
-//! Each process is a [`Worker`] and runs its [`WorkShare`] of the scenario. At each [`Barrier`] all workers wait while the coordinator reads
-//! the server's resource usage once. At the end their [tallies](Tally) are summed. A single process takes the readings itself.
+//! Each process is a [`Worker`] and runs its [`WorkShare`] of the scenario. At each [`Barrier`] all workers wait while
+//! the coordinator reads the server's resource usage once. At the end their [tallies](Tally) are summed. A single
+//! process takes the readings itself.
 //!
 //! | file | subject |
 //! |---|---|

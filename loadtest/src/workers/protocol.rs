@@ -1,5 +1,5 @@
-//! The protocol between workers and their coordinator. Workers write one line of JSON per message to standard output. The coordinator's
-//! only reply is an empty line, which releases a barrier.
+//! The protocol between workers and their coordinator. Workers write one line of JSON per message to standard output.
+//! The coordinator's only reply is an empty line, which releases a barrier.
 
 use serde::{Deserialize, Serialize};
 

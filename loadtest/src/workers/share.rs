@@ -14,7 +14,8 @@ impl WorkShare {
     /// The whole load.
     pub const WHOLE: WorkShare = WorkShare { index: 0, share_count: 1 };
 
-    /// This share's range of `total` items numbered from 0. The ranges of all shares are adjacent, and their sizes differ by at most one.
+    /// This share's range of `total` items numbered from 0. The ranges of all shares are adjacent, and their sizes
+    /// differ by at most one.
     pub fn item_range(self, total: usize) -> Range<usize> {
         let boundary = |index: usize| (total as u128 * index as u128 / self.share_count as u128) as usize;
         boundary(self.index)..boundary(self.index + 1)

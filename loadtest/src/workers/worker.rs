@@ -93,7 +93,8 @@ fn run_worker(
     })
 }
 
-/// Receives the coordinator's replies. Exits this process when the coordinator exits, because its results are no longer needed.
+/// Receives the coordinator's replies. Exits this process when the coordinator exits, because its results are no longer
+/// needed.
 fn listen_to_coordinator() -> mpsc::Receiver<()> {
     // A worker waits at one barrier at a time.
     let (sender, receiver) = mpsc::channel(1);
