@@ -1,10 +1,7 @@
 //! Checks the allowed dependencies between the workspace's crates. A new dependency is a design decision: record it in
 //! ARCHITECTURE.md first, and then here.
-//!
-//! Also checks that the manual defines every threat and fault that a comment cites.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 use serde_json::Value;
 
@@ -114,67 +111,4 @@ fn tests_reuse_the_dependencies_that_cargo_run_has_built() {
     });
     let rebuilt = Vec::from_iter(run.difference(&test));
     assert!(rebuilt.is_empty(), "a dev-dependency adds features to {rebuilt:?}: list it in tests/Cargo.toml too");
-}
-
-/// Whether a word is the id of a threat or a fault. Hexadecimal such as `F0` and `F900` is not.
-fn is_threat_or_fault_id(word: &str) -> bool {
-    word.strip_prefix(['T', 'F']).is_some_and(|number| !number.starts_with('0') && number.parse::<u8>().is_ok())
-}
-
-/// The tracked sources and Markdown files, relative to `root`.
-fn tracked_files(root: &Path) -> Vec<String> {
-    let output = std::process::Command::new("git")
-        .args(["ls-files", "-z", "*.rs", "*.proto", "*.md"])
-        .current_dir(root)
-        .output()
-        .expect("git runs");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8_lossy(&output.stdout).split_terminator('\0').map(str::to_owned).collect()
-}
-
-#[test]
-fn every_cited_threat_and_fault_id_is_documented() {
-    const THREATS_PAGE: &str = "docs/developers/threats.md";
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let page = std::fs::read_to_string(root.join(THREATS_PAGE)).expect("the page exists");
-    let defined: BTreeSet<&str> = page.lines().filter_map(|line| line.split('|').nth(1)).map(str::trim).collect();
-    let mut citations = 0;
-    let mut undefined = Vec::new();
-    for file in tracked_files(&root) {
-        // Git lists a deleted file until the deletion is staged.
-        let Ok(text) = std::fs::read_to_string(root.join(&file)) else { continue };
-        for (index, line) in text.lines().enumerate() {
-            let prose = if file.ends_with(".md") { line } else { line.split_once("//").map_or("", |(_, rest)| rest) };
-            for id in
-                prose.split(|it: char| !it.is_alphanumeric() && it != '_').filter(|word| is_threat_or_fault_id(word))
-            {
-                citations += 1;
-                if !defined.contains(id) {
-                    undefined.push(format!("{file}:{}: {id}", index + 1));
-                }
-            }
-        }
-    }
-    assert!(citations > 0, "no citation was found below {}", root.display());
-    assert!(undefined.is_empty(), "give these ids a row in {THREATS_PAGE}:\n{}", undefined.join("\n"));
-}
-
-/// A test whose mark names no tier would never run.
-#[test]
-fn every_ignored_test_names_the_command_that_runs_it() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let script = include_str!("../../full");
-    let runs_marked_tests = |part: &str| {
-        let body = script.split_once(&format!("part_{part}() {{")).and_then(|(_, rest)| rest.split_once("\n}"));
-        body.is_some_and(|(body, _)| body.contains("marked_tests") || body.contains(&format!("--full {part}'")))
-    };
-    for file in tracked_files(&root).iter().filter(|file| file.ends_with(".rs")) {
-        let Ok(text) = std::fs::read_to_string(root.join(file)) else { continue };
-        for mark in text.lines().map(str::trim).filter(|line| line.starts_with("#[ignore")) {
-            let command = mark.trim_end_matches("\"]").rsplit(": ").next().unwrap_or_default();
-            let is_known = ["tests/run", "tests/run --ci", "by hand", "by other tests"].contains(&command)
-                || command.strip_prefix("tests/run --full ").is_some_and(runs_marked_tests);
-            assert!(is_known, "{file}: {mark} must end with a command; see tests/tiers.sh");
-        }
-    }
 }

@@ -1,0 +1,18 @@
+//! Checks the repository against its own rules.
+
+mod dependencies;
+mod references;
+mod style;
+
+use std::path::Path;
+
+/// The tracked sources and Markdown files, relative to `root`.
+fn tracked_files(root: &Path) -> Vec<String> {
+    let output = std::process::Command::new("git")
+        .args(["ls-files", "-z", "*.rs", "*.proto", "*.md"])
+        .current_dir(root)
+        .output()
+        .expect("git runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).split_terminator('\0').map(str::to_owned).collect()
+}
