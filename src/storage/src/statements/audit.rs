@@ -1,7 +1,7 @@
 //! Appends entries to the audit log.
 
 use super::random_step::random_step;
-use crate::database::{Connection, Value};
+use crate::database::{BoundStatement, Connection, Value, bind_by_name};
 use crate::fault::DatabaseFault;
 
 /// An entry of the audit log, without its id, its time and the interface through which the command was run.
@@ -33,33 +33,40 @@ macro_rules! append {
             $overriding,
             " VALUES (",
             $greatest,
-            "((SELECT COALESCE(MAX(id), 0) FROM audit_log), $1 * 1000) + $9, $1, $2, $3, $4, $5, $6, $7, $8) \
+            "((SELECT COALESCE(MAX(id), 0) FROM audit_log), $at * 1000) + $id_step, $at, $actor, $via, $command, $domain, $input, $outcome, $subjects) \
              RETURNING id",
             $also_returning
         )
     };
 }
 
-pub(crate) const APPEND_ON_SQLITE: &str = append!("", "MAX", "");
+const APPEND_ON_SQLITE: &str = append!("", "MAX", "");
 /// Also advances the sequence, from which routers of earlier releases take their ids.
-pub(crate) const APPEND_ON_POSTGRES: &str = append!(
+const APPEND_ON_POSTGRES: &str = append!(
     "OVERRIDING SYSTEM VALUE",
     "GREATEST",
     ", CASE WHEN has_sequence_privilege('audit_log_id_seq', 'UPDATE') THEN setval('audit_log_id_seq', id) END"
 );
 
-pub(crate) fn append_values<'a>(at: u64, via: &'a str, entry: &'a Entry) -> Result<[Value<'a>; 9], DatabaseFault> {
-    Ok([
-        Value::from_u64(at),
-        Value::Text(&entry.actor),
-        Value::Text(via),
-        Value::Text(&entry.command),
-        Value::Text(&entry.domain),
-        Value::Text(&entry.input),
-        Value::Text(&entry.outcome),
-        Value::OptionalText(entry.mentioned_accounts.as_deref()),
-        random_step(ID_STEP_MAX)?,
-    ])
+/// The statement that appends an entry, with a new random step for its id.
+pub(crate) fn append_statement<'a>(
+    is_postgres: bool,
+    at: u64,
+    via: &'a str,
+    entry: &'a Entry,
+) -> Result<BoundStatement<'a>, DatabaseFault> {
+    let values = [
+        ("at", Value::from_u64(at)),
+        ("actor", Value::Text(&entry.actor)),
+        ("via", Value::Text(via)),
+        ("command", Value::Text(&entry.command)),
+        ("domain", Value::Text(&entry.domain)),
+        ("input", Value::Text(&entry.input)),
+        ("outcome", Value::Text(&entry.outcome)),
+        ("subjects", Value::OptionalText(entry.mentioned_accounts.as_deref())),
+        ("id_step", random_step(ID_STEP_MAX)?),
+    ];
+    bind_by_name(if is_postgres { APPEND_ON_POSTGRES } else { APPEND_ON_SQLITE }, &values)
 }
 
 /// Appends an entry in a writer's transaction, which the writer retries if the id is taken.
@@ -69,6 +76,6 @@ pub(crate) async fn append_in_transaction(
     via: &str,
     entry: &Entry,
 ) -> Result<(), DatabaseFault> {
-    let sql = if matches!(connection, Connection::Postgres(_)) { APPEND_ON_POSTGRES } else { APPEND_ON_SQLITE };
-    connection.fetch_rows(sql, &append_values(at, via, entry)?).await.map(drop)
+    let statement = append_statement(matches!(connection, Connection::Postgres(_)), at, via, entry)?;
+    connection.fetch_rows(statement.sql, &statement.values).await.map(drop)
 }

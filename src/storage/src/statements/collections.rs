@@ -8,7 +8,7 @@ use vesta_engine::store::ItemEntry;
 use vesta_xmpp::BareJid;
 
 use crate::database::reads::Reader;
-use crate::database::{Row, Value};
+use crate::database::{Row, Value, bind_by_name};
 use crate::fault::DatabaseFault;
 
 pub(crate) async fn list_item_entries(
@@ -30,11 +30,16 @@ pub(crate) async fn read_items(
     limit: u32,
 ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError> {
     let sql = "SELECT key, place, CAST(length(value) AS BIGINT) AS bytes, value FROM collection_items \
-               WHERE account = $1 AND collection = $2 AND place BETWEEN $3 AND $4 ORDER BY place DESC LIMIT $5 + 0";
-    let first = Value::from_u64(*positions.start());
-    let last = Value::from_u64(*positions.end());
-    let values = [Value::Text(account.as_str()), Value::Text(collection), first, last, Value::Integer(limit.into())];
-    let rows = reader.fetch_rows(sql, &values).await?;
+               WHERE account = $account AND collection = $collection AND place BETWEEN $first AND $last ORDER BY place DESC LIMIT $limit + 0";
+    let values = [
+        ("account", Value::Text(account.as_str())),
+        ("collection", Value::Text(collection)),
+        ("first", Value::from_u64(*positions.start())),
+        ("last", Value::from_u64(*positions.end())),
+        ("limit", Value::Integer(limit.into())),
+    ];
+    let statement = bind_by_name(sql, &values)?;
+    let rows = reader.fetch_rows(statement.sql, &statement.values).await?;
     let item = |row: &Row| Ok((read_entry(row)?, row.get::<Vec<u8>>("value")?.into()));
     Ok(rows.iter().rev().map(item).collect::<Result<_, DatabaseFault>>()?)
 }

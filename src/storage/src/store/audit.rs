@@ -8,10 +8,10 @@ use vesta_xmpp::BareJid;
 
 use super::SqlStore;
 use super::query::escape_like;
-use crate::database::{BulkStatement, ColumnType, Database, Row, Value};
+use crate::database::{BulkStatement, ColumnType, Database, Row, Value, bind_by_name};
 use crate::fault::DatabaseFault;
 pub use crate::statements::audit::Entry;
-use crate::statements::audit::{APPEND_ON_POSTGRES, APPEND_ON_SQLITE, append_values};
+use crate::statements::audit::append_statement;
 
 /// The number of entries about an account that one statement reads.
 const BATCH_SIZE: u64 = 500;
@@ -104,12 +104,52 @@ impl Filter<'_> {
     }
 }
 
-/// The statements that read one [`Index`]. A [`Filter`] takes the parameters 1 to 65.
+/// The most texts of a [`SearchTerm`] that count.
+const TEXTS_PER_TERM: usize = 4;
+
+/// The names of one search term's parameters.
+struct TermParameters {
+    commands: String,
+    patterns: [String; TEXTS_PER_TERM],
+}
+
+static TERM_PARAMETERS: LazyLock<[TermParameters; SEARCH_TERMS_MAX]> = LazyLock::new(|| {
+    std::array::from_fn(|term| TermParameters {
+        commands: format!("commands_{term}"),
+        patterns: std::array::from_fn(|text| format!("pattern_{term}_{text}")),
+    })
+});
+
+impl TermParameters {
+    fn condition(&self) -> String {
+        let commands = &self.commands;
+        let mut condition =
+            format!("(${commands} = '' OR replace(${commands}, ' ' || command || ' ', '') <> ${commands}");
+        for pattern in &self.patterns {
+            condition += &format!(
+                " OR ${pattern} <> '' AND lower(actor || ' ' || command || ' ' || input) LIKE lower(${pattern}) ESCAPE '!'"
+            );
+        }
+        condition + ")"
+    }
+
+    /// The text of each parameter. All are empty without a term, which matches every entry.
+    fn texts(&'static self, term: Option<&SearchTerm<'_>>) -> Vec<(&'static str, String)> {
+        let commands = term.map(|term| format!(" {} ", term.commands.join(" ")));
+        let mut texts = vec![(self.commands.as_str(), commands.unwrap_or_default())];
+        for (index, name) in self.patterns.iter().enumerate() {
+            let text = term.and_then(|term| term.texts.get(index));
+            texts.push((name, text.map(|text| format!("%{}%", escape_like(text))).unwrap_or_default()));
+        }
+        texts
+    }
+}
+
+/// The statements that read one [`Index`] for a [`Filter`].
 struct Selects {
     count: String,
-    /// Newest first, and oldest first. Each examines `$68` entries from the id `$66` and the time `$69`, and returns at
-    /// most `$67` rows: the matches, and then the last entry.
-    pages: [String; 2],
+    newest_first: String,
+    oldest_first: String,
 }
 
 /// For SQLite and for PostgreSQL.
@@ -120,42 +160,47 @@ static SELECTS: LazyLock<[[Selects; 5]; 2]> = LazyLock::new(|| {
 
 impl Selects {
     fn new(index: Index, is_postgres: bool) -> Self {
-        let (key, time) = match index {
-            Index::Id => ("$1 = ''", "at + 0"),
-            Index::Domain => ("domain = $1", "at + 0"),
-            Index::Outcome => ("$1 = '' AND outcome <> 'done' AND substr(outcome, 1, 1) = substr($3, 1, 1)", "at + 0"),
-            Index::Topic => ("$1 = '' AND substr(command, 1, 3) = substr($2, 1, 3)", "at + 0"),
-            Index::Time => ("$1 = ''", "at"),
+        let key = match index {
+            Index::Id | Index::Time => "$domain = ''",
+            Index::Domain => "domain = $domain",
+            Index::Outcome => "$domain = '' AND outcome <> 'done' AND substr(outcome, 1, 1) = substr($outcome, 1, 1)",
+            Index::Topic => "$domain = '' AND substr(command, 1, 3) = substr($command, 1, 3)",
         };
+        // Adding 0 keeps the planner from using the index of the time.
+        let time = if matches!(index, Index::Time) { "at" } else { "at + 0" };
         let entries = format!(
-            "FROM audit_log WHERE substr(command, 1, length($2)) = $2 AND substr(outcome, 1, length($3)) = $3 \
-             AND {time} >= $4 AND {time} < $5"
+            "FROM audit_log WHERE substr(command, 1, length($command)) = $command \
+             AND substr(outcome, 1, length($outcome)) = $outcome AND {time} >= $since AND {time} < $until"
         );
-        let terms = Vec::from_iter((0..SEARCH_TERMS_MAX).map(|term| term_condition(6 + 5 * term))).join(" AND ");
-        let pages = [("<", ">", "DESC"), (">", "<", "ASC")].map(|(from, to, order)| {
+        let terms = Vec::from_iter(TERM_PARAMETERS.iter().map(TermParameters::condition)).join(" AND ");
+
+        // A page examines `$window` entries from `$start_id` and `$start_time`. It returns at most `$limit` rows: the
+        // matches, and then the last entry.
+        let page = |onward: &str, backward: &str, order: &str| {
             let range = match index {
-                // With `domain = $1`, PostgreSQL may walk the primary key past other domains. SQLite cannot seek to a
-                // row value with an id.
-Index::Domain if is_postgres => format!("(domain, id) {from}= ($1, $66) AND domain {to}= $1 ORDER BY domain {order},"),
-                Index::Id | Index::Domain => format!("{key} AND id {from}= $66 ORDER BY"),
-_ => format!("{key} AND (at + 0 {from} $69 OR id + 0 {from}= $66) ORDER BY {time} {order},"),
+                // With `domain = $domain`, PostgreSQL may walk the primary key past other domains. SQLite cannot seek
+                // to a row value with an id.
+                Index::Domain if is_postgres => format!(
+                    "(domain, id) {onward}= ($domain, $start_id) AND domain {backward}= $domain ORDER BY domain {order},"
+                ),
+                Index::Id | Index::Domain => format!("{key} AND id {onward}= $start_id ORDER BY"),
+                _ => format!(
+                    "{key} AND (at + 0 {onward} $start_time OR id + 0 {onward}= $start_id) ORDER BY {time} {order},"
+                ),
             };
             format!(
                 "SELECT * FROM (SELECT *, row_number() OVER (ROWS UNBOUNDED PRECEDING) AS place \
-                 FROM (SELECT id, at, actor, via, command, input, outcome, subjects {entries} AND {range} id {order} LIMIT $68) e) w \
-                 WHERE place = $68 OR {terms} LIMIT $67"
+                 FROM (SELECT id, at, actor, via, command, input, outcome, subjects {entries} \
+                 AND {range} id {order} LIMIT $window) e) w \
+                 WHERE place = $window OR {terms} LIMIT $limit"
             )
-        });
-        Self { count: format!("SELECT COUNT(*) AS count {entries} AND {key} AND {terms}"), pages }
+        };
+        Self {
+            count: format!("SELECT COUNT(*) AS count {entries} AND {key} AND {terms}"),
+            newest_first: page("<", ">", "DESC"),
+            oldest_first: page(">", "<", "ASC"),
+        }
     }
-}
-
-/// The condition for a [`SearchTerm`]. Its four patterns follow the parameter with its commands.
-fn term_condition(commands: usize) -> String {
-    let texts = String::from_iter((commands + 1..commands + 5).map(|it| {
-        format!(" OR ${it} <> '' AND lower(actor || ' ' || command || ' ' || input) LIKE lower(${it}) ESCAPE '!'")
-    }));
-    format!("(${commands} = '' OR replace(${commands}, ' ' || command || ' ', '') <> ${commands}{texts})")
 }
 
 fn read_entry(row: &Row) -> Result<(u64, Entry), DatabaseFault> {
@@ -183,20 +228,23 @@ impl SqlStore {
         sql: &'static str,
         filter: &Filter<'_>,
         time: &Range<u64>,
-        more: &[u64],
+        page_values: &[(&'static str, Value<'_>)],
     ) -> Result<Vec<Row>, StoreError> {
-        let pattern = |text: &String| format!("%{}%", escape_like(text));
-        let texts = |term: &SearchTerm| -> [String; 5] {
-            let mut texts =
-                std::iter::once(format!(" {} ", term.commands.join(" "))).chain(term.texts.iter().map(pattern));
-            std::array::from_fn(|_| texts.next().unwrap_or_default())
-        };
-        let terms = Vec::from_iter(filter.terms.iter().flat_map(|term| term.as_ref().map(texts).unwrap_or_default()));
-        let mut params = Vec::from([filter.domain, filter.command, filter.outcome].map(Value::from));
-        params.extend([time.start, time.end].map(Value::from));
-        params.extend(terms.iter().map(|text| Value::from(text.as_str())));
-        params.extend(more.iter().copied().map(Value::from));
-        self.query(sql, &params).await
+        let mut term_texts = Vec::new();
+        for (parameters, term) in TERM_PARAMETERS.iter().zip(&filter.terms) {
+            term_texts.extend(parameters.texts(term.as_ref()));
+        }
+        let mut values = vec![
+            ("domain", filter.domain.into()),
+            ("command", filter.command.into()),
+            ("outcome", filter.outcome.into()),
+            ("since", time.start.into()),
+            ("until", time.end.into()),
+        ];
+        values.extend(term_texts.iter().map(|(name, text)| (*name, Value::Text(text))));
+        values.extend(page_values);
+        let statement = bind_by_name(sql, &values)?;
+        self.query(statement.sql, &statement.values).await
     }
 
     /// The number of matching entries. It reads them all.
@@ -214,9 +262,11 @@ impl SqlStore {
         is_oldest_first: bool,
         limit: u64,
     ) -> Result<(Vec<ListedEntry>, Option<u64>), StoreError> {
-        let sql = &self.audit_selects(filter).pages[usize::from(is_oldest_first)];
+        let selects = self.audit_selects(filter);
+        let sql = if is_oldest_first { &selects.oldest_first } else { &selects.newest_first };
         let mut time = filter.time.clone();
-        let mut more = vec![start, limit, WINDOW_ENTRIES];
+        let mut page_values =
+            vec![("start_id", start.into()), ("limit", limit.into()), ("window", WINDOW_ENTRIES.into())];
         if !matches!(filter.index(), Index::Id | Index::Domain) {
             let first = self.query("SELECT at FROM audit_log WHERE id = $1", &[start.into()]).await?.pop();
             let start_time = first.map(|row| row.number("at")).transpose()?;
@@ -226,7 +276,8 @@ impl SqlStore {
                 None => {}
             }
             // On the first page, or if the entry has expired, the id alone decides.
-            more.push(start_time.unwrap_or(if is_oldest_first { u64::MAX } else { 0 }));
+            let start_time = start_time.unwrap_or(if is_oldest_first { u64::MAX } else { 0 });
+            page_values.push(("start_time", start_time.into()));
         }
         let entry = |row: &Row| {
             Ok(ListedEntry {
@@ -240,7 +291,7 @@ impl SqlStore {
                 mentioned_accounts: row.get("subjects")?,
             })
         };
-        let mut rows = self.query_audit_log(sql, filter, &time, &more).await?;
+        let mut rows = self.query_audit_log(sql, filter, &time, &page_values).await?;
         let last_place = rows.last().map(|row| row.number("place")).transpose()?;
         let next = rows.pop_if(|_| last_place == Some(WINDOW_ENTRIES)).map(|row| row.number("id")).transpose()?;
         Ok((rows.iter().map(entry).collect::<Result<_, StoreError>>()?, next))
@@ -248,10 +299,11 @@ impl SqlStore {
 
     /// Appends an entry and returns its id. It is not retried while the database is unavailable.
     pub async fn append_audit_entry(&self, at: u64, via: &str, entry: &Entry) -> Result<u64, StoreError> {
-        let sql = self.for_dialect(APPEND_ON_POSTGRES, APPEND_ON_SQLITE);
+        let is_postgres = matches!(*self.database, Database::Postgres(_));
         let mut attempts = 1;
         let row = loop {
-            match self.reader.ready_database()?.fetch_optional_row(sql, &append_values(at, via, entry)?).await {
+            let statement = append_statement(is_postgres, at, via, entry)?;
+            match self.reader.ready_database()?.fetch_optional_row(statement.sql, &statement.values).await {
                 Err(DatabaseFault::Broken(_)) if attempts < APPEND_ATTEMPTS_MAX => attempts += 1,
                 outcome => break outcome?,
             }
@@ -269,16 +321,17 @@ impl SqlStore {
         outcome: &str,
         if_erased: &str,
     ) -> Result<(), StoreError> {
-        let sql = "UPDATE audit_log SET outcome = CASE WHEN subjects = $2 THEN $3 ELSE $4 END, \
-                   subjects = CASE WHEN subjects = $2 THEN $5 ELSE subjects END WHERE id = $1";
+        let sql = "UPDATE audit_log SET outcome = CASE WHEN subjects = $subjects THEN $outcome ELSE $if_erased END, \
+                   subjects = CASE WHEN subjects = $subjects THEN $new_subjects ELSE subjects END WHERE id = $id";
         let values = [
-            Value::from_u64(id),
-            Value::Text(subjects),
-            Value::Text(outcome),
-            Value::Text(if_erased),
-            Value::Text(new_subjects),
+            ("id", Value::from_u64(id)),
+            ("subjects", Value::Text(subjects)),
+            ("outcome", Value::Text(outcome)),
+            ("if_erased", Value::Text(if_erased)),
+            ("new_subjects", Value::Text(new_subjects)),
         ];
-        self.query(sql, &values).await?;
+        let statement = bind_by_name(sql, &values)?;
+        self.query(statement.sql, &statement.values).await?;
         self.changed.notify_one();
         Ok(())
     }
@@ -315,19 +368,20 @@ impl SqlStore {
 
     /// Rewrites an entry unless it has changed since it was read as `old`. Returns whether it did.
     pub async fn replace_audit_entry(&self, id: u64, old: &Entry, new: &Entry) -> Result<bool, StoreError> {
-        let sql = "UPDATE audit_log SET actor = $2, input = $3, outcome = $4, subjects = $5 \
-                   WHERE id = $1 AND actor = $6 AND input = $7 AND outcome = $8 RETURNING id";
+        let sql = "UPDATE audit_log SET actor = $actor, input = $input, outcome = $outcome, subjects = $subjects \
+                   WHERE id = $id AND actor = $old_actor AND input = $old_input AND outcome = $old_outcome RETURNING id";
         let values = [
-            Value::from_u64(id),
-            Value::Text(&new.actor),
-            Value::Text(&new.input),
-            Value::Text(&new.outcome),
-            Value::OptionalText(new.mentioned_accounts.as_deref()),
-            Value::Text(&old.actor),
-            Value::Text(&old.input),
-            Value::Text(&old.outcome),
+            ("id", Value::from_u64(id)),
+            ("actor", Value::Text(&new.actor)),
+            ("input", Value::Text(&new.input)),
+            ("outcome", Value::Text(&new.outcome)),
+            ("subjects", Value::OptionalText(new.mentioned_accounts.as_deref())),
+            ("old_actor", Value::Text(&old.actor)),
+            ("old_input", Value::Text(&old.input)),
+            ("old_outcome", Value::Text(&old.outcome)),
         ];
-        Ok(self.reader.fetch_optional_row(sql, &values).await?.is_some())
+        let statement = bind_by_name(sql, &values)?;
+        Ok(self.reader.fetch_optional_row(statement.sql, &statement.values).await?.is_some())
     }
 
     /// Replaces a text in the input of the commands whose names start with `prefix`. It scans the log.

@@ -11,7 +11,7 @@ use vesta_xmpp::BareJid;
 use super::SqlStore;
 use super::query::{SUBSTRING_SEARCH, escape_like, suffix_lookup};
 use crate::database::ColumnType::{Integer, OptionalText, Text};
-use crate::database::{BulkStatement, Row, Value, read_account_jid};
+use crate::database::{BulkStatement, Row, Value, bind_by_name, read_account_jid};
 
 /// The characters of a search word that the database compares.
 const WORD_CHARS_MAX: usize = 64;
@@ -26,31 +26,32 @@ const WINDOW_PAGES: usize = 4;
 struct Selects {
     /// The position at an offset.
     window_end: String,
-    /// The matches up to the position `$9`.
+    /// The matches up to the position `$window_end`.
     window: String,
-    /// The matches that the substring index has for the words in `$9`, on PostgreSQL and on SQLite.
+    /// The matches that the substring index has for the words in `$words`, on PostgreSQL and on SQLite.
     indexed: [String; 2],
 }
 
 /// For each order, the ascending and the descending statements.
 static SELECTS: LazyLock<[[Selects; 2]; ORDERS_MAX]> = LazyLock::new(|| {
-    let words =
-        ["$6", "$7", "$8"].map(|it| format!("({it} = '%' OR search_text || $5 LIKE {it} ESCAPE '!')")).join(" AND ");
+    let words = ["$pattern_1", "$pattern_2", "$pattern_3"]
+        .map(|it| format!("({it} = '%' OR search_text || $suffix LIKE {it} ESCAPE '!')"))
+        .join(" AND ");
     let candidates = [
-        "search_text <> '' AND user_trigrams(domain, search_text || '@') @@ user_trigram_query($1, $9)",
-        &suffix_lookup("catalog_suffixes WHERE domain = $1", "$9"),
+        "search_text <> '' AND user_trigrams(domain, search_text || '@') @@ user_trigram_query($domain, $words)",
+        &suffix_lookup("catalog_suffixes WHERE domain = $domain", "$words"),
     ];
     array::from_fn(|order| {
         [(">=", "<=", "ASC"), ("<", ">=", "DESC")].map(|(from, to, direction)| {
             let place = format!("sort_{order} || name");
             let select = format!("SELECT {place} AS place, name, summary FROM catalog_entries");
-            let range = format!("domain = $1 AND key = $2 AND sort_{order} IS NOT NULL AND {place} {from} $3");
+            let range = format!("domain = $domain AND key = $key AND sort_{order} IS NOT NULL AND {place} {from} $bound");
             let sorted = format!("ORDER BY {place} {direction}");
             Selects {
-                window_end: format!("{select} WHERE {range} {sorted} LIMIT 1 OFFSET $4 + 0"),
-                window: format!("{select} WHERE {range} AND {place} {to} $9 AND {words} {sorted} LIMIT $4 + 0"),
+                window_end: format!("{select} WHERE {range} {sorted} LIMIT 1 OFFSET $limit + 0"),
+                window: format!("{select} WHERE {range} AND {place} {to} $window_end AND {words} {sorted} LIMIT $limit + 0"),
                 indexed: candidates.map(|it| {
-                    format!("{select} WHERE {it} AND key || '' = $2 AND {place} || '' {from} $3 AND {words} {sorted} LIMIT $4 + 0")
+                    format!("{select} WHERE {it} AND key || '' = $key AND {place} || '' {from} $bound AND {words} {sorted} LIMIT $limit + 0")
                 }),
             }
         })
@@ -118,24 +119,31 @@ pub(super) async fn rows(
     let suffix =
         if query.searches_domain { vesta_management::list::fold(&format!("@{domain}")) } else { String::new() };
     let patterns = patterns(&query.words);
-    let mut values =
-        vec![domain.into(), key.into(), bound.into(), Value::from_u64(query.limit as u64), Value::Text(&suffix)];
-    values.extend(patterns.iter().map(|it| Value::Text(it)));
+    let range = [("domain", domain.into()), ("key", key.into()), ("bound", bound.into())];
     let words = indexed_words(&query.words, &suffix);
     let mut window_end = None;
     if !words.is_empty() {
         let size = Value::from_u64(query.limit.saturating_mul(WINDOW_PAGES) as u64);
-        let row =
-            store.reader.fetch_optional_row(&selects.window_end, &[values[0], values[1], values[2], size]).await?;
+        let statement = bind_by_name(&selects.window_end, &[&range[..], &[("limit", size)]].concat())?;
+        let row = store.reader.fetch_optional_row(statement.sql, &statement.values).await?;
         window_end = row.map(|it| it.text("place")).transpose()?;
     }
     let words = serde_json::json!(words).to_string();
-    values.push(window_end.as_deref().unwrap_or(last).into());
-    let mut rows = store.reader.fetch_rows(&selects.window, &values).await?;
+    let mut values = range.to_vec();
+    values.extend([
+        ("limit", Value::from_u64(query.limit as u64)),
+        ("suffix", Value::Text(&suffix)),
+        ("pattern_1", Value::Text(&patterns[0])),
+        ("pattern_2", Value::Text(&patterns[1])),
+        ("pattern_3", Value::Text(&patterns[2])),
+    ]);
+    let end = Value::Text(window_end.as_deref().unwrap_or(last));
+    let window = bind_by_name(&selects.window, &[&values[..], &[("window_end", end)]].concat())?;
+    let mut rows = store.reader.fetch_rows(window.sql, &window.values).await?;
     if window_end.is_some() && rows.len() < query.limit {
-        values[8] = Value::Text(&words);
-        let sql = store.for_dialect(&selects.indexed[0], &selects.indexed[1]);
-        rows = store.reader.ready_database()?.fetch_rows_with(&SUBSTRING_SEARCH, sql, &values).await?;
+        values.push(("words", Value::Text(&words)));
+        let indexed = bind_by_name(store.for_dialect(&selects.indexed[0], &selects.indexed[1]), &values)?;
+        rows = store.reader.ready_database()?.fetch_rows_with(&SUBSTRING_SEARCH, indexed.sql, &indexed.values).await?;
     }
     let read = |row: &Row| {
         Ok(CatalogRow { position: row.text("place")?, name: row.text("name")?, summary: row.text("summary")? })

@@ -11,12 +11,12 @@ use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
 use super::SqlStore;
-use crate::database::{Row, Value, read_account_jid};
+use crate::database::{Row, Value, bind_by_name, read_account_jid};
 
 /// The part of `account` after its `@`, in both dialects.
 const DOMAIN: &str = "substr(account, length(rtrim(account, replace(account, '@', ''))) + 1)";
 
-/// A statement on the values of the domain `$1` under the key `$2`.
+/// A statement on the values of the domain `$domain` under the key `$key`.
 struct Statement {
     for_fixed_key: String,
     for_other_key: String,
@@ -26,8 +26,8 @@ impl Statement {
     fn new(columns: &str, rest: &str) -> Self {
         let select = |condition: String| format!("SELECT {columns} FROM account_data d WHERE {condition} {rest}");
         Self {
-            for_fixed_key: select(format!("key || '@' || {DOMAIN} = $2 || '@' || $1 AND key NOT LIKE '%:%'")),
-            for_other_key: select(format!("key = $2 AND {DOMAIN} = $1")),
+            for_fixed_key: select(format!("key || '@' || {DOMAIN} = $key || '@' || $domain AND key NOT LIKE '%:%'")),
+            for_other_key: select(format!("key = $key AND {DOMAIN} = $domain")),
         }
     }
 
@@ -38,16 +38,17 @@ impl Statement {
 
 static COUNT: LazyLock<Statement> = LazyLock::new(|| Statement::new("COUNT(*) AS found", ""));
 static PAGE: LazyLock<Statement> =
-    LazyLock::new(|| Statement::new("account, value", "AND account > $3 ORDER BY account LIMIT $4 + 0"));
+    LazyLock::new(|| Statement::new("account, value", "AND account > $after ORDER BY account LIMIT $limit + 0"));
 static RANGE: LazyLock<Statement> = LazyLock::new(|| {
     Statement::new(
         "account, value, (SELECT created_at FROM accounts a WHERE a.account = d.account) AS created_at",
-        "AND account >= $3 AND account < $4 ORDER BY account LIMIT $5 + 0",
+        "AND account >= $start AND account < $end ORDER BY account LIMIT $limit + 0",
     )
 });
 
 pub(super) async fn count(store: &SqlStore, domain: &str, key: &str) -> Result<u64, StoreError> {
-    let row = store.reader.fetch_optional_row(COUNT.sql(key), &[domain.into(), key.into()]).await?;
+    let statement = bind_by_name(COUNT.sql(key), &[("domain", domain.into()), ("key", key.into())])?;
+    let row = store.reader.fetch_optional_row(statement.sql, &statement.values).await?;
     row.map_or(Ok(0), |row| row.number("found"))
 }
 
@@ -58,8 +59,15 @@ pub(super) async fn page(
     after: Option<&BareJid>,
     limit: u32,
 ) -> Result<Vec<(BareJid, Bytes)>, StoreError> {
-    let values = [domain.into(), key.into(), after.map_or("", |it| it.as_str()).into(), Value::Integer(limit.into())];
-    let rows = store.reader.fetch_rows(PAGE.sql(key), &values).await?;
+    let after = after.map_or("", |it| it.as_str());
+    let values = [
+        ("domain", domain.into()),
+        ("key", key.into()),
+        ("after", after.into()),
+        ("limit", Value::Integer(limit.into())),
+    ];
+    let statement = bind_by_name(PAGE.sql(key), &values)?;
+    let rows = store.reader.fetch_rows(statement.sql, &statement.values).await?;
     rows.iter().map(|row| Ok((read_account_jid(row)?, row.bytes("value")?.into()))).collect()
 }
 
@@ -70,5 +78,13 @@ pub(super) async fn in_range(
     range: Range<&str>,
     limit: u64,
 ) -> Result<Vec<Row>, StoreError> {
-    store.query(RANGE.sql(key), &[domain.into(), key.into(), range.start.into(), range.end.into(), limit.into()]).await
+    let values = [
+        ("domain", domain.into()),
+        ("key", key.into()),
+        ("start", range.start.into()),
+        ("end", range.end.into()),
+        ("limit", limit.into()),
+    ];
+    let statement = bind_by_name(RANGE.sql(key), &values)?;
+    store.query(statement.sql, &statement.values).await
 }

@@ -71,6 +71,17 @@ fn find_wide_comments(text: &str) -> Vec<usize> {
     line_starts(text).filter(|start| text[*start..].lines().next().is_some_and(is_wide_comment)).collect()
 }
 
+/// PostgreSQL's `name => $5` has a name.
+fn find_fifth_sql_parameters(text: &str) -> Vec<usize> {
+    let offsets = text.match_indices("$5").map(|(offset, _)| offset);
+    offsets.filter(|offset| !text[..*offset].ends_with("=> ")).collect()
+}
+
+#[test]
+fn long_sql_statements_name_their_parameters() {
+    assert_none_found(".rs", "use `bind_by_name` for more than four parameters", find_fifth_sql_parameters);
+}
+
 #[test]
 fn each_statement_binds_one_value() {
     assert_none_found(".rs", "write one statement for each value", find_tuple_assignments);
@@ -98,6 +109,7 @@ fn the_idioms_are_recognized() {
         assert!(find_tuple_assignments(statement).is_empty(), "{statement}");
     }
     assert_eq!(find_filters_that_ignore_their_value("a.filter(|_| b).filter(|it| c)"), [1]);
+    assert_eq!(find_fifth_sql_parameters("f(a => $5) + $5"), [13]);
     let widest = format!("    // {}", "§".repeat(LINE_WIDTH - 7));
     assert_eq!(find_wide_comments(&format!("{widest}\n{widest}x\n")), [widest.len() + 1]);
 }

@@ -75,7 +75,9 @@ impl<'a> Call<'a> {
             return Err(DatabaseFault::Broken("SQLite has no workers".into()));
         };
         METRICS.statements.inc();
-        let query = sqlx::query("SELECT archive_write($1, $2, $3, $4, $5, $6)")
+        let sql = "SELECT archive_write(statements => $1, required_rows => $2, parameter_ends => $3, \
+                   parameters => $4, shards => $5, worker => $6)";
+        let query = sqlx::query(sql)
             .bind(&self.statements)
             .bind(&self.required_rows)
             .bind(&self.parameter_ends)

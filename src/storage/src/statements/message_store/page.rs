@@ -9,7 +9,7 @@ use vesta_xmpp::BareJid;
 
 use super::peer;
 use crate::database::reads::Reader;
-use crate::database::{Row, Value};
+use crate::database::{Row, Value, bind_by_name};
 use crate::fault::DatabaseFault;
 
 /// The supported batch sizes, in ids per statement. Unused parameters are padded with [`NO_ID`], so that few statements
@@ -41,6 +41,10 @@ enum Selection {
     Count,
 }
 
+/// The names of the parameters for the largest batch of ids.
+static ID_PARAMETERS: LazyLock<Vec<String>> =
+    LazyLock::new(|| (0..ID_BATCH_SIZES[ID_BATCH_SIZES.len() - 1]).map(|index| format!("id_{index}")).collect());
+
 static STATEMENTS: LazyLock<Vec<(QueryShape, String)>> = LazyLock::new(|| {
     let mut statements = Vec::new();
     for view in [View::Archived, View::Waiting] {
@@ -57,47 +61,39 @@ static STATEMENTS: LazyLock<Vec<(QueryShape, String)>> = LazyLock::new(|| {
 });
 
 impl QueryShape {
-    /// Builds the SQL. The parameters are, in order: the account; `after`, `before` and (except for a count) the limit,
-    /// unless the query lists ids; the peer's hash and JID; the ids. Each id is looked up separately, because both
-    /// databases scan all of the account's messages when given a list.
+    /// Builds the SQL. Each id is looked up separately, because both databases scan all of the account's messages when
+    /// given a list.
     fn statement(self) -> String {
         let mut sql = match self.selection {
             Selection::Count => "SELECT COUNT(*) AS count FROM log_entries".to_owned(),
             Selection::FirstPage | Selection::LastPage => "SELECT id, archived, stanza FROM log_entries".to_owned(),
         };
-        sql += " WHERE owner = (SELECT number FROM logs WHERE account = $1)";
+        sql += " WHERE owner = (SELECT number FROM logs WHERE account = $account)";
         sql += match self.view {
             View::Archived => " AND archived",
             View::Waiting => " AND waiting",
         };
-        let mut parameter = 2;
         if self.id_batch_size_index.is_none() {
-            sql += " AND id > $2 AND id < $3";
-            parameter = if self.selection == Selection::Count { 4 } else { 5 };
+            sql += " AND id > $after AND id < $before";
         }
         if let Some(kind) = self.peer {
-            let hash = parameter;
-            let jid = parameter + 1;
-            parameter += 2;
             // Queries for offline messages or for given ids match few rows, so they should not use the index on
             // `peer_hash`. A unary plus disables that index.
             let sign = if self.view == View::Waiting || self.id_batch_size_index.is_some() { "+" } else { "" };
-            sql += &format!(" AND {sign}peer_hash = ${hash}");
-            sql += &match kind {
-                PeerKind::Full => format!(" AND peer = ${jid}"),
-                PeerKind::Bare => {
-                    format!(" AND (peer = ${jid} OR substr(peer, 1, length(${jid}) + 1) = ${jid} || '/')")
-                }
+            sql += &format!(" AND {sign}peer_hash = $peer_hash");
+            sql += match kind {
+                PeerKind::Full => " AND peer = $peer",
+                PeerKind::Bare => " AND (peer = $peer OR substr(peer, 1, length($peer) + 1) = $peer || '/')",
             };
         }
         match (self.id_batch_size_index, self.selection) {
             (Some(size), _) => {
-                let per_id_statements =
-                    (parameter..).take(ID_BATCH_SIZES[size]).map(|parameter| format!("{sql} AND id = ${parameter}"));
+                let names = &ID_PARAMETERS[..ID_BATCH_SIZES[size]];
+                let per_id_statements = names.iter().map(|name| format!("{sql} AND id = ${name}"));
                 sql = per_id_statements.collect::<Vec<_>>().join(" UNION ALL ");
             }
-            (None, Selection::FirstPage) => sql += " ORDER BY id LIMIT $4 + 0",
-            (None, Selection::LastPage) => sql += " ORDER BY id DESC LIMIT $4 + 0",
+            (None, Selection::FirstPage) => sql += " ORDER BY id LIMIT $limit + 0",
+            (None, Selection::LastPage) => sql += " ORDER BY id DESC LIMIT $limit + 0",
             (None, Selection::Count) => {}
         }
         sql
@@ -177,24 +173,25 @@ impl<'a> MessageQuery<'a> {
             .map(|ids| ID_BATCH_SIZES.iter().position(|size| *size >= ids.len()).unwrap_or(ID_BATCH_SIZES.len() - 1));
         let peer_kind = peer.as_ref().map(|peer| if peer.is_full() { PeerKind::Full } else { PeerKind::Bare });
         let shape = QueryShape { view: *view, peer: peer_kind, id_batch_size_index: size, selection };
-        let mut values = vec![Value::Text(self.account.as_str())];
+        let mut values = vec![("account", Value::Text(self.account.as_str()))];
         if ids.is_none() {
-            values.extend([
-                after.map_or(NO_ID, |StoredId(id)| Value::from_u64(id)),
-                before.map_or(Value::Integer(i64::MAX), |StoredId(id)| Value::from_u64(id)),
-            ]);
+            values.push(("after", after.map_or(NO_ID, |StoredId(id)| Value::from_u64(id))));
+            values.push(("before", before.map_or(Value::Integer(i64::MAX), |StoredId(id)| Value::from_u64(id))));
             if selection != Selection::Count {
-                values.push(Value::Integer((*limit).into()));
+                values.push(("limit", Value::Integer((*limit).into())));
             }
         }
         if let Some(peer) = peer {
-            values.extend([Value::Integer(peer::hash(peer)), Value::Text(peer.as_str())]);
+            values.push(("peer_hash", Value::Integer(peer::hash(peer))));
+            values.push(("peer", Value::Text(peer.as_str())));
         }
         if let (Some(ids), Some(size)) = (ids, size) {
+            let names = ID_PARAMETERS[..ID_BATCH_SIZES[size]].iter().map(String::as_str);
             let ids = ids.iter().map(|StoredId(id)| Value::from_u64(*id));
-            values.extend(ids.chain(std::iter::repeat(NO_ID)).take(ID_BATCH_SIZES[size]));
+            values.extend(names.zip(ids.chain(std::iter::repeat(NO_ID))));
         }
-        self.reader.fetch_owner_rows(shape.cached_statement()?, &values).await
+        let statement = bind_by_name(shape.cached_statement()?, &values)?;
+        self.reader.fetch_owner_rows(statement.sql, &statement.values).await
     }
 }
 

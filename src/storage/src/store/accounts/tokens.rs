@@ -5,7 +5,7 @@ use vesta_engine::login::CredentialGeneration;
 use vesta_xmpp::BareJid;
 
 use super::roles::StoredRole;
-use crate::database::{Row, Value, read_account_jid};
+use crate::database::{Row, Value, bind_by_name, read_account_jid};
 use crate::store::SqlStore;
 
 /// An API token, console session or set-up link. Times are milliseconds since 1970.
@@ -50,20 +50,21 @@ impl SqlStore {
     /// Stores a new token.
     pub async fn insert_token(&self, token: &StoredToken) -> Result<(), StoreError> {
         let sql = "INSERT INTO admin_tokens (hash, kind, name, account, generation, parent, role, domain, expires_at, used_at) \
-                   VALUES ($1, $2, $3, $4, NULLIF($5, -1), $6, $7, $8, $9, $10)";
+                   VALUES ($hash, $kind, $name, $account, NULLIF($generation, -1), $parent, $role, $domain, $expires_at, $used_at)";
         let values = [
-            Value::Text(&token.hash),
-            Value::Text(&token.kind),
-            Value::Text(&token.name),
-            Value::OptionalText(token.account.as_ref().map(|account| account.as_str())),
-            token.generation.map_or(Value::Integer(-1), |generation| Value::from_u64(generation.0)),
-            Value::OptionalText(token.parent.as_deref()),
-            Value::Text(&token.role.role),
-            Value::Text(&token.role.domain),
-            Value::from_u64(token.expires_at),
-            Value::from_u64(token.last_used_at),
+            ("hash", Value::Text(&token.hash)),
+            ("kind", Value::Text(&token.kind)),
+            ("name", Value::Text(&token.name)),
+            ("account", Value::OptionalText(token.account.as_ref().map(|account| account.as_str()))),
+            ("generation", token.generation.map_or(Value::Integer(-1), |generation| Value::from_u64(generation.0))),
+            ("parent", Value::OptionalText(token.parent.as_deref())),
+            ("role", Value::Text(&token.role.role)),
+            ("domain", Value::Text(&token.role.domain)),
+            ("expires_at", Value::from_u64(token.expires_at)),
+            ("used_at", Value::from_u64(token.last_used_at)),
         ];
-        self.query(sql, &values).await?;
+        let statement = bind_by_name(sql, &values)?;
+        self.query(statement.sql, &statement.values).await?;
         Ok(())
     }
 

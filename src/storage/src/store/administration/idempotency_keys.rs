@@ -3,7 +3,7 @@
 use vesta_engine::StoreError;
 use vesta_management::database::KeyedRequest;
 
-use crate::database::Row;
+use crate::database::{Row, bind_by_name};
 use crate::store::SqlStore;
 
 /// The number of keys that one statement deletes.
@@ -17,20 +17,21 @@ pub(super) async fn begin_attempt(
     expired_before: u64,
 ) -> Result<Option<KeyedRequest>, StoreError> {
     let sql = "INSERT INTO idempotency_keys AS k (key_digest, domain, fingerprint, message_id, created_at, attempts, successes) \
-               VALUES ($1, $2, $3, $4, $5, 1, 0) ON CONFLICT (key_digest) DO UPDATE SET fingerprint = $3, \
-               message_id = CASE WHEN k.attempts = 0 OR k.created_at < $6 THEN $4 ELSE k.message_id END, \
-               created_at = CASE WHEN k.attempts = 0 OR k.created_at < $6 THEN $5 ELSE k.created_at END, \
-               attempts = CASE WHEN k.created_at < $6 THEN 1 ELSE k.attempts + 1 END, \
-               successes = CASE WHEN k.created_at < $6 THEN 0 ELSE k.successes END \
-               WHERE k.fingerprint = $3 OR k.attempts = 0 OR k.created_at < $6 RETURNING message_id, created_at, successes";
-    let params = [
-        request.key_digest.as_str().into(),
-        request.domain.as_str().into(),
-        request.fingerprint.as_str().into(),
-        request.message_id.as_str().into(),
-        request.created_at.into(),
-        expired_before.into(),
+               VALUES ($key_digest, $domain, $fingerprint, $message_id, $created_at, 1, 0) ON CONFLICT (key_digest) DO UPDATE SET fingerprint = $fingerprint, \
+               message_id = CASE WHEN k.attempts = 0 OR k.created_at < $expired_before THEN $message_id ELSE k.message_id END, \
+               created_at = CASE WHEN k.attempts = 0 OR k.created_at < $expired_before THEN $created_at ELSE k.created_at END, \
+               attempts = CASE WHEN k.created_at < $expired_before THEN 1 ELSE k.attempts + 1 END, \
+               successes = CASE WHEN k.created_at < $expired_before THEN 0 ELSE k.successes END \
+               WHERE k.fingerprint = $fingerprint OR k.attempts = 0 OR k.created_at < $expired_before RETURNING message_id, created_at, successes";
+    let values = [
+        ("key_digest", request.key_digest.as_str().into()),
+        ("domain", request.domain.as_str().into()),
+        ("fingerprint", request.fingerprint.as_str().into()),
+        ("message_id", request.message_id.as_str().into()),
+        ("created_at", request.created_at.into()),
+        ("expired_before", expired_before.into()),
     ];
+    let statement = bind_by_name(sql, &values)?;
     let holder = |row: &Row| {
         Ok(KeyedRequest {
             message_id: row.text("message_id")?,
@@ -39,7 +40,7 @@ pub(super) async fn begin_attempt(
             ..request.clone()
         })
     };
-    store.query(sql, &params).await?.first().map(holder).transpose()
+    store.query(statement.sql, &statement.values).await?.first().map(holder).transpose()
 }
 
 pub(super) async fn end_attempt(

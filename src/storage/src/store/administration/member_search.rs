@@ -13,7 +13,7 @@ use vesta_management::list::fold;
 use super::member_statements::{Source, Statements};
 use super::user_search::{COMMON_MATCHES, UserQuery, WINDOW_ACCOUNTS};
 use crate::database::ColumnType::Text;
-use crate::database::{BulkStatement, Database, Profile, Row, Value};
+use crate::database::{BulkStatement, Database, Profile, Row, Value, bind_by_name};
 use crate::store::SqlStore;
 use crate::store::query::SUBSTRING_SEARCH;
 
@@ -113,11 +113,21 @@ impl PageRead<'_> {
         let (key, account) = start.unwrap_or(if is_descending { ("\u{10ffff}", "\u{10ffff}") } else { ("", "") });
         let [first, second, rest] = self.users.patterns();
         let words = json!(self.users.indexed_words()).to_string();
-        let mut values =
-            Vec::from([host, &first, &second, &rest, &words, group.as_str(), key, account].map(Value::Text));
-        values.extend([window, limit].map(Value::from_u64));
+        let values = [
+            ("host", Value::Text(host)),
+            ("pattern_1", Value::Text(&first)),
+            ("pattern_2", Value::Text(&second)),
+            ("pattern_3", Value::Text(&rest)),
+            ("words", Value::Text(&words)),
+            ("group", Value::Text(group.as_str())),
+            ("start_key", Value::Text(key)),
+            ("start_member", Value::Text(account)),
+            ("window", Value::from_u64(window)),
+            ("limit", Value::from_u64(limit)),
+        ];
+        let statement = bind_by_name(sql, &values)?;
         let profile = if source == Source::Window { &Profile::DEFAULT } else { &SUBSTRING_SEARCH };
-        Ok(self.store.reader.ready_database()?.fetch_rows_with(profile, sql, &values).await?)
+        Ok(self.store.reader.ready_database()?.fetch_rows_with(profile, statement.sql, &statement.values).await?)
     }
 }
 

@@ -1,14 +1,11 @@
 //! Assembles the statements that list a group's members. All take the same parameters:
 //!
-//! | parameter | meaning |
-//! |---|---|
-//! | `$1` | the group's host |
-//! | `$2` to `$4` | `LIKE` patterns for the search text |
-//! | `$5` | the words for the substring indexes, as JSON |
-//! | `$6` | the group's address |
-//! | `$7`, `$8` | the sort key and the member at which the page starts |
-//! | `$9` | the number of candidates to examine |
-//! | `$10` | the page's size |
+//! - `$host`, `$group`: the group's host and address
+//! - `$pattern_1` to `$pattern_3`: `LIKE` patterns for the search text
+//! - `$words`: the words for the substring indexes, as JSON
+//! - `$start_key`, `$start_member`: the sort key and the member at which the page starts
+//! - `$window`: the number of candidates to examine
+//! - `$limit`: the page's size
 
 use std::sync::OnceLock;
 
@@ -28,9 +25,9 @@ pub(super) enum Source {
 
 /// The statements for one source, order and dialect.
 pub(super) struct Statements {
-    /// The matching members among the first `$9` candidates.
+    /// The matching members among the first `$window` candidates.
     pub(super) page: String,
-    /// Has a row if there are more than `$9` candidates.
+    /// Has a row if there are more than `$window` candidates.
     pub(super) surplus: String,
 }
 
@@ -47,46 +44,53 @@ impl Statements {
         let indexed_key = if source == Source::Words { Order::Name.key(is_postgres).1 } else { None };
         let name_key = indexed_key.unwrap_or("name_key");
         let key = if is_by_name { name_key } else { "''" };
-        let has_words = ["$2", "$3", "$4"].map(|it| format!("search_text LIKE {it} ESCAPE '!'")).join(" AND ");
+        let has_words = ["$pattern_1", "$pattern_2", "$pattern_3"]
+            .map(|it| format!("search_text LIKE {it} ESCAPE '!'"))
+            .join(" AND ");
         let columns = format!(
-            "account AS member, {key} AS sort_key, $2 = '%' OR CASE search_text \
+            "account AS member, {key} AS sort_key, $pattern_1 = '%' OR CASE search_text \
              WHEN '' THEN (SELECT {has_words} FROM user_index WHERE account = m.account) ELSE {has_words} END AS is_match"
         );
         let (range, order) = match source {
             Source::Window if is_by_name => (
-                format!("length(name_key) > 0 AND (name_key, account) {from} ($7, $8)"),
+                format!("length(name_key) > 0 AND (name_key, account) {from} ($start_key, $start_member)"),
                 format!("ORDER BY name_key {direction}, account {direction}"),
             ),
-            Source::Window => (format!("account {from} $8"), format!("ORDER BY account {direction}")),
+            Source::Window => (format!("account {from} $start_member"), format!("ORDER BY account {direction}")),
             // The concatenations keep the planner from walking an index in the order.
             Source::Words | Source::OtherDomains => (
-                format!("({key} || '', account || '') {from} ($7, $8)"),
+                format!("({key} || '', account || '') {from} ($start_key, $start_member)"),
                 format!("ORDER BY {key} || '' {direction}, account || '' {direction}"),
             ),
         };
         let candidates = format!("{} AND {range}", scope(source, is_postgres));
-        let name = "(SELECT value FROM account_data WHERE account = $6 AND key = 'group:member:' || member)";
+        let name = "(SELECT value FROM account_data WHERE account = $group AND key = 'group:member:' || member)";
         // Both databases keep the candidates' order, and look up no membership once the page is full.
         let page = format!(
-            "SELECT member, sort_key, {name} AS roster_name FROM (SELECT {columns} FROM {candidates} {order} LIMIT $9 + 0) c \
-             WHERE is_match AND {name} IS NOT NULL LIMIT $10 + 0"
+            "SELECT member, sort_key, {name} AS roster_name FROM (SELECT {columns} FROM {candidates} {order} LIMIT $window + 0) c \
+             WHERE is_match AND {name} IS NOT NULL LIMIT $limit + 0"
         );
         let order = if source == Source::Window { order.as_str() } else { "" };
-        Self { page, surplus: format!("SELECT 1 AS member FROM {candidates} {order} LIMIT $10 + 0 OFFSET $9 + 0") }
+        Self {
+            page,
+            surplus: format!("SELECT 1 AS member FROM {candidates} {order} LIMIT $limit + 0 OFFSET $window + 0"),
+        }
     }
 }
 
 /// A source's table, and the condition that selects its rows.
 fn scope(source: Source, is_postgres: bool) -> String {
     let trigrams = |column, value| {
-        format!("search_text <> '' AND user_trigrams({column}, search_text) @@ user_trigram_query({value}, $5)")
+        format!("search_text <> '' AND user_trigrams({column}, search_text) @@ user_trigram_query({value}, $words)")
     };
     let condition = match (source, is_postgres) {
-        (Source::Window, _) => "entity = $6".into(),
-        (Source::Words, true) => trigrams("domain", "$1"),
-        (Source::Words, false) => suffix_lookup("user_index_suffixes WHERE domain = $1", "$5"),
-        (Source::OtherDomains, true) => trigrams("entity", "$6"),
-        (Source::OtherDomains, false) => suffix_lookup("member_suffixes WHERE entity = $6", "$5") + " AND entity = $6",
+        (Source::Window, _) => "entity = $group".into(),
+        (Source::Words, true) => trigrams("domain", "$host"),
+        (Source::Words, false) => suffix_lookup("user_index_suffixes WHERE domain = $host", "$words"),
+        (Source::OtherDomains, true) => trigrams("entity", "$group"),
+        (Source::OtherDomains, false) => {
+            suffix_lookup("member_suffixes WHERE entity = $group", "$words") + " AND entity = $group"
+        }
     };
     format!("{} m WHERE {condition}", if source == Source::Words { "user_index" } else { "group_members" })
 }

@@ -13,7 +13,7 @@ use vesta_xmpp::BareJid;
 
 use super::user_statements::{Order, Source, Statement};
 use super::users::{StoredUser, read_user};
-use crate::database::{Database, Profile, Row, Value, read_account_jid};
+use crate::database::{Database, Profile, Row, Value, bind_by_name, read_account_jid};
 use crate::store::SqlStore;
 use crate::store::query::{SUBSTRING_SEARCH, escape_like};
 
@@ -176,13 +176,25 @@ impl PageRead<'_> {
         let [first, second, rest] = query.patterns();
         let [online, words] = [json!(query.online_accounts), json!(query.indexed_words())].map(|it| it.to_string());
         let state = query.online.map_or("", |is_online| if is_online { "online" } else { "offline" });
-        let mut values = Vec::from([query.domain, &first, &second, &rest, state, &online].map(Value::Text));
-        values.extend([Value::Integer(query.only_locked.into()), Value::Text(&words), Value::from_u64(window)]);
-        values.extend([Value::Text(key), Value::Text(account), Value::from_u64(limit)]);
+        let values = [
+            ("domain", Value::Text(query.domain)),
+            ("pattern_1", Value::Text(&first)),
+            ("pattern_2", Value::Text(&second)),
+            ("pattern_3", Value::Text(&rest)),
+            ("state", Value::Text(state)),
+            ("online", Value::Text(&online)),
+            ("only_locked", Value::Integer(query.only_locked.into())),
+            ("words", Value::Text(&words)),
+            ("window", Value::from_u64(window)),
+            ("start_key", Value::Text(key)),
+            ("start_account", Value::Text(account)),
+            ("limit", Value::from_u64(limit)),
+        ];
         let statement =
             Statement { source, order, is_descending, is_postgres: matches!(database, Database::Postgres(_)) };
         let profile = if source == Source::Words { &SUBSTRING_SEARCH } else { &Profile::DEFAULT };
-        Ok(database.fetch_rows_with(profile, statement.sql(), &values).await?)
+        let bound = bind_by_name(statement.sql(), &values)?;
+        Ok(database.fetch_rows_with(profile, bound.sql, &bound.values).await?)
     }
 }
 

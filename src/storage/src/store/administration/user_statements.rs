@@ -1,15 +1,14 @@
 //! Assembles the statements that list accounts. All take the same parameters:
 //!
-//! | parameter | meaning |
-//! |---|---|
-//! | `$1` | the domain |
-//! | `$2` to `$4` | `LIKE` patterns for the search text |
-//! | `$5`, `$6` | `online`, `offline` or nothing, and the online accounts as JSON |
-//! | `$7` | 1 to list only locked accounts |
-//! | `$8` | the words for [`Source::Words`], as JSON |
-//! | `$9` | the size of [`Source::Window`] |
-//! | `$10`, `$11` | the sort key and the account at which the page starts |
-//! | `$12` | the page's size |
+//! - `$domain`
+//! - `$pattern_1` to `$pattern_3`: `LIKE` patterns for the search text
+//! - `$state`: `online`, `offline` or nothing
+//! - `$online`: the online accounts, as JSON
+//! - `$only_locked`: 1 to list only locked accounts
+//! - `$words`: the words for [`Source::Words`], as JSON
+//! - `$window`: the size of [`Source::Window`]
+//! - `$start_key`, `$start_account`: the sort key and the account at which the page starts
+//! - `$limit`: the page's size
 
 use std::sync::{LazyLock, OnceLock};
 
@@ -18,7 +17,8 @@ use crate::store::query::suffix_lookup;
 const PROFILES: &str = "user_index";
 const STATES: &str = "account_states";
 
-static SUFFIX_LOOKUP: LazyLock<String> = LazyLock::new(|| suffix_lookup("user_index_suffixes WHERE domain = $1", "$8"));
+static SUFFIX_LOOKUP: LazyLock<String> =
+    LazyLock::new(|| suffix_lookup("user_index_suffixes WHERE domain = $domain", "$words"));
 
 /// An order that has an index.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -103,16 +103,20 @@ impl Statement {
         let (from_start, order) = self.range(key.map(|_| "sort_key"));
         let page = if self.source == Source::Window {
             let (from_start, order) = match (self.order, self.is_descending) {
-                // With `domain = $1`, PostgreSQL would walk the index of all accounts for the largest domain, past
+                // With `domain = $domain`, PostgreSQL would walk the index of all accounts for the largest domain, past
                 // every room.
-                (Order::Account, false) => ("(domain, account) >= ($1, $11)".into(), "domain, account".into()),
-                (Order::Account, true) => ("(domain, account) <= ($1, $11)".into(), "domain DESC, account DESC".into()),
+                (Order::Account, false) => {
+                    ("(domain, account) >= ($domain, $start_account)".into(), "domain, account".into())
+                }
+                (Order::Account, true) => {
+                    ("(domain, account) <= ($domain, $start_account)".into(), "domain DESC, account DESC".into())
+                }
                 _ => self.range(key),
             };
             // Both databases keep the window's order. With a second ORDER BY, SQLite would read all of it.
             format!(
                 "SELECT account, sort_key, 0 AS total FROM (SELECT account, {sort_key} AS sort_key, {is_match} AS is_match \
-                 FROM {table} d WHERE {scope} AND {from_start} ORDER BY {order} LIMIT $9 + 0) w WHERE is_match"
+                 FROM {table} d WHERE {scope} AND {from_start} ORDER BY {order} LIMIT $window + 0) w WHERE is_match"
             )
         } else {
             format!(
@@ -128,7 +132,7 @@ impl Statement {
         ];
         let fields = fields.map(|(table, value, name)| format!("{} AS {name}", look_up(table, value, "p"))).join(", ");
         format!(
-            "SELECT account, CAST(sort_key AS TEXT) AS cursor_key, total, {fields} FROM ({page} LIMIT $12 + 0) p ORDER BY {order}"
+            "SELECT account, CAST(sort_key AS TEXT) AS cursor_key, total, {fields} FROM ({page} LIMIT $limit + 0) p ORDER BY {order}"
         )
     }
 
@@ -136,19 +140,20 @@ impl Statement {
     fn scope(self) -> (&'static str, &'static str) {
         match (self.source, self.order) {
             (Source::Locked, _) | (Source::Window, Order::LockedAccount) => {
-                (STATES, "domain = $1 AND domain <> '' AND is_locked = 1")
+                (STATES, "domain = $domain AND domain <> '' AND is_locked = 1")
             }
             (Source::Window, Order::Account) => {
-                (PROFILES, if self.is_descending { "domain >= $1" } else { "domain <= $1" })
+                (PROFILES, if self.is_descending { "domain >= $domain" } else { "domain <= $domain" })
             }
-            (Source::Window, order) => (order.key(self.is_postgres).0, "domain = $1 AND domain <> ''"),
+            (Source::Window, order) => (order.key(self.is_postgres).0, "domain = $domain AND domain <> ''"),
             (Source::Online, _) if self.is_postgres => {
-                (STATES, "account = ANY (ARRAY(SELECT json_array_elements_text($6::json)))")
+                (STATES, "account = ANY (ARRAY(SELECT json_array_elements_text($online::json)))")
             }
-            (Source::Online, _) => (STATES, "account IN (SELECT value FROM json_each($6))"),
-            (Source::Words, _) if self.is_postgres => {
-                (PROFILES, "search_text <> '' AND user_trigrams(domain, search_text) @@ user_trigram_query($1, $8)")
-            }
+            (Source::Online, _) => (STATES, "account IN (SELECT value FROM json_each($online))"),
+            (Source::Words, _) if self.is_postgres => (
+                PROFILES,
+                "search_text <> '' AND user_trigrams(domain, search_text) @@ user_trigram_query($domain, $words)",
+            ),
             (Source::Words, _) => (PROFILES, SUFFIX_LOOKUP.as_str()),
         }
     }
@@ -158,21 +163,28 @@ impl Statement {
     }
 
     fn is_match(self) -> String {
-        let has_words = ["$2", "$3", "$4"].map(|it| format!("search_text LIKE {it} ESCAPE '!'")).join(" AND ");
+        let has_words = ["$pattern_1", "$pattern_2", "$pattern_3"]
+            .map(|it| format!("search_text LIKE {it} ESCAPE '!'"))
+            .join(" AND ");
         let has_words = self.column(PROFILES, &has_words);
         let is_locked = self.column(STATES, "is_locked = 1");
-        let online = if self.is_postgres { "json_array_elements_text($6::json)" } else { "json_each($6)" };
+        let online = if self.is_postgres { "json_array_elements_text($online::json)" } else { "json_each($online)" };
         format!(
-            "CASE WHEN ($2 = '%' OR {has_words}) AND ($7 = 0 OR {is_locked}) \
-             AND ($5 = '' OR ($5 = 'online') = (account IN (SELECT value FROM {online}))) THEN TRUE ELSE FALSE END"
+            "CASE WHEN ($pattern_1 = '%' OR {has_words}) AND ($only_locked = 0 OR {is_locked}) \
+             AND ($state = '' OR ($state = 'online') = (account IN (SELECT value FROM {online}))) THEN TRUE ELSE FALSE END"
         )
     }
 
     /// The condition that a row is not before the page's start, and the terms of `ORDER BY`.
     fn range(self, key: Option<&str>) -> (String, String) {
         let (operator, direction) = if self.is_descending { ("<=", "DESC") } else { (">=", "ASC") };
-        let Some(key) = key else { return (format!("account {operator} $11"), format!("account {direction}")) };
-        let start = if self.order.is_numeric() { "CAST($10 AS BIGINT)" } else { "$10" };
-        (format!("({key}, account) {operator} ({start}, $11)"), format!("{key} {direction}, account {direction}"))
+        let Some(key) = key else {
+            return (format!("account {operator} $start_account"), format!("account {direction}"));
+        };
+        let start = if self.order.is_numeric() { "CAST($start_key AS BIGINT)" } else { "$start_key" };
+        (
+            format!("({key}, account) {operator} ({start}, $start_account)"),
+            format!("{key} {direction}, account {direction}"),
+        )
     }
 }

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use vesta_engine::StoreError;
 
 use crate::database::ColumnType::{Integer, Text};
-use crate::database::{BulkStatement, Row, Value};
+use crate::database::{BulkStatement, Row, Value, bind_by_name};
 use crate::store::SqlStore;
 
 /// A queued or finished delivery of an event to a webhook.
@@ -130,15 +130,21 @@ impl SqlStore {
         due: u64,
     ) -> Result<(), StoreError> {
         let sql = self.for_dialect(
-            "UPDATE webhook_deliveries SET status = $3, body = CASE WHEN $3 = 'delivered' THEN '' ELSE body END, response = $4, \
-             due_at = $5 WHERE webhook = $1 AND id = ANY (CAST(translate($2, '[]', '{}') AS TEXT[]))",
-            "UPDATE webhook_deliveries SET status = $3, body = CASE WHEN $3 = 'delivered' THEN '' ELSE body END, response = $4, \
-             due_at = $5 WHERE webhook = $1 AND id IN (SELECT value FROM json_each($2))",
+            "UPDATE webhook_deliveries SET status = $status, body = CASE WHEN $status = 'delivered' THEN '' ELSE body END, response = $response, \
+             due_at = $due WHERE webhook = $webhook AND id = ANY (CAST(translate($ids, '[]', '{}') AS TEXT[]))",
+            "UPDATE webhook_deliveries SET status = $status, body = CASE WHEN $status = 'delivered' THEN '' ELSE body END, response = $response, \
+             due_at = $due WHERE webhook = $webhook AND id IN (SELECT value FROM json_each($ids))",
         );
         let ids = serde_json::json!(ids).to_string();
-        self.query(sql, &[webhook.into(), ids.as_str().into(), status.into(), response.into(), due.into()])
-            .await
-            .map(drop)
+        let values = [
+            ("webhook", webhook.into()),
+            ("ids", ids.as_str().into()),
+            ("status", status.into()),
+            ("response", response.into()),
+            ("due", due.into()),
+        ];
+        let statement = bind_by_name(sql, &values)?;
+        self.query(statement.sql, &statement.values).await.map(drop)
     }
 
     /// Deletes the delivered and the failed deliveries, except the newest `keep_count` of each.

@@ -9,7 +9,7 @@ use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_management::database::MessageBatch;
 use vesta_xmpp::BareJid;
 
-use crate::database::Value;
+use crate::database::{Value, bind_by_name};
 use crate::statements::message_store::peer;
 use crate::store::SqlStore;
 use crate::store::query::number_list;
@@ -63,21 +63,22 @@ impl SqlStore {
     ) -> Result<BTreeMap<u64, u64>, StoreError> {
         let mut counts = BTreeMap::new();
         let sql = self.for_dialect(
-            "SELECT CAST(owner AS BIGINT) AS number, id FROM log_entries WHERE owner = ANY (translate($1, '[]', '{}')::int[]) \
-             AND peer_hash = $2 AND (peer = $3 OR (peer >= $3 || '/' AND peer < $3 || '0')) AND id > $5 LIMIT $4",
-            "SELECT owner AS number, id FROM log_entries WHERE owner IN (SELECT value FROM json_each($1)) \
-             AND peer_hash = $2 AND (peer = $3 OR (peer >= $3 || '/' AND peer < $3 || '0')) AND id > $5 LIMIT $4",
+            "SELECT CAST(owner AS BIGINT) AS number, id FROM log_entries WHERE owner = ANY (translate($owners, '[]', '{}')::int[]) \
+             AND peer_hash = $peer_hash AND (peer = $peer OR (peer >= $peer || '/' AND peer < $peer || '0')) AND id > $after LIMIT $limit",
+            "SELECT owner AS number, id FROM log_entries WHERE owner IN (SELECT value FROM json_each($owners)) \
+             AND peer_hash = $peer_hash AND (peer = $peer OR (peer >= $peer || '/' AND peer < $peer || '0')) AND id > $after LIMIT $limit",
         );
         let owners = number_list(stores.iter().copied());
         let values = [
-            Value::Text(&owners),
-            Value::Integer(peer::hash(account)),
-            Value::Jid(account),
-            Value::from_u64(BATCH_SIZE),
-            Value::from_u64(after.0),
+            ("owners", Value::Text(&owners)),
+            ("peer_hash", Value::Integer(peer::hash(account))),
+            ("peer", Value::Jid(account)),
+            ("limit", Value::from_u64(BATCH_SIZE)),
+            ("after", Value::from_u64(after.0)),
         ];
+        let statement = bind_by_name(sql, &values)?;
         loop {
-            let rows = self.reader.fetch_archive_rows(sql, &values).await?;
+            let rows = self.reader.fetch_archive_rows(statement.sql, &statement.values).await?;
             let entries: Result<Vec<_>, StoreError> =
                 rows.iter().map(|row| Ok((row.get_u64("number")?, row.get_u64("id")?))).collect();
             let entries = entries?;
@@ -116,25 +117,24 @@ impl SqlStore {
         let values = [Value::Jid(owner), first.0.into(), last.0.into(), BATCH_SIZE.into()];
         let end = self.reader.fetch_owner_rows(sql, &values).await?;
         let end = end.first().map(|row| row.get_u64("id")).transpose()?;
-        macro_rules! select_containing {
-            ($first:literal, $second:literal) => {
-                concat!("SELECT id, archived, stanza FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) ",
-                        "AND id >= $2 AND id <= $3 AND (", $first, " > 0 OR (", $second, " > 0 AND length($5) > 0)) ORDER BY id")
-            };
-        }
         let sql = self.for_dialect(
-            select_containing!("position($4 IN stanza)", "position($5 IN stanza)"),
-            select_containing!("instr(stanza, $4)", "instr(stanza, $5)"),
+            "SELECT id, archived, stanza FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $account) \
+             AND id >= $first AND id <= $last AND (position($text IN stanza) > 0 \
+             OR (position($other_text IN stanza) > 0 AND length($other_text) > 0)) ORDER BY id",
+            "SELECT id, archived, stanza FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $account) \
+             AND id >= $first AND id <= $last AND (instr(stanza, $text) > 0 \
+             OR (instr(stanza, $other_text) > 0 AND length($other_text) > 0)) ORDER BY id",
         );
         let values = [
-            Value::Jid(owner),
-            Value::from_u64(first.0),
-            Value::from_u64(end.unwrap_or(last.0)),
-            Value::Bytes(texts[0].as_bytes()),
-            Value::Bytes(texts[1].as_bytes()),
+            ("account", Value::Jid(owner)),
+            ("first", Value::from_u64(first.0)),
+            ("last", Value::from_u64(end.unwrap_or(last.0))),
+            ("text", Value::Bytes(texts[0].as_bytes())),
+            ("other_text", Value::Bytes(texts[1].as_bytes())),
         ];
+        let statement = bind_by_name(sql, &values)?;
         let mut found = Vec::new();
-        for row in self.reader.fetch_owner_rows(sql, &values).await? {
+        for row in self.reader.fetch_owner_rows(statement.sql, &statement.values).await? {
             let id = StoredId(row.get_u64("id")?);
             let stanza = row.get::<Vec<u8>>("stanza")?.into();
             found.push(StoredMessage { id, archived: row.get("archived")?, stanza });

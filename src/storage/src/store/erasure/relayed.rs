@@ -8,7 +8,7 @@ use vesta_engine::message_store::StoredId;
 use vesta_management::database::MessageHolders;
 use vesta_xmpp::{BareJid, ns};
 
-use crate::database::Value;
+use crate::database::{Value, bind_by_name};
 use crate::store::SqlStore;
 use crate::store::message_holders::stores::MessageCursor;
 
@@ -110,17 +110,18 @@ impl SqlStore {
         // Pass the wanted owners as one space-separated string, which both dialects can search.
         let owners = format!(" {} ", Vec::from_iter(accounts.keys().map(u64::to_string)).join(" "));
         let values = [
-            Value::from_u64(after.owner),
-            Value::from_u64(after.id),
-            Value::from_u64(MESSAGE_BATCH_SIZE),
-            Value::Text(&owners),
-            Value::Bytes(account.as_str().as_bytes()),
-            Value::Bytes(ns::OCCUPANT_ID.as_bytes()),
-            Value::from_u64(last.number),
+            ("after_owner", Value::from_u64(after.owner)),
+            ("after_id", Value::from_u64(after.id)),
+            ("limit", Value::from_u64(MESSAGE_BATCH_SIZE)),
+            ("owners", Value::Text(&owners)),
+            ("account", Value::Bytes(account.as_str().as_bytes())),
+            ("occupant_id_namespace", Value::Bytes(ns::OCCUPANT_ID.as_bytes())),
+            ("last_owner", Value::from_u64(last.number)),
         ];
+        let statement = bind_by_name(self.select_mentions(), &values)?;
         let mut messages = Vec::new();
         let mut next = MessageCursor::at(&stores, last.number + 1, 0);
-        for row in self.reader.fetch_archive_rows(self.select_mentions(), &values).await? {
+        for row in self.reader.fetch_archive_rows(statement.sql, &statement.values).await? {
             let owner = row.get_u64("number")?;
             let id = row.get_u64("id")?;
             match (row.get("stanza")?, accounts.get(&owner)) {
@@ -140,16 +141,16 @@ impl SqlStore {
                 concat!(
                     "WITH step AS MATERIALIZED (SELECT owner, id, CASE WHEN ",
                     $condition,
-                    " AND replace($4, ' ' || owner || ' ', '') <> $4 THEN stanza END AS stanza \
-                     FROM log_entries WHERE (owner, id) > ($1, $2) AND owner <= $7 ORDER BY owner, id LIMIT $3) \
+                    " AND replace($owners, ' ' || owner || ' ', '') <> $owners THEN stanza END AS stanza \
+                     FROM log_entries WHERE (owner, id) > ($after_owner, $after_id) AND owner <= $last_owner ORDER BY owner, id LIMIT $limit) \
                      SELECT CAST(owner AS BIGINT) AS number, id, stanza FROM step WHERE stanza IS NOT NULL UNION ALL \
-                     SELECT owner, id, NULL FROM (SELECT owner, id FROM step ORDER BY owner, id LIMIT 1 OFFSET $3 - 1) AS tail"
+                     SELECT owner, id, NULL FROM (SELECT owner, id FROM step ORDER BY owner, id LIMIT 1 OFFSET $limit - 1) AS tail"
                 )
             };
         }
         self.for_dialect(
-            select_containing!("(position($5 IN stanza) > 0 OR position($6 IN stanza) > 0)"),
-            select_containing!("(instr(stanza, $5) > 0 OR instr(stanza, $6) > 0)"),
+            select_containing!("(position($account IN stanza) > 0 OR position($occupant_id_namespace IN stanza) > 0)"),
+            select_containing!("(instr(stanza, $account) > 0 OR instr(stanza, $occupant_id_namespace) > 0)"),
         )
     }
 }

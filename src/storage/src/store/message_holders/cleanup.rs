@@ -18,7 +18,7 @@ use vesta_xmpp::BareJid;
 
 use super::stores::{MessageStore, STORES_PER_STATEMENT};
 use super::workers;
-use crate::database::{Database, OPERATION_TIMEOUT, Value};
+use crate::database::{Database, OPERATION_TIMEOUT, Value, bind_by_name};
 use crate::statements::message_store::holders::Key;
 use crate::statements::random_step::random_step;
 use crate::store::SqlStore;
@@ -60,21 +60,30 @@ impl SqlStore {
     async fn mark_page(&self, digest: i64, name: &BareJid, stores: &[u64]) -> Result<Option<MarkedPage>, StoreError> {
         let Some((&first, &last)) = stores.first().zip(stores.last()) else { return Ok(None) };
         let sql = self.for_dialect(
-            "WITH marked AS (UPDATE message_holders SET mark = $2 WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner = ANY (ARRAY(\
-             SELECT owner FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner = ANY (translate($3, '[]', '{}')::int[]) \
-             FOR UPDATE SKIP LOCKED)) AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $6) RETURNING owner), \
+            "WITH marked AS (UPDATE message_holders SET mark = $mark WHERE digest = $digest AND owner BETWEEN $first_owner AND $last_owner AND owner = ANY (ARRAY(\
+             SELECT owner FROM message_holders WHERE digest = $digest AND owner BETWEEN $first_owner AND $last_owner AND owner = ANY (translate($owners, '[]', '{}')::int[]) \
+             FOR UPDATE SKIP LOCKED)) AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $name) RETURNING owner), \
              counted AS (INSERT INTO deployment_counters AS c (name, value) SELECT 'holder-deletions', 1 FROM marked LIMIT 1 \
              ON CONFLICT (name) DO UPDATE SET value = c.value + 1) \
              SELECT CAST(owner AS BIGINT) AS number, (SELECT account FROM logs WHERE number = owner) AS account FROM marked",
-            "UPDATE message_holders SET mark = $2 WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner IN (SELECT value FROM json_each($3)) \
-             AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $6) \
+            "UPDATE message_holders SET mark = $mark WHERE digest = $digest AND owner BETWEEN $first_owner AND $last_owner AND owner IN (SELECT value FROM json_each($owners)) \
+             AND NOT EXISTS (SELECT 1 FROM accounts WHERE account = $name) \
              RETURNING owner AS number, (SELECT account FROM logs WHERE number = owner) AS account",
         );
         let mark = random_step(i32::MAX.unsigned_abs())?;
         let owners = number_list(stores.iter().copied());
-        let values = [Value::Integer(digest), mark, Value::Text(&owners), first.into(), last.into(), Value::Jid(name)];
-        let on_workers = |_| self.mark_on_workers(name, &values[..3]);
-        let rows = self.reader.by_layout(self.reader.fetch_rows(sql, &values), on_workers).await?;
+        let values = [
+            ("digest", Value::Integer(digest)),
+            ("mark", mark),
+            ("owners", Value::Text(&owners)),
+            ("first_owner", first.into()),
+            ("last_owner", last.into()),
+            ("name", Value::Jid(name)),
+        ];
+        let statement = bind_by_name(sql, &values)?;
+        let worker_values = [Value::Integer(digest), mark, Value::Text(&owners)];
+        let on_workers = |_| self.mark_on_workers(name, &worker_values);
+        let rows = self.reader.by_layout(self.reader.fetch_rows(statement.sql, &statement.values), on_workers).await?;
         let stores = rows.iter().map(MessageStore::read).collect::<Result<_, _>>()?;
         Ok((!rows.is_empty()).then_some(MarkedPage { digest, mark, stores }))
     }
@@ -115,11 +124,11 @@ impl SqlStore {
         is_erased_from: impl Fn(&BareJid) -> bool,
     ) -> Result<(), StoreError> {
         let sql = self.for_dialect(
-            "DELETE FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner = ANY (ARRAY(\
-             SELECT owner FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner = ANY (translate($3, '[]', '{}')::int[]) \
-             AND mark = $2 FOR UPDATE SKIP LOCKED))",
-            "DELETE FROM message_holders WHERE digest = $1 AND owner BETWEEN $4 AND $5 AND owner IN (SELECT value FROM json_each($3)) \
-             AND mark = $2",
+            "DELETE FROM message_holders WHERE digest = $digest AND owner BETWEEN $first_owner AND $last_owner AND owner = ANY (ARRAY(\
+             SELECT owner FROM message_holders WHERE digest = $digest AND owner BETWEEN $first_owner AND $last_owner AND owner = ANY (translate($owners, '[]', '{}')::int[]) \
+             AND mark = $mark FOR UPDATE SKIP LOCKED))",
+            "DELETE FROM message_holders WHERE digest = $digest AND owner BETWEEN $first_owner AND $last_owner AND owner IN (SELECT value FROM json_each($owners)) \
+             AND mark = $mark",
         );
         for MarkedPage { digest, mark, mut stores } in marked.0 {
             stores.retain(|store| {
@@ -128,9 +137,17 @@ impl SqlStore {
             let numbers = BTreeSet::from_iter(stores.iter().map(|it| it.number));
             let Some((&first, &last)) = numbers.first().zip(numbers.last()) else { continue };
             let owners = number_list(numbers.iter().copied());
-            let values = [Value::Integer(digest), mark, Value::Text(&owners), first.into(), last.into()];
-            let on_workers = |_| self.reader.fetch_archive_rows(workers::DELETE_MARKED, &values[..3]);
-            self.reader.by_layout(self.reader.fetch_rows(sql, &values), on_workers).await?;
+            let values = [
+                ("digest", Value::Integer(digest)),
+                ("mark", mark),
+                ("owners", Value::Text(&owners)),
+                ("first_owner", first.into()),
+                ("last_owner", last.into()),
+            ];
+            let statement = bind_by_name(sql, &values)?;
+            let worker_values = [Value::Integer(digest), mark, Value::Text(&owners)];
+            let on_workers = |_| self.reader.fetch_archive_rows(workers::DELETE_MARKED, &worker_values);
+            self.reader.by_layout(self.reader.fetch_rows(statement.sql, &statement.values), on_workers).await?;
         }
         Ok(())
     }

@@ -11,7 +11,7 @@ use vesta_management::database::Item;
 use vesta_xmpp::BareJid;
 
 use super::SqlStore;
-use crate::database::{Row, Value, read_account_jid};
+use crate::database::{Row, Value, bind_by_name, read_account_jid};
 
 /// The number of accounts per query.
 const PAGE_SIZE: u32 = 500;
@@ -73,16 +73,22 @@ impl SqlStore {
         prefix: &[u8],
     ) -> Result<(), StoreError> {
         let sql = self.for_dialect(
-            "UPDATE collection_items SET value = $5 || substr(value, length($4) + 1) \
-             WHERE account = $1 AND collection = $2 AND key = $3 AND substr(value, 1, length($4)) = $4 \
-             AND EXISTS (SELECT 1 FROM pending_renames WHERE old_name = $6)",
-            "UPDATE collection_items SET value = CAST($5 || substr(value, length($4) + 1) AS BLOB) \
-             WHERE account = $1 AND collection = $2 AND key = $3 AND substr(value, 1, length($4)) = $4 \
-             AND EXISTS (SELECT 1 FROM pending_renames WHERE old_name = $6)",
+            "UPDATE collection_items SET value = $new_prefix || substr(value, length($old_prefix) + 1) \
+             WHERE account = $account AND collection = $collection AND key = $key AND substr(value, 1, length($old_prefix)) = $old_prefix \
+             AND EXISTS (SELECT 1 FROM pending_renames WHERE old_name = $old_name)",
+            "UPDATE collection_items SET value = CAST($new_prefix || substr(value, length($old_prefix) + 1) AS BLOB) \
+             WHERE account = $account AND collection = $collection AND key = $key AND substr(value, 1, length($old_prefix)) = $old_prefix \
+             AND EXISTS (SELECT 1 FROM pending_renames WHERE old_name = $old_name)",
         );
-        let [owner, collection, key] = [&item.owner, &item.collection, &item.key].map(|text| Value::Text(text));
-        let values =
-            [owner, collection, key, Value::Bytes(&item.value_prefix), Value::Bytes(prefix), Value::Jid(&rename.old)];
-        self.reader.fetch_rows(sql, &values).await.map(drop)
+        let values = [
+            ("account", Value::Text(&item.owner)),
+            ("collection", Value::Text(&item.collection)),
+            ("key", Value::Text(&item.key)),
+            ("old_prefix", Value::Bytes(&item.value_prefix)),
+            ("new_prefix", Value::Bytes(prefix)),
+            ("old_name", Value::Jid(&rename.old)),
+        ];
+        let statement = bind_by_name(sql, &values)?;
+        self.reader.fetch_rows(statement.sql, &statement.values).await.map(drop)
     }
 }

@@ -13,7 +13,7 @@ use vesta_engine::StoreError;
 
 use super::windows::{Windows, capacity, periods};
 use super::{Backend, Key, Searcher};
-use crate::database::{Profile, Row, Value};
+use crate::database::{Profile, Row, Value, bind_by_name};
 use crate::fault::DatabaseFault;
 
 /// The number of entries that the first step reads.
@@ -34,15 +34,15 @@ const FULL_TEXT: Profile = Profile {
 };
 
 const NEWEST_ENTRIES: &str = "SELECT owner, id, domain_key, CAST(words AS TEXT) AS words FROM search_entries \
-    WHERE domain_key <= 0 AND id >= $1 AND id < $2 ORDER BY id DESC LIMIT $3 + 0";
+    WHERE domain_key <= 0 AND id >= $start AND id < $end ORDER BY id DESC LIMIT $limit + 0";
 
 macro_rules! entries_of_archive {
     ($direction:literal) => {
         concat!(
             "SELECT owner, id, CAST(words AS TEXT) AS words FROM search_entries \
-             WHERE owner = CAST($4 AS INTEGER) AND id >= $1 AND id < $2 ORDER BY id ",
+             WHERE owner = CAST($owner AS INTEGER) AND id >= $start AND id < $end ORDER BY id ",
             $direction,
-            " LIMIT $3 + 0"
+            " LIMIT $limit + 0"
         )
     };
 }
@@ -51,23 +51,23 @@ macro_rules! entries_of_conversation {
     ($direction:literal) => {
         concat!(
             "SELECT owner, id, COALESCE((SELECT CAST(words AS TEXT) FROM search_entries s \
-             WHERE s.owner = CAST($4 AS INTEGER) AND s.id = e.id), '') AS words FROM log_entries e \
-             WHERE owner = CAST($4 AS INTEGER) AND peer_hash = $5 AND id >= $1 AND id < $2 ORDER BY id ",
+             WHERE s.owner = CAST($owner AS INTEGER) AND s.id = e.id), '') AS words FROM log_entries e \
+             WHERE owner = CAST($owner AS INTEGER) AND peer_hash = $peer_hash AND id >= $start AND id < $end ORDER BY id ",
             $direction,
-            " LIMIT $3 + 0"
+            " LIMIT $limit + 0"
         )
     };
 }
 
 /// A condition with `ALL` selects partitions and Citus shards, but no B-tree can use it, so only the GIN index remains.
-/// Each plan is made for its values, so the conditions for a missing `$6` or `$7` disappear.
+/// Each plan is made for its values, so the conditions for a missing `$periods` or `$owner` disappear.
 const WINDOW_ON_POSTGRES: &str = "SELECT owner, id FROM search_entries \
-    WHERE id >= ALL (ARRAY[$1::bigint]) AND id < ALL (ARRAY[$2::bigint]) \
-    AND words @@ $4::tsquery AND ARRAY[owner, domain_key] && string_to_array($5, ',')::integer[] \
-    AND ($6::text IS NULL OR ARRAY[id >> 31, id >> 37, id >> 43, id >> 49] && string_to_array($6, ',')::bigint[]) \
-    AND ($7 = 0 OR owner = ALL (ARRAY[$7::integer])) LIMIT $3";
+    WHERE id >= ALL (ARRAY[$start::bigint]) AND id < ALL (ARRAY[$end::bigint]) \
+    AND words @@ $words::tsquery AND ARRAY[owner, domain_key] && string_to_array($keys, ',')::integer[] \
+    AND ($periods::text IS NULL OR ARRAY[id >> 31, id >> 37, id >> 43, id >> 49] && string_to_array($periods, ',')::bigint[]) \
+    AND ($owner = 0 OR owner = ALL (ARRAY[$owner::integer])) LIMIT $limit";
 const WINDOW_ON_SQLITE: &str = "SELECT s.owner, s.id FROM search_words CROSS JOIN search_entries s \
-    WHERE search_words MATCH $4 AND s.number = search_words.rowid AND s.id >= $1 AND s.id < $2 LIMIT $3 + 0";
+    WHERE search_words MATCH $words AND s.number = search_words.rowid AND s.id >= $start AND s.id < $end LIMIT $limit + 0";
 
 /// The entries that a search covers. Matches may include other peers and domains, which the caller discards.
 pub(super) enum Scope {
@@ -159,12 +159,14 @@ impl<'a> Matches<'a> {
             (Scope::Archive { .. }, false) => entries_of_conversation!("ASC"),
         };
         let Range { start, end } = self.windows.remaining;
-        let mut values = Vec::from([start, end, FIRST_STEP_ENTRIES as u64].map(Value::from_u64));
+        let limit = Value::from_u64(FIRST_STEP_ENTRIES as u64);
+        let mut values = vec![("start", start.into()), ("end", end.into()), ("limit", limit)];
         if let Scope::Archive { owner, peer_hash } = self.scope {
-            values.push(Value::Integer(owner));
-            values.extend(peer_hash.map(Value::Integer));
+            values.push(("owner", Value::Integer(owner)));
+            values.extend(peer_hash.map(|hash| ("peer_hash", Value::Integer(hash))));
         }
-        self.searcher.reader.fetch_archive_rows(sql, &values).await
+        let statement = bind_by_name(sql, &values)?;
+        self.searcher.reader.fetch_archive_rows(statement.sql, &statement.values).await
     }
 
     async fn search_window(&mut self) -> Result<Vec<Key>, StoreError> {
@@ -181,18 +183,26 @@ impl<'a> Matches<'a> {
 
     async fn fetch_window(&self, window: &Range<u64>) -> Result<Vec<Row>, StoreError> {
         let Searcher { reader, backend } = self.searcher;
-        let [start, end, limit] = [window.start, window.end, capacity(window)].map(Value::from_u64);
+        let mut values =
+            vec![("start", window.start.into()), ("end", window.end.into()), ("limit", capacity(window).into())];
         if *backend == Backend::Sqlite {
             let query = self.fts5_query(periods(window));
-            return reader.fetch_rows(WINDOW_ON_SQLITE, &[start, end, limit, Value::Text(&query)]).await;
+            values.push(("words", Value::Text(&query)));
+            let statement = bind_by_name(WINDOW_ON_SQLITE, &values)?;
+            return reader.fetch_rows(statement.sql, &statement.values).await;
         }
         let words = format!("'{}'", self.words.join("' & '"));
         let keys = super::comma_separated(self.scope.keys());
         let periods = periods(window).map(super::comma_separated);
         let owner = if let Scope::Archive { owner, .. } = self.scope { owner } else { 0 };
-        let terms = [Value::Text(&words), Value::Text(&keys), Value::OptionalText(periods.as_deref())];
-        let values = [&[start, end, limit], &terms[..], &[Value::Integer(owner)]].concat();
-        reader.fetch_archive_rows_with(&FULL_TEXT, WINDOW_ON_POSTGRES, &values).await
+        values.extend([
+            ("words", Value::Text(&words)),
+            ("keys", Value::Text(&keys)),
+            ("periods", Value::OptionalText(periods.as_deref())),
+            ("owner", Value::Integer(owner)),
+        ]);
+        let statement = bind_by_name(WINDOW_ON_POSTGRES, &values)?;
+        reader.fetch_archive_rows_with(&FULL_TEXT, statement.sql, &statement.values).await
     }
 
     fn fts5_query(&self, periods: Option<RangeInclusive<u64>>) -> String {

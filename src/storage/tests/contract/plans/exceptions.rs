@@ -73,7 +73,7 @@ pub const PARAMETER_TYPES: &[(&str, &str)] = &[
     ("SELECT $1, 'client', $2", "(text, bigint)"),
     ("AS cursor_key", "(text, text, text, text, text, text, bigint, text, bigint, text, text, bigint)"),
     ("LIMIT $10 + 0", "(text, text, text, text, text, text, text, text, bigint, bigint)"),
-    ("UPDATE collection_items SET value = $5", "(text, text, text, bytea, bytea)"),
+    ("UPDATE collection_items SET value = $1 ||", "(bytea, bytea)"),
     ("INSERT INTO audit_log", "(bigint)"),
 ];
 

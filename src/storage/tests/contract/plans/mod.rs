@@ -138,7 +138,7 @@ async fn no_statement_reads_a_whole_large_table() {
         if is_exempt || sent.iter().any(|sql| literal.is_part_of(sql)) {
             continue;
         }
-        if let Err(error) = planners.check(&literal.text, &mut report).await {
+        if let Err(error) = planners.check(&literal.with_numbered_parameters(), &mut report).await {
             let source::Literal { file, text } = literal;
             report.faults.insert(format!("workload.rs must send this SQL of {file} ({error})\n    {text}"));
         }

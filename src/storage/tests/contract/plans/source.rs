@@ -9,6 +9,8 @@ use regex::Regex;
 static TOKEN: LazyLock<Regex> =
     LazyLock::new(|| pattern(r###"(?s)//[^\n]*|'\\?"'|r##".*?"##|r#".*?"#|"(?:[^"\\]|\\.)*""###));
 static LINE_CONTINUATION: LazyLock<Regex> = LazyLock::new(|| pattern(r"\\\n\s*"));
+static PARAMETER: LazyLock<Regex> = LazyLock::new(|| pattern(r"\$[a-z0-9_]*"));
+static NAMED_PARAMETER: LazyLock<Regex> = LazyLock::new(|| pattern(r"\$[a-z][a-z0-9_]*"));
 
 pub fn pattern(text: &str) -> Regex {
     Regex::new(text).expect("a regular expression")
@@ -27,7 +29,22 @@ pub struct Literal {
 impl Literal {
     /// Whether `sql` contains all the text around this literal's placeholders.
     pub fn is_part_of(&self, sql: &str) -> bool {
-        self.text.split(['{', '}']).step_by(2).all(|part| sql.contains(part.trim()))
+        let sql = PARAMETER.replace_all(sql, "?");
+        let text = PARAMETER.replace_all(&self.text, "?");
+        text.split(['{', '}']).step_by(2).all(|part| sql.contains(part.trim()))
+    }
+
+    /// The text, with its named parameters numbered in the order of their first use.
+    pub fn with_numbered_parameters(&self) -> String {
+        let mut names = Vec::new();
+        let number = |found: &regex::Captures| {
+            let name = found[0].to_owned();
+            if !names.contains(&name) {
+                names.push(name.clone());
+            }
+            format!("${}", names.iter().take_while(|known| **known != name).count() + 1)
+        };
+        NAMED_PARAMETER.replace_all(&self.text, number).into_owned()
     }
 }
 
