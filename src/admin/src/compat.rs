@@ -75,7 +75,7 @@ impl Registry {
 
 /// The command with this name.
 pub fn command(name: &str) -> Result<&'static Command> {
-    Ok(crate::commands::catalog::command(name)?)
+    Ok(crate::commands::all::command(name)?)
 }
 
 #[cfg(test)]

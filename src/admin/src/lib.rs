@@ -42,7 +42,7 @@ pub mod registry {
     pub use crate::command_registry::{
         Call, Command, Effect, FILE_BYTES_MAX, Field, Input, Kind, Registry, SCOPE_FIELDS, text_of,
     };
-    pub use crate::commands::catalog::{commands, extend, extend_modules, module_declarations};
+    pub use crate::commands::all::{commands, extend, extend_modules, module_declarations};
     pub use crate::compat::command;
 }
 

@@ -35,7 +35,7 @@ pub struct Parts {
 impl Admin {
     /// Starts the background tasks, which end with the router.
     pub fn start(parts: Parts) -> Arc<Self> {
-        crate::commands::catalog::load();
+        crate::commands::all::load();
         let Parts { config, router, backend, store, configuration, warnings, hub, files } = parts;
         let settings = Default::default();
         let limits = configuration.listener_limits();

@@ -12,24 +12,24 @@ use super::{Call, Caller, Command, validation};
 use crate::error::{Error, Notice, Result};
 use crate::state::Admin;
 
-static CATALOG: OnceLock<Catalog> = OnceLock::new();
+static COMMAND_SET: OnceLock<CommandSet> = OnceLock::new();
 
 /// The commands and the audit log, which higher layers supply.
-pub(crate) struct Catalog {
+pub(crate) struct CommandSet {
     pub(crate) commands: Vec<Command>,
     pub(crate) modules: Declarations,
     /// Runs a command, and records it under the given virtual host.
     pub(crate) run_audited: fn(&Command, Call, String, Input) -> BoxFuture<'_, Result<Value>>,
 }
 
-impl Catalog {
+impl CommandSet {
     pub(crate) fn get_or_init(build: fn() -> Self) -> &'static Self {
-        CATALOG.get_or_init(build)
+        COMMAND_SET.get_or_init(build)
     }
 
-    /// The catalog, for code that runs only after [`Admin::start`].
+    /// The command set, for code that runs only after [`Admin::start`].
     pub(crate) fn get() -> &'static Self {
-        CATALOG.get().expect("`Admin::start` has built the catalog")
+        COMMAND_SET.get().expect("`Admin::start` has built the command set")
     }
 
     pub(crate) fn command(&self, name: &str) -> Result<&Command> {
@@ -73,7 +73,7 @@ impl Admin {
     /// # Errors
     /// The caller is not authorized, the input is invalid, or the command fails.
     pub async fn run(self: &Arc<Self>, caller: &Caller, name: &str, mut input: Input) -> Result<Value> {
-        let command = Catalog::get().command(name)?;
+        let command = CommandSet::get().command(name)?;
         input.retain(|_, value| !value.is_null());
         // REST adds the message's `code` to an object, which a script may write back.
         if command.name.ends_with(".update") && command.input("code").is_none() {
@@ -94,7 +94,7 @@ impl Admin {
         if command.effect == Effect::Read {
             return command.execute(call, input).await;
         }
-        let mut output = self.run_to_completion((Catalog::get().run_audited)(command, call, domain, input)).await??;
+        let mut output = self.run_to_completion((CommandSet::get().run_audited)(command, call, domain, input)).await??;
         if let Some(message) = output.get_mut("message")
             && !ignored.is_empty()
             && let Ok(notice) = serde_json::from_value::<Notice>(message.clone())
@@ -131,7 +131,7 @@ impl Admin {
         limit: usize,
     ) -> Result<Vec<Value>> {
         let mut items = Vec::new();
-        if Catalog::get().command(name)?.input("limit").is_some() {
+        if CommandSet::get().command(name)?.input("limit").is_some() {
             input["limit"] = limit.min(1000).into();
         }
         loop {

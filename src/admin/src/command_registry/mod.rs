@@ -18,6 +18,6 @@ pub use vesta_management::command::{Effect, Input};
 pub use self::caller::Caller;
 pub(crate) use self::caller::{Grant, ParentToken};
 pub use self::definition::{Call, Command, Registry, SCOPE_FIELDS};
-pub(crate) use self::dispatch::{Catalog, router_stopping};
+pub(crate) use self::dispatch::{CommandSet, router_stopping};
 pub use self::fields::{FILE_BYTES_MAX, Field, Kind, text_of};
 pub(crate) use self::validation::is_storable_text;

@@ -1,9 +1,9 @@
 //! The commands that belong to no module, one folder per subject. A new command needs one line in its file's
-//! `register`, and a place in the console's templates. `catalog` lists the files.
+//! `register`, and a place in the console's templates. `all` lists the files.
 
 mod access;
 mod archive;
-pub(crate) mod catalog;
+pub(crate) mod all;
 mod cluster;
 mod common;
 pub(crate) mod configuration;

@@ -7,13 +7,13 @@ use vesta_common::jobs::Schedule;
 use vesta_management::job::Job;
 use vesta_xmpp::BareJid;
 
-use crate::command_registry::Catalog;
+use crate::command_registry::CommandSet;
 use crate::state::Admin;
 
 const JOB_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 pub(crate) fn start(admin: &Arc<Admin>) {
-    Catalog::get().modules.jobs.iter().for_each(|job| admin.router.spawn(run_periodically(admin.clone(), job)));
+    CommandSet::get().modules.jobs.iter().for_each(|job| admin.router.spawn(run_periodically(admin.clone(), job)));
 }
 
 async fn run_periodically(admin: Arc<Admin>, job: &'static Job) {

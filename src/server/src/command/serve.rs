@@ -102,7 +102,7 @@ async fn serve(settings: Settings, source: SettingsSource, data: &Path, roles: R
         warn_of_dropped_domains(&settings, data);
     }
     if let Ok(values) = crate::config::runtime::list_settings(&settings, &settings, &[], None) {
-        crate::config::catalog::warn_of_bad_values(&values);
+        crate::config::descriptions::warn_of_bad_values(&values);
     }
     // Startup may block on other routers, so a stop signal must be able to interrupt it. The same future listens
     // afterwards, because a signal that arrives while none listens is lost.

@@ -18,7 +18,7 @@ use super::console::Listeners;
 use super::engine::EngineBuilder;
 use super::router::RunningRouter;
 use crate::config::authentication::Authentication;
-use crate::config::{LiveSettings, Settings, catalog, load, runtime, secrets};
+use crate::config::{LiveSettings, Settings, descriptions, load, runtime, secrets};
 
 /// Starts the administration layer and applies the run-time settings. Also returns the console's URL, if the console
 /// listens.
@@ -111,7 +111,7 @@ impl RouterConfiguration {
     /// The configuration and the engine that these run-time settings would give.
     fn build(&self, entries: &[Entry]) -> Result<(Arc<Settings>, Arc<Engine>), Notice> {
         let effective = runtime::effective_settings(&self.file_settings, entries)
-            .map_err(|error| catalog::with_integer_code(error, entries))?;
+            .map_err(|error| descriptions::with_integer_code(error, entries))?;
         match self.engine_builder.build(&effective) {
             Ok(engine) => Ok((Arc::new(effective), engine)),
             Err(ComposeError::Config(error)) => Err(error.into()),
@@ -132,15 +132,15 @@ impl Configuration for RouterConfiguration {
     }
 
     fn details(&self, entries: &[Entry], domain: Option<&str>) -> Result<Vec<SettingDetail>, String> {
-        catalog::details(&self.file_settings, entries, domain).map_err(|error| error.to_string())
+        descriptions::details(&self.file_settings, entries, domain).map_err(|error| error.to_string())
     }
 
     fn parse_value(&self, key: &str, text: &str) -> Result<String, Notice> {
-        catalog::stored_form(key, text)
+        descriptions::stored_form(key, text)
     }
 
     fn check_bounds(&self, key: &str, stored: &str) -> Result<(), Notice> {
-        catalog::check_value(key, stored)
+        descriptions::check_value(key, stored)
     }
 
     fn check_collisions(&self, before: &[Entry], after: &[Entry]) -> Result<(), Notice> {

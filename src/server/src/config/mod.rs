@@ -9,7 +9,7 @@ pub mod address;
 pub mod authentication;
 #[cfg_attr(not(feature = "bridges"), path = "without_bridges.rs")]
 pub mod bridges;
-pub(crate) mod catalog;
+pub(crate) mod descriptions;
 pub mod console;
 pub mod document;
 pub(crate) mod extensions;

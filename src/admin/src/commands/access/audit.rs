@@ -12,7 +12,7 @@ use vesta_storage::audit::{Filter, ListedEntry, SEARCH_TERMS_MAX, SearchTerm};
 
 use super::roles::List;
 use crate::command_registry::Role::Administrator;
-use crate::command_registry::{Call, Catalog, Effect, Registry};
+use crate::command_registry::{Call, CommandSet, Effect, Registry};
 use crate::commands::common::domain_or_empty;
 use crate::commands::time_range::TimeRange;
 use crate::error::{Notice, Result};
@@ -71,7 +71,7 @@ struct Entry {
 /// The names under which built-in actions are recorded.
 fn audited_names() -> impl Iterator<Item = &'static str> {
     let audited =
-        Catalog::get().commands.iter().filter(|it| it.is_builtin && it.effect != Effect::Read).map(|it| it.name);
+        CommandSet::get().commands.iter().filter(|it| it.is_builtin && it.effect != Effect::Read).map(|it| it.name);
     audited.chain(["console.login", "service.request", "trace"])
 }
 
@@ -171,7 +171,7 @@ async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
 mod tests {
     #[test]
     fn every_audited_command_has_a_sentence() {
-        crate::commands::catalog::load();
+        crate::commands::all::load();
         let sentences = include_str!("../../../web/locales/en/audit-sentences.ftl");
         let missing = super::audited_names()
             .filter(|name| !sentences.contains(&format!("\naudited-{} =", name.replace('.', "-"))));

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use vesta_engine::StoreError;
 
 use crate::command_registry::Role::Viewer;
-use crate::command_registry::{Call, Catalog, Input, Registry, text_of};
+use crate::command_registry::{Call, CommandSet, Input, Registry, text_of};
 use crate::commands::configuration::checklist;
 use crate::error::{Notice, Result};
 use crate::types::{Nothing, Page, Time, now};
@@ -100,7 +100,7 @@ async fn list_problems(call: Call, _: Nothing) -> Result<Page<Problem>> {
     ];
     let mut running = Vec::new();
     for (name, check) in checks {
-        if Catalog::get().command(name)?.is_permitted_for(&call.caller) {
+        if CommandSet::get().command(name)?.is_permitted_for(&call.caller) {
             running.push(async move {
                 match tokio::time::timeout(CHECK_TIMEOUT, check).await {
                     Ok(Ok(problems)) => problems,

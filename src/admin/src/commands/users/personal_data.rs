@@ -16,7 +16,7 @@ use vesta_migration::xep0227::{Dialect, Exporter};
 use vesta_xmpp::BareJid;
 
 use crate::command_registry::Role::Administrator;
-use crate::command_registry::{Call, Catalog, Effect, Registry, text_of};
+use crate::command_registry::{Call, CommandSet, Effect, Registry, text_of};
 use crate::commands::common::require_account;
 use crate::error::{Notice, Result};
 use crate::services::audit::pseudonyms::ErasureScope;
@@ -64,7 +64,7 @@ fn export_download_response(admin: Arc<Admin>, output: Value) -> Response {
         let exporter = Exporter { runtime: &runtime, store: &admin.store, dialect: Dialect::Personal };
         match personal::export(
             &exporter,
-            &Catalog::get().modules,
+            &CommandSet::get().modules,
             &admin.files,
             &account,
             BufWriter::with_capacity(1 << 16, BodyWriter(sender.clone())),

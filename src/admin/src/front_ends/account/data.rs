@@ -9,7 +9,7 @@ use super::login::redirect_to_login;
 use super::throttle;
 use super::user::User;
 use super::visit::Visit;
-use crate::commands::catalog;
+use crate::commands::all::command;
 
 pub(super) fn show(visit: &Visit, user: &User) -> PageResult {
     user.render(visit, "data", json!({}))
@@ -21,7 +21,7 @@ pub(super) async fn export(visit: &Visit, user: &User) -> PageResult {
     let permit = admin.account_pages.exports.try_take(Some(user.account.to_string()), 1).ok_or(PageError::THROTTLED)?;
     throttle::EXPORTS.charge_account(admin, &user.account).await?;
     let output = user.run(visit, "user.export", json!({})).await?;
-    let download = catalog::command("user.export")?.download.ok_or(PageError::NOT_FOUND)?;
+    let download = command("user.export")?.download.ok_or(PageError::NOT_FOUND)?;
     let mut response = download(admin.clone(), output);
     response.extensions_mut().insert(Arc::new(permit));
     admin.count_page_event("exported");

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::list::read_whole;
 use super::request::ConsoleRequest;
 use crate::command_registry::{Field, text_of};
-use crate::commands::catalog::command;
+use crate::commands::all::command;
 use crate::error::Result;
 
 pub(super) async fn download(Path(name): Path<String>, request: ConsoleRequest) -> Response {

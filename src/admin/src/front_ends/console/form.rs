@@ -14,7 +14,7 @@ use super::request::{ConsoleRequest, parameter_values};
 use super::submission::Submission;
 use super::view::Variables;
 use crate::command_registry::{Command, Input, text_of};
-use crate::commands::catalog::command;
+use crate::commands::all::command;
 use crate::error::{Error, Notice, Result};
 use crate::support::pages::{template_exists, to_value, url};
 

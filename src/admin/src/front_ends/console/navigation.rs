@@ -183,7 +183,7 @@ mod tests {
     fn the_menu_names_existing_pages_and_commands() {
         for (page, command, _) in super::SECTIONS.iter().flat_map(|it| it.pages) {
             assert!(crate::support::pages::template_exists(&format!("pages/{page}.html")), "{page}");
-            assert!(crate::commands::catalog::command(command).unwrap().is_read());
+            assert!(crate::commands::all::command(command).unwrap().is_read());
         }
     }
 }

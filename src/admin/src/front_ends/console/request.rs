@@ -5,7 +5,7 @@ use std::sync::Arc;
 use vesta_xmpp::Jid;
 
 use crate::command_registry::{Caller, SCOPE_FIELDS};
-use crate::commands::catalog::command;
+use crate::commands::all::command;
 use crate::state::Admin;
 use crate::support::crypto::digest;
 use crate::support::pages::{Language, url};

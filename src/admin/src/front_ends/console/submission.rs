@@ -176,7 +176,7 @@ mod tests {
     }
 
     fn input(command: &str, form: &str) -> Value {
-        parse(form).input_for(crate::commands::catalog::command(command).unwrap()).unwrap().into()
+        parse(form).input_for(crate::commands::all::command(command).unwrap()).unwrap().into()
     }
 
     #[test]

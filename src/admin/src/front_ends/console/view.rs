@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout_at};
 use super::request::{ConsoleRequest, Parameters, parameter_values};
 use super::{list, navigation};
 use crate::command_registry::{Command, Effect, Field, router_stopping};
-use crate::commands::catalog::{command, commands};
+use crate::commands::all::{command, commands};
 use crate::error::{Error, ErrorKind, Result};
 use crate::support::pages::{self, query_arguments, template_error, to_value};
 

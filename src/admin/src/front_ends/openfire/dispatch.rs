@@ -15,7 +15,7 @@ use super::failure::{Failure, Outcome};
 use super::routes::{Body, Handler, ROUTES, Route};
 use super::{BASE_PATH, authentication, format};
 use crate::command_registry;
-use crate::commands::catalog;
+
 use crate::error::ErrorKind;
 use crate::front_ends::request::{ClientAddress, header_text, parse_urlencoded, read_body};
 use crate::state::Admin;
@@ -67,7 +67,7 @@ async fn run_route(
         }
     };
     let caller = authentication::by_headers(&admin, &head.headers, client).await?;
-    catalog::command(command)?.check_permitted_for(&caller)?;
+    crate::commands::all::command(command)?.check_permitted_for(&caller)?;
     let text = String::from_utf8(read_body(content).await?.into())
         .map_err(|_| invalid!("request-not-utf8", "the body is not UTF-8"))?;
     let mut call = Call { path_parameters, ..Call::new(admin.clone(), caller, query) };

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::call::PublicCall;
 use super::entities::{AFFILIATION_LISTS, ERROR, Entity, Type};
 use super::routes::{Body, Handler, ROUTES, Route, parameter_name};
-use crate::commands::catalog;
+
 
 pub(super) async fn as_json(_: PublicCall) -> Response {
     Json(document()).into_response()
@@ -65,7 +65,7 @@ fn operation(route: &Route) -> Value {
     match route.handler {
         Handler::Public(_) => operation["security"] = json!([]),
         Handler::Authenticated(command, _) => {
-            let command = catalog::command(command).expect("the table names existing commands");
+            let command = crate::commands::all::command(command).expect("the table names existing commands");
             operation["summary"] = command.title.into();
             operation["x-role"] = command.role.name().into();
             operation["responses"]["default"] = json!({ "$ref": "#/components/responses/failure" });

@@ -17,7 +17,7 @@ use vesta_notice::{Notice, in_english};
 
 use super::request::{credentials, parse_urlencoded, read_body};
 use crate::command_registry::{Command, Input, text_of};
-use crate::commands::catalog::commands;
+use crate::commands::all::commands;
 use crate::error::Result;
 use crate::state::Admin;
 

@@ -5,7 +5,7 @@ use vesta_management::command::BackEndAccess;
 
 use super::schemas::Schemas;
 use crate::command_registry::{Command, Effect, Field};
-use crate::commands::catalog::commands;
+use crate::commands::all::commands;
 
 pub(super) fn openapi_document() -> Value {
     let mut paths = json!({});

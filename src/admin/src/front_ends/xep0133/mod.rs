@@ -16,7 +16,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, ns};
 
 use self::commands::{COMMANDS, Execution};
 use crate::command_registry::Caller;
-use crate::commands::catalog;
+
 use crate::error::Error;
 use crate::state::Admin;
 
@@ -72,7 +72,7 @@ fn command_name(node: &str) -> Option<&str> {
 /// The names and titles of the commands that a caller may run.
 fn permitted_commands(caller: &Caller) -> impl Iterator<Item = (&'static str, &'static str)> {
     let is_permitted =
-        |required_command| catalog::command(required_command).is_ok_and(|command| command.is_permitted_for(caller));
+        |required_command| crate::commands::all::command(required_command).is_ok_and(|command| command.is_permitted_for(caller));
     COMMANDS.iter().filter(move |it| is_permitted(it.required_command)).map(|it| (it.name, it.title))
 }
 

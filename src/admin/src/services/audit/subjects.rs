@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use vesta_storage::audit::Entry;
 use vesta_xmpp::BareJid;
 
-use crate::command_registry::{Catalog, Input};
+use crate::command_registry::{CommandSet, Input};
 use crate::error::Result;
 use crate::state::Admin;
 
@@ -60,7 +60,7 @@ fn untyped_field_syntax(command: &str, field: &str) -> Option<AddressSyntax> {
 }
 
 fn field_syntax(command: &str, field: &str) -> Option<AddressSyntax> {
-    let typed = Catalog::get().command(command).ok().and_then(|command| command.input(field));
+    let typed = CommandSet::get().command(command).ok().and_then(|command| command.input(field));
     match typed.map(|field| field.item_format()) {
         Some("account") => Some(AddressSyntax::User),
         // A room field also accepts an account, and a domain field is audited before validation, so either may hold an

@@ -10,7 +10,7 @@ use vesta_storage::MarkedHolders;
 use vesta_storage::relayed::Mentions;
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
-use crate::command_registry::Catalog;
+use crate::command_registry::CommandSet;
 use crate::error::Result;
 use crate::state::Admin;
 use crate::support::mentions;
@@ -85,7 +85,7 @@ async fn involves_account(
     if from.bare_str() == account.as_str() || (is_notice && mentions::contains(&body(), account)) {
         return Ok(true);
     }
-    for module in &Catalog::get().modules.personal_data {
+    for module in &CommandSet::get().modules.personal_data {
         if module.has_relayed_message(call, message, account).await? {
             return Ok(true);
         }

@@ -21,7 +21,7 @@ use vesta_wire::administration::AccountAction;
 use vesta_xmpp::BareJid;
 
 use super::audit;
-use crate::command_registry::{Call, Catalog};
+use crate::command_registry::{Call, CommandSet};
 use crate::error::{Result, none_if_not_found};
 
 /// The maximum number of messages of removed accounts that one SQL statement deletes.
@@ -53,7 +53,7 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
         }
     }
     let call = admin.to_module_call();
-    let modules = &Catalog::get().modules.personal_data;
+    let modules = &CommandSet::get().modules.personal_data;
     let mut erasure = Erasure::new(account.clone(), options.keep_conversations);
     for module in modules {
         module.prepare_erasure(&call, &mut erasure).await?;

@@ -11,7 +11,7 @@ use vesta_common::jobs::{Schedule, Trigger};
 use vesta_engine::StoreError;
 use vesta_engine::message_store::StoredId;
 
-use super::catalog::{self, BACKGROUND, fetch_one};
+use super::state::{self, BACKGROUND, fetch_one};
 use super::{report, survivors};
 use crate::database::{Database, OPERATION_TIMEOUT, Profile, Row, Value};
 use crate::fault::DatabaseFault;
@@ -171,11 +171,11 @@ impl<'a> Run<'a> {
     async fn maintain(&mut self) -> Result<(), DatabaseFault> {
         fill_gaps(self.database).await?;
         self.resume().await?;
-        let mut archive = catalog::archive(self.database).await?;
+        let mut archive = state::archive(self.database).await?;
         if let Some(extension) = archive.extension() {
             self.rewrite(&extension).await?;
             self.report.created += extension.bounds.len() as u64 - 2;
-            archive.partitions = catalog::partitions(self.database).await?;
+            archive.partitions = state::partitions(self.database).await?;
         }
         if let Some(expiry) = archive.expiry() {
             self.rewrite(&expiry).await?;
@@ -185,7 +185,7 @@ impl<'a> Run<'a> {
 
     async fn split(&mut self, ids: &[StoredId]) -> Result<(), DatabaseFault> {
         self.resume().await?;
-        for partition in catalog::partitions(self.database).await? {
+        for partition in state::partitions(self.database).await? {
             let mut bounds = vec![partition.lower, partition.upper];
             let ids = ids.iter().filter_map(|id| i64::try_from(id.0).ok());
             bounds.extend(ids.filter(|id| (partition.lower..partition.upper).contains(id)));

@@ -4,13 +4,13 @@
 //! open-ended, so every row has a partition. A DEFAULT partition would do that too, but PostgreSQL would then read all
 //! partitions for each page.
 //!
-//! - `catalog`: reads the input of `statements/message_store/partition_plan`, which decides which partitions to replace
+//! - `state`: reads the input of `statements/message_store/partition_plan`, which decides which partitions to replace
 //! - `unexpired`: hides expired messages until their partition is dropped
 //! - `maintenance`: carries out the plan through the functions of migrations 18 and 27
 //! - `survivors`: hands the messages that have outlived their partition over to pruning
 //! - `report`: metrics and status lines
 
-mod catalog;
+mod state;
 mod maintenance;
 mod report;
 mod sample;

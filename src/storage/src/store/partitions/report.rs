@@ -1,6 +1,6 @@
 //! Reports on the archive's partitions, in metrics and in `vesta database status`.
 
-use super::catalog::fetch_one;
+use super::state::fetch_one;
 use crate::database::{Database, Profile, Row, StatusLine};
 use crate::fault::DatabaseFault;
 use crate::metrics::METRICS;

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use vesta_engine::StoreError;
 
-use super::catalog::{self, BACKGROUND};
+use super::state::{self, BACKGROUND};
 use crate::database::{Database, Value};
 use crate::store::SqlStore;
 
@@ -25,7 +25,7 @@ impl SqlStore {
     /// and on SQLite.
     pub async fn sample_archive(&self, sample_bytes: u64) -> Result<Option<ArchiveSample>, StoreError> {
         let database @ Database::Postgres(_) = self.reader.ready_database()? else { return Ok(None) };
-        let archive_bytes: u64 = catalog::partitions(database).await?.iter().map(|it| it.bytes).sum();
+        let archive_bytes: u64 = state::partitions(database).await?.iter().map(|it| it.bytes).sum();
         let scale = archive_bytes / sample_bytes.max(1);
         if scale < SAMPLES_PER_ARCHIVE_MIN {
             return Ok(None);

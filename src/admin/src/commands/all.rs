@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use vesta_management::Declarations;
 
 use super::{access, archive, cluster, configuration, connections, extensions, identity, users};
-use crate::command_registry::{Call, Catalog, Command, Registry};
+use crate::command_registry::{Call, CommandSet, Command, Registry};
 use crate::error::Result;
 use crate::services::audit;
 
@@ -13,9 +13,9 @@ static EXTENSION_COMMANDS: OnceLock<fn(&mut Registry)> = OnceLock::new();
 
 static EXTENSION_MODULES: OnceLock<fn(&mut Declarations)> = OnceLock::new();
 
-/// Returns the catalog. The first call builds it.
-pub(crate) fn load() -> &'static Catalog {
-    Catalog::get_or_init(|| {
+/// Returns the command set. The first call builds it.
+pub(crate) fn load() -> &'static CommandSet {
+    CommandSet::get_or_init(|| {
         let mut registry = builtin_registry();
         let mut modules = Declarations::default();
         vesta_modules::declare(&mut modules);
@@ -27,7 +27,7 @@ pub(crate) fn load() -> &'static Catalog {
         EXTENSION_COMMANDS.get().inspect(|register| register(&mut registry));
         registry.0[..builtin_count].iter_mut().for_each(|command| command.is_builtin = true);
         registry.find_read_only_fields();
-        Catalog { commands: registry.0, modules, run_audited: audit::run_command }
+        CommandSet { commands: registry.0, modules, run_audited: audit::run_command }
     })
 }
 
