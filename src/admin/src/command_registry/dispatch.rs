@@ -94,7 +94,8 @@ impl Admin {
         if command.effect == Effect::Read {
             return command.execute(call, input).await;
         }
-        let mut output = self.run_to_completion((CommandSet::get().run_audited)(command, call, domain, input)).await??;
+        let mut output =
+            self.run_to_completion((CommandSet::get().run_audited)(command, call, domain, input)).await??;
         if let Some(message) = output.get_mut("message")
             && !ignored.is_empty()
             && let Ok(notice) = serde_json::from_value::<Notice>(message.clone())

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use vesta_management::Declarations;
 
 use super::{access, archive, cluster, configuration, connections, extensions, identity, users};
-use crate::command_registry::{Call, CommandSet, Command, Registry};
+use crate::command_registry::{Call, Command, CommandSet, Registry};
 use crate::error::Result;
 use crate::services::audit;
 

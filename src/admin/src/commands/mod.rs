@@ -2,8 +2,8 @@
 //! `register`, and a place in the console's templates. `all` lists the files.
 
 mod access;
-mod archive;
 pub(crate) mod all;
+mod archive;
 mod cluster;
 mod common;
 pub(crate) mod configuration;

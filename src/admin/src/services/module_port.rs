@@ -15,7 +15,7 @@ use vesta_wire::administration::AccountAction;
 use vesta_wire::levels;
 use vesta_xmpp::{BareJid, Element};
 
-use super::peers::requests::Request;
+use super::routers::requests::Request;
 use crate::command_registry::{Call, Caller};
 use crate::state::Admin;
 use crate::support::crypto::{digest, random_secret};
@@ -142,7 +142,7 @@ impl Server for ModulePort {
 
     async fn online_among(&self, accounts: &[BareJid]) -> coded::Result<BTreeSet<String>> {
         let accounts = accounts.iter().map(BareJid::to_string).collect();
-        Ok(super::peers::online_users::among(&self.admin, accounts).await?.unwrap_or_default())
+        Ok(super::routers::online_users::among(&self.admin, accounts).await?.unwrap_or_default())
     }
 
     async fn record_counts(&self, services: &[BareJid]) -> coded::Result<Option<BTreeMap<String, u64>>> {

@@ -9,8 +9,8 @@ pub mod address;
 pub mod authentication;
 #[cfg_attr(not(feature = "bridges"), path = "without_bridges.rs")]
 pub mod bridges;
-pub(crate) mod descriptions;
 pub mod console;
+pub(crate) mod descriptions;
 pub mod document;
 pub(crate) mod extensions;
 pub(crate) mod first_admin;

@@ -9,8 +9,8 @@ use crate::command_registry::Role::Operator;
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::require_account;
 use crate::error::Result;
-use crate::services::peers::local::Stanza;
-use crate::services::peers::requests::Request;
+use crate::services::routers::local::Stanza;
+use crate::services::routers::requests::Request;
 use crate::types::{Account, Done, OneAccount, Page, Period};
 
 const TRACE_DURATION_MAX: Duration = Duration::from_secs(3600);

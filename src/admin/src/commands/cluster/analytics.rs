@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::command_registry::Role::{Operator, Viewer};
 use crate::command_registry::{Call, Registry};
 use crate::error::Result;
-use crate::services::peers::requests::Request;
+use crate::services::routers::requests::Request;
 use crate::services::statistics;
 use crate::types::{DAY_MS, Day, Domain, Done, OneDomain, Page, now};
 

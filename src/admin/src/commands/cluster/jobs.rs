@@ -9,8 +9,8 @@ use vesta_wire::levels;
 use crate::command_registry::Role::{Administrator, Operator, Viewer};
 use crate::command_registry::{Call, Registry};
 use crate::error::Result;
-use crate::services::peers::jobs::{Action, JobStatus};
-use crate::services::peers::requests::Request;
+use crate::services::routers::jobs::{Action, JobStatus};
+use crate::services::routers::requests::Request;
 use crate::types::{Nothing, Page};
 
 /// Partitions are created ahead, and expired data must not stay for long.

@@ -9,7 +9,7 @@ use super::control;
 use crate::command_registry::Role::{Administrator, Viewer};
 use crate::command_registry::{Call, Registry};
 use crate::error::Result;
-use crate::services::peers::requests::Request;
+use crate::services::routers::requests::Request;
 use crate::state::nodes::LogLine;
 use crate::state::nodes::process::{Listener, Process};
 use crate::types::{Nothing, Page, Time};

@@ -10,8 +10,8 @@ use crate::command_registry::Role::{Operator, Viewer};
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::Step;
 use crate::error::{ErrorKind, Notice, Result};
-use crate::services::peers::local::{Peer, PeerReport};
-use crate::services::peers::requests::Request;
+use crate::services::routers::local::{Peer, PeerReport};
+use crate::services::routers::requests::Request;
 use crate::types::{Domain, Page, Paging, matches};
 
 /// The interval at which `federation.test` polls for the outcome of its connection attempt, and the maximum number of

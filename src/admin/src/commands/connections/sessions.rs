@@ -17,9 +17,9 @@ use crate::command_registry::{Call, Registry};
 use crate::commands::common::require_account;
 use crate::commands::configuration::domains;
 use crate::error::Result;
-use crate::services::peers::requests::Request;
-use crate::services::peers::session_query::{Count, Filter, SortOrder, SortedRow};
-use crate::services::peers::session_row::Row;
+use crate::services::routers::requests::Request;
+use crate::services::routers::session_query::{Count, Filter, SortOrder, SortedRow};
+use crate::services::routers::session_row::Row;
 use crate::types::{Account, Address, Domain, Done, Page, Paging, Prose};
 
 pub(crate) fn register(registry: &mut Registry) {

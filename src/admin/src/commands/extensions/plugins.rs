@@ -11,7 +11,7 @@ use super::{ExtensionList, add, is_in_file, remove, replace, set_enabled};
 use crate::command_registry::Role::{Administrator, Operator};
 use crate::command_registry::{Call, Registry};
 use crate::error::Result;
-use crate::services::peers::requests::Request;
+use crate::services::routers::requests::Request;
 use crate::types::{Done, Nothing, Page, Password, Period};
 
 pub(super) fn register(registry: &mut Registry) {

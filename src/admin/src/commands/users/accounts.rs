@@ -15,7 +15,7 @@ use crate::command_registry::{Call, Effect, Grant, Registry};
 use crate::commands::common::{attribute_to, require_account};
 use crate::commands::connections::sessions;
 use crate::error::{ErrorKind, Result};
-use crate::services::peers::session_query::Filter;
+use crate::services::routers::session_query::Filter;
 use crate::types::{
     Account, Done, OneAccount, OneDomain, Password, Period, Properties, Saved, Time, mark_fields_unchanged_if_omitted,
     now,

@@ -13,8 +13,8 @@ use crate::command_registry::Role::Viewer;
 use crate::command_registry::{Call, Registry};
 use crate::commands::connections::sessions::count_in_cluster;
 use crate::error::Result;
-use crate::services::peers::online_users;
-use crate::services::peers::session_query::Filter;
+use crate::services::routers::online_users;
+use crate::services::routers::session_query::Filter;
 use crate::services::user_index;
 use crate::types::{Domain, Listing, Page};
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::call::{Call, PublicCall};
 use super::failure::Outcome;
 use crate::error::Result;
-use crate::services::peers::requests::Request;
+use crate::services::routers::requests::Request;
 use crate::types::Time;
 
 async fn nodes(call: &Call) -> Result<Vec<Value>> {

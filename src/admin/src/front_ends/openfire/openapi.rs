@@ -9,7 +9,6 @@ use super::call::PublicCall;
 use super::entities::{AFFILIATION_LISTS, ERROR, Entity, Type};
 use super::routes::{Body, Handler, ROUTES, Route, parameter_name};
 
-
 pub(super) async fn as_json(_: PublicCall) -> Response {
     Json(document()).into_response()
 }

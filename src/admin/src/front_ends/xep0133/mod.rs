@@ -71,8 +71,9 @@ fn command_name(node: &str) -> Option<&str> {
 
 /// The names and titles of the commands that a caller may run.
 fn permitted_commands(caller: &Caller) -> impl Iterator<Item = (&'static str, &'static str)> {
-    let is_permitted =
-        |required_command| crate::commands::all::command(required_command).is_ok_and(|command| command.is_permitted_for(caller));
+    let is_permitted = |required_command| {
+        crate::commands::all::command(required_command).is_ok_and(|command| command.is_permitted_for(caller))
+    };
     COMMANDS.iter().filter(move |it| is_permitted(it.required_command)).map(|it| (it.name, it.title))
 }
 

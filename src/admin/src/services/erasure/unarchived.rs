@@ -11,7 +11,7 @@ use vesta_wire::levels;
 use vesta_xmpp::BareJid;
 
 use crate::error::Result;
-use crate::services::peers::requests::Request;
+use crate::services::routers::requests::Request;
 use crate::state::Admin;
 use crate::types::Account;
 

@@ -10,10 +10,10 @@
 //! - `survivors`: hands the messages that have outlived their partition over to pruning
 //! - `report`: metrics and status lines
 
-mod state;
 mod maintenance;
 mod report;
 mod sample;
+mod state;
 mod survivors;
 mod unexpired;
 
