@@ -1,10 +1,10 @@
 //! SASL2 with a FAST token (XEP-0388, XEP-0484), for a session that resumes in one round trip.
 
 use vesta_client::Stream;
-use vesta_xmpp::management::{Command, Failed, ServerElement};
 use vesta_xmpp::sasl::fast::{HashedToken, Token, client_proof};
 use vesta_xmpp::sasl::{ChannelBindingType, encode_base64};
 use vesta_xmpp::scan::Item;
+use vesta_xmpp::stream_management::{Command, Failed, ServerElement};
 use vesta_xmpp::{Element, ns};
 
 use crate::account::Account;

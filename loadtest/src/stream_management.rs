@@ -6,8 +6,8 @@ use std::time::Duration;
 use memchr::{memchr, memchr_iter, memmem};
 use tokio::time::timeout;
 use vesta_client::Stream;
-use vesta_xmpp::management::{Command, Failed, ServerElement};
 use vesta_xmpp::scan::Item;
+use vesta_xmpp::stream_management::{Command, Failed, ServerElement};
 
 use crate::error::Error;
 

@@ -165,7 +165,8 @@ impl ResumeScenario {
         let account = &context.accounts[index % context.accounts.len()];
         let (stream, outcome) = match token {
             Some(token) => {
-                let resume = vesta_xmpp::management::Command::Resume { previous: id.clone(), handled: *handled_count };
+                let resume =
+                    vesta_xmpp::stream_management::Command::Resume { previous: id.clone(), handled: *handled_count };
                 let resumed =
                     timeout(READ_TIMEOUT, fast::resume(context.target(index + 1), account, (*index, token), resume));
                 resumed.await.map_err(|_| Error::TimedOut("a resumption"))??

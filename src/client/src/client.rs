@@ -18,10 +18,10 @@ use crate::connection::{
 };
 use crate::event::Events;
 use crate::extension::Registry;
-use crate::management::StreamManagement;
 use crate::pending::{IqResponse, PendingRequests};
 use crate::rooms::Rooms;
 use crate::stream::{Established, SessionStart, Stream};
+use crate::stream_management::StreamManagement;
 use crate::tls::TlsInfo;
 use crate::{Error, random, stanza};
 
@@ -88,7 +88,7 @@ impl Client {
         let network = Arc::new(crate::transport::Connector::from_config(&config));
         let connection = Connection {
             registry: registry.clone(),
-            management: StreamManagement::new(config.management.clone()),
+            stream_management: StreamManagement::new(config.management.clone()),
             pending_requests: PendingRequests::default(),
             presence: None,
             rooms: Rooms::default(),

@@ -14,11 +14,11 @@ use vesta_xmpp::{Envelope, FullJid};
 use crate::client::SessionInfo;
 use crate::config::{Config, Endpoint};
 use crate::event::Event;
-use crate::management::{Input, StreamManagement};
 use crate::pending::{PendingRequests, ResponseSender};
 use crate::rooms::Rooms;
 use crate::session::{ConnectionEnd, Session};
 use crate::stream::{SessionStart, Stream};
+use crate::stream_management::{Input, StreamManagement};
 use crate::{Error, random};
 
 /// A command from a client handle to the connection task.
@@ -72,7 +72,7 @@ pub(crate) struct Connection {
     pub buffered_events: VecDeque<Event>,
     pub session: watch::Sender<Option<Arc<SessionInfo>>>,
     /// Stream management state, including the unacknowledged stanzas.
-    pub management: StreamManagement,
+    pub stream_management: StreamManagement,
     /// The session's outgoing requests that await a response.
     pub pending_requests: PendingRequests,
     /// The last available presence that was broadcast. A new session broadcasts it again.
@@ -99,8 +99,8 @@ impl Connection {
                 ConnectionEnd::Lost(error) => error,
             };
             tracing::info!(account = %self.config.account, reason = %error, "the connection is lost");
-            self.management.handle(Input::ConnectionLost);
-            if self.management.resumption().is_none() {
+            self.stream_management.handle(Input::ConnectionLost);
+            if self.stream_management.resumption().is_none() {
                 self.end_session();
             }
             let unresponsive = if matches!(error, Error::TimedOut(_)) { endpoint } else { None };
@@ -137,8 +137,8 @@ impl Connection {
             };
             let config = self.config.clone();
             let unresponsive = unresponsive.clone();
-            let resumption = self.management.resumption();
-            let location = self.management.location().map(str::to_owned);
+            let resumption = self.stream_management.resumption();
+            let location = self.stream_management.location().map(str::to_owned);
             let connecting = async move {
                 sleep(pause).await;
                 Box::pin(Stream::resume(&config, resumption, location.as_deref(), unresponsive)).await
@@ -187,7 +187,7 @@ impl Connection {
     /// `Events` receiver.
     async fn report_end(mut self, end: ConnectionEnd) {
         self.commands.close();
-        let mut unacknowledged = self.management.take_unacked();
+        let mut unacknowledged = self.stream_management.take_unacked();
         while let Ok(command) = self.commands.try_recv() {
             if let Command::Send(stanza) = *command {
                 unacknowledged.push(stanza);

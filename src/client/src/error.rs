@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use vesta_xmpp::management::HandledCountTooHigh;
 use vesta_xmpp::negotiation::initiating::Failure;
 use vesta_xmpp::payload::PayloadError;
 use vesta_xmpp::scan::ScanError;
 use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::stream_management::HandledCountTooHigh;
 use vesta_xmpp::{JidError, StanzaError, StreamError};
 
 /// An error from a client operation or its connection.

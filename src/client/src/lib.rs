@@ -97,7 +97,6 @@ pub mod files;
 mod jingle;
 pub mod login;
 mod login_cache;
-mod management;
 pub mod message;
 mod pending;
 mod presence;
@@ -111,6 +110,7 @@ pub mod search;
 mod session;
 pub mod stanza;
 mod stream;
+mod stream_management;
 mod tls;
 mod transport;
 

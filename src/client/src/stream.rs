@@ -19,10 +19,10 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, Wr
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
-use vesta_xmpp::management::Failed;
 use vesta_xmpp::negotiation::initiating::{self, Action, Event, Failure, Initiating, Resumption};
 use vesta_xmpp::sasl::ChannelBindings;
 use vesta_xmpp::scan::{Item, Limits, Scanner};
+use vesta_xmpp::stream_management::Failed;
 use vesta_xmpp::{Element, Envelope, FullJid, ns};
 
 use crate::config::{Config, Endpoint, Security};

@@ -30,9 +30,9 @@ use std::sync::Arc;
 
 use vesta_telemetry::Trace;
 use vesta_xmpp::client_state::ClientState;
-use vesta_xmpp::management::Refusal;
 use vesta_xmpp::sasl::login::{Attempt, Verdict};
 use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery};
+use vesta_xmpp::stream_management::Refusal;
 use vesta_xmpp::{BareJid, Envelope, FullJid, StanzaError, StreamError};
 
 use crate::high_water::{HighWaterMarks, ReceivedMessages};

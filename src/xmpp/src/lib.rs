@@ -54,7 +54,6 @@ pub mod envelope;
 pub mod framing;
 pub mod hash;
 pub mod jid;
-pub mod management;
 mod names;
 #[cfg(feature = "sasl")]
 pub mod negotiation;
@@ -67,6 +66,7 @@ pub mod scan;
 pub mod secret;
 pub mod stanza_error;
 pub mod stream_error;
+pub mod stream_management;
 mod text;
 
 pub use element::Element;
@@ -78,3 +78,6 @@ pub use secret::Secret;
 pub use stanza_error::StanzaError;
 pub use stream_error::StreamError;
 pub use text::escape_into;
+
+/// The former name of [`stream_management`].
+pub use stream_management as management;

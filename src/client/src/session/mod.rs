@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, timeout};
-use vesta_xmpp::management::ServerElement;
 use vesta_xmpp::payload::ping::Ping;
 use vesta_xmpp::scan::Item;
+use vesta_xmpp::stream_management::ServerElement;
 use vesta_xmpp::{Element, Envelope, FullJid, IqType, PresenceType, StanzaType, StreamError, ns};
 
 use crate::client::SessionInfo;
@@ -17,9 +17,9 @@ use crate::config::Keepalive;
 use crate::connection::{Command, Connection, QUEUED_EVENTS_MAX, Request};
 use crate::event::Event;
 use crate::extension::{UNREAD_ITEMS_MAX, UNREAD_WHILE_AWAITING_IQ_MAX};
-use crate::management::{Input, Output};
 use crate::pending::PendingRequests;
 use crate::stream::{Reader, SessionStart, Stream, Writer};
+use crate::stream_management::{Input, Output};
 use crate::tls::TlsInfo;
 use crate::{Error, random};
 
@@ -127,7 +127,7 @@ impl<'a> Session<'a> {
     /// Waits for the next event and handles it. Returns `Ok(false)` if the client must close.
     async fn step(&mut self, ticks: &mut Option<Interval>) -> Result<bool, Error> {
         let may_read = self.may_read();
-        let has_capacity = self.writer.has_capacity() && self.connection.management.has_capacity();
+        let has_capacity = self.writer.has_capacity() && self.connection.stream_management.has_capacity();
         let has_undelivered = !self.connection.buffered_events.is_empty();
         if !has_capacity || self.connection.commands.is_empty() {
             self.step_stream_management(Input::SendQueueEmpty)?;
@@ -167,7 +167,8 @@ impl<'a> Session<'a> {
         (events < QUEUED_EVENTS_MAX && items < UNREAD_ITEMS_MAX)
             || (events < EVENTS_WHILE_AWAITING_SERVER_MAX
                 && items < UNREAD_WHILE_AWAITING_IQ_MAX
-                && (self.connection.pending_requests.has_waiters() || !self.connection.management.has_capacity()))
+                && (self.connection.pending_requests.has_waiters()
+                    || !self.connection.stream_management.has_capacity()))
     }
 
     fn handle_command(&mut self, command: Command) -> Result<(), Error> {
@@ -208,7 +209,7 @@ impl<'a> Session<'a> {
 
     fn step_stream_management(&mut self, input: Input) -> Result<(), Error> {
         let is_first = self.connection.is_first_session;
-        for output in self.connection.management.handle(input) {
+        for output in self.connection.stream_management.handle(input) {
             match output {
                 Output::Write(element) => self.writer.push(&element.to_bytes(ns::CLIENT)),
                 Output::Send(stanza) => self.writer.push_stanza(&stanza),
@@ -264,7 +265,7 @@ impl<'a> Session<'a> {
             }
             Item::Open(_) => {}
         }
-        if self.connection.management.exceeds_hard_limit() { Err(Error::Unacknowledged) } else { Ok(()) }
+        if self.connection.stream_management.exceeds_hard_limit() { Err(Error::Unacknowledged) } else { Ok(()) }
     }
 
     /// Handles a keepalive tick. Silence indicates a dead server only while the client is reading (`is_reading`).
@@ -280,7 +281,7 @@ impl<'a> Session<'a> {
             return Err(Error::TimedOut("the server's answer to a ping"));
         }
         self.liveness.is_ping_pending = true;
-        if self.connection.management.is_managed() {
+        if self.connection.stream_management.is_managed() {
             self.step_stream_management(Input::KeepaliveDue)
         } else {
             self.send(Envelope::iq(IqType::Get, &random::id(), Some(&Ping.to_element())))
@@ -304,7 +305,7 @@ impl<'a> Session<'a> {
         while let Ok(command) = self.connection.commands.try_recv() {
             self.handle_command(*command)?;
         }
-        while !self.connection.management.is_fully_acked() {
+        while !self.connection.stream_management.is_fully_acked() {
             self.step_stream_management(Input::SendQueueEmpty)?;
             self.read_or_write().await?;
         }

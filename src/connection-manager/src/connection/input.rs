@@ -14,9 +14,9 @@ use vesta_common::rate::Bucket;
 use vesta_telemetry::Trace;
 use vesta_wire::attach::{EndReason, InboundEvent};
 use vesta_xmpp::client_state::ClientState;
-use vesta_xmpp::management::Command;
 use vesta_xmpp::scan::{Item, RejectedStanza, Scanner};
 use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::stream_management::Command;
 use vesta_xmpp::{Envelope, Jid, StanzaType, StreamError, ns};
 
 use super::session_start::LoginThrottle;

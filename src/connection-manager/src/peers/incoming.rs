@@ -41,7 +41,7 @@ fn write_features(context: &PeerContext, xml: &mut XmlStream, remote: Option<&st
     ];
     features.extend([
         Element::new(ns::STREAM_LIMITS, "limits").with_children(limits),
-        vesta_xmpp::management::feature(),
+        vesta_xmpp::stream_management::feature(),
         Element::new(MESSAGE_IDS_NAMESPACE, "ids"),
     ]);
     xml.write("<stream:features>");

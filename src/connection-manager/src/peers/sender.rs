@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use vesta_wire::peers::{PeerReply, QueuePoll};
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{Envelope, StanzaType, management};
+use vesta_xmpp::{Envelope, StanzaType, stream_management};
 
 use super::session::{MESSAGE_IDS_NAMESPACE, NegotiatedStream};
 
@@ -137,7 +137,7 @@ impl Sender {
             bytes,
         });
         if has_stream_management {
-            management::write_request(out);
+            stream_management::write_request(out);
         }
         self.acknowledge_up_to(self.stanzas_acknowledged);
         too_large

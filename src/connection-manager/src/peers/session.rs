@@ -10,10 +10,10 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
 use vesta_common::rate::Bucket;
 use vesta_wire::peers::{ConnectionLog, PeerCall, PeerReply, QueuePoll, size_limit_error};
-use vesta_xmpp::management::{self, Command};
 use vesta_xmpp::scan::{Item, Scanned};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::stream_management::{self, Command};
 use vesta_xmpp::{BareJid, Element, Envelope, StanzaError, ns};
 
 use super::dialback::{self, Request, Verdict};
@@ -374,7 +374,7 @@ impl Session {
                 Command::Enable { .. }
                     if is_authenticated && !self.has_stream_management && self.negotiated.is_incoming =>
                 {
-                    management::write_enabled(&mut self.xml.output, None);
+                    stream_management::write_enabled(&mut self.xml.output, None);
                     self.receiver.start_sm_counting();
                     self.sender.start_sm_counting();
                     self.negotiated.is_sending |= std::mem::take(&mut self.negotiated.sends_after_sm_negotiation);
@@ -387,7 +387,7 @@ impl Session {
                     self.sender.acknowledge(handled)?;
                     self.last_progress_at = Instant::now();
                 }
-                _ => management::write_failed(&mut self.xml.output, Condition::UnexpectedRequest, None),
+                _ => stream_management::write_failed(&mut self.xml.output, Condition::UnexpectedRequest, None),
             },
         }
         Ok(())
@@ -397,7 +397,7 @@ impl Session {
     /// stanzas before it.
     fn answer_ack_request(&mut self) {
         if self.read_count_at_ack_request.is_some() && self.closes_at.is_none() {
-            management::write_answer(&mut self.xml.output, self.receiver.handled_count());
+            stream_management::write_answer(&mut self.xml.output, self.receiver.handled_count());
             self.read_count_at_ack_request.take_if(|count| *count <= self.receiver.stanzas_accepted);
         }
     }
@@ -514,7 +514,7 @@ impl Session {
                 self.begin_closing()
             }
             None if self.has_stream_management && self.sender.unacked_count() > 0 => {
-                management::write_request(&mut self.xml.output)
+                stream_management::write_request(&mut self.xml.output)
             }
             None if now > self.last_stanza_at.max(self.pinged_at) + KEEPALIVE_INTERVAL => {
                 self.pinged_at = now;
@@ -528,7 +528,7 @@ impl Session {
     /// Sends this side's end tag. Stanzas that the peer has sent meanwhile are still processed (RFC 6120 §4.4).
     fn begin_closing(&mut self) {
         if self.has_stream_management {
-            management::write_answer(&mut self.xml.output, self.receiver.handled_count());
+            stream_management::write_answer(&mut self.xml.output, self.receiver.handled_count());
         }
         self.xml.write_end(&CloseCause::Closed);
         let timeout = if self.sender.unacked_count() > 0 { CLOSE_TIMEOUT_WITH_BACKLOG } else { CLOSE_TIMEOUT };
@@ -571,7 +571,7 @@ impl Session {
             return self.xml.shut_down().await;
         }
         if self.has_stream_management {
-            management::write_answer(&mut self.xml.output, self.receiver.handled_count());
+            stream_management::write_answer(&mut self.xml.output, self.receiver.handled_count());
         }
         self.xml.close(&cause).await;
     }

@@ -8,11 +8,11 @@ mod drain;
 mod hostile;
 mod login;
 mod login_throttle;
-mod management;
 mod registration;
 mod resumption;
 mod router;
 mod sessions;
+mod stream_management;
 mod tls;
 mod whitespace;
 

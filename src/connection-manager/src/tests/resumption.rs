@@ -7,9 +7,9 @@ use vesta_wire::attach::{
 };
 use vesta_wire::high_water::ReceivedMessages;
 use vesta_wire::{Epoch, Sequence, Term};
-use vesta_xmpp::management::Refusal;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::stream_management::Refusal;
 use vesta_xmpp::{Envelope, FullJid};
 
 use super::client::Client;

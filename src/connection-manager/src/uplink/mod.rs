@@ -20,7 +20,6 @@
 
 mod discovery;
 mod frames;
-mod management;
 pub(crate) mod outgoing;
 mod peer;
 pub(crate) mod relay;
@@ -28,6 +27,7 @@ mod requests;
 mod resumption;
 mod routes;
 pub(crate) mod session;
+mod stream_management;
 pub(crate) mod window;
 
 use std::collections::HashSet;

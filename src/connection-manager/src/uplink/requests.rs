@@ -11,10 +11,10 @@ use vesta_telemetry::Trace;
 use vesta_wire::attach::{RequestId, StreamDetails, ToManager, ToRouter};
 use vesta_wire::peers::{PeerCall, PeerReply};
 use vesta_wire::{StreamId, levels};
-use vesta_xmpp::management::{Counters, Refusal};
 use vesta_xmpp::sasl::SaslCondition;
 use vesta_xmpp::sasl::login::{Attempt, Credential, Verdict};
 use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::stream_management::{Counters, Refusal};
 use vesta_xmpp::{BareJid, Envelope, IqType, Jid, StanzaError, ns};
 
 use super::session::link::Reply;

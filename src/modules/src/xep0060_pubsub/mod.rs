@@ -7,7 +7,7 @@
 //! - `settings`, `errors`: the configuration; the error conditions
 //! - `options`, `access`, `node`: a node's configuration; access control; a node's members and stored form
 //! - `transaction`: loads nodes, dispatches a request, and commits
-//! - `lifecycle`, `items`, `subscriptions`, `management`: the requests (§8.1 to §8.4; §6.5, §7; §5.6 to §6.4; §8.6
+//! - `lifecycle`, `items`, `subscriptions`, `members`: the requests (§8.1 to §8.4; §6.5, §7; §5.6 to §6.4; §8.6
 //!   to §8.9)
 //! - `notifications`, `discovery`: event notifications and their recipients; disco for nodes
 //! - `last_items`: sends and caches the nodes' newest items
@@ -28,7 +28,7 @@ mod items;
 mod last_items;
 mod lifecycle;
 mod logins;
-mod management;
+mod members;
 mod node;
 mod notifications;
 mod options;
@@ -56,7 +56,7 @@ use crate::manifest::Manifest;
 pub(crate) use discovery::FEATURES;
 pub(crate) use errors::presence_subscription_required;
 pub use items::Item;
-pub(crate) use management::authorization_form;
+pub(crate) use members::authorization_form;
 pub(crate) use node::item_collection;
 pub(crate) use notifications::Notification;
 pub(crate) use options::Preset;

@@ -16,7 +16,7 @@ use super::directory::{ALL_NODES, NODES, PUBLIC_NODES, read_discoverable, title_
 use super::discovery::FEATURES;
 use super::errors::pubsub_error;
 use super::lifecycle::{INSTANT_NODE_ATTRIBUTE, too_many_nodes};
-use super::management::authorization_form;
+use super::members::authorization_form;
 use super::node::{Member, NODES_KEY, creator_key, member_key};
 use super::requests::{Available, Forget, InternalRequest};
 use super::subscriptions::memberships_result;

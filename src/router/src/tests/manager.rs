@@ -20,8 +20,8 @@ use vesta_wire::attach::{
 };
 use vesta_wire::high_water::{HighWaterMarks, ReceivedMessages};
 use vesta_wire::{ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term};
-use vesta_xmpp::management::Refusal;
 use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::stream_management::Refusal;
 use vesta_xmpp::{BareJid, Envelope, FullJid, PresenceType, StanzaType, ns};
 
 use super::network::Network;

@@ -5,9 +5,9 @@ use std::time::Duration;
 use vesta_engine::SessionKey;
 use vesta_wire::SessionId;
 use vesta_wire::attach::ResumptionDigest;
-use vesta_xmpp::management::{HandledCountTooHigh, Refusal};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::stream_management::{HandledCountTooHigh, Refusal};
 use vesta_xmpp::{BareJid, Envelope};
 
 use super::manager::{FakeManager, SECRET_DIGEST, is_from, is_unavailable};

@@ -11,10 +11,10 @@ use proptest::sample::select;
 use prost::Message;
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::envelope::Name;
-use vesta_xmpp::management::{HandledCountTooHigh, Refusal};
 use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery, Hash, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::stream_management::{HandledCountTooHigh, Refusal};
 use vesta_xmpp::{
     BareJid, DedupKey, Envelope, Flags, FullJid, IqType, Jid, MessageType, PresenceType, Secret, StanzaError,
     StanzaType, StreamError,

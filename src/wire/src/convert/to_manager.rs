@@ -1,8 +1,8 @@
 //! Conversions for `attach.proto`: frames from a router to a connection manager.
 
-use vesta_xmpp::management::{HandledCountTooHigh, Refusal};
 use vesta_xmpp::sasl::{CredentialAnswer, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::stream_management::{HandledCountTooHigh, Refusal};
 
 use super::{MalformedMessage, parse_bare_jid, parse_full_jid, required_field, trace};
 use crate::attach::{AnnounceOutcome, BoundSession, DeliveryTarget, RequestId, ResumedSession, ToManager};

@@ -6,13 +6,13 @@ use tokio::time::sleep;
 use vesta_telemetry::{Sampling, Span, Trace};
 use vesta_wire::attach::StreamDetails;
 use vesta_xmpp::client_state::ClientState;
-use vesta_xmpp::management::{Command, Refusal};
 use vesta_xmpp::negotiation::receiving::{Event, Input, Resumed, TlsProperties};
 use vesta_xmpp::sasl::login::{Attempt, Credential, Verdict};
 use vesta_xmpp::sasl::{CredentialQuery, Hash, SaslCondition, gssapi};
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::stream_management::{Command, Refusal};
 use vesta_xmpp::{BareJid, Element, FullJid, StanzaError, StreamError, ns};
 
 use super::history::outcome_if_rejected;

@@ -5,7 +5,7 @@
 //! clear the backlog come after that burst.
 
 use super::{Phase, State};
-use crate::uplink::management::BACKLOG_THRESHOLD_BYTES;
+use crate::uplink::stream_management::BACKLOG_THRESHOLD_BYTES;
 
 /// Up to this many client stanzas awaiting the router's ack do not count as a burst. They are forwarded even if the
 /// client has a backlog of output, which other senders may have caused.

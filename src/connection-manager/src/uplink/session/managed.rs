@@ -7,13 +7,13 @@ use std::task::Poll;
 use vesta_wire::Sequence;
 use vesta_wire::attach::{self, EndReason, InboundEvent};
 use vesta_wire::erasure::ErasedStanzas;
-use vesta_xmpp::management::{self, Command, Resumable};
 use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::stream_management::{self, Command, Resumable};
 use vesta_xmpp::{Element, Envelope, StreamError};
 
 use super::{Phase, Session, State};
-use crate::uplink::management::{Resumption, StreamManagement};
 use crate::uplink::resumption;
+use crate::uplink::stream_management::{Resumption, StreamManagement};
 
 /// The resumption settings granted to a client that requests resumption.
 #[derive(Clone, Debug, Default)]
@@ -56,12 +56,12 @@ impl Session {
             (Command::Enable { resume, max }, None) => {
                 if state.enable_stream_management(self, config.granted_timeout_seconds(*resume, *max), config).is_none()
                 {
-                    state.outgoing.push(|out| management::write_enabled(out, None));
+                    state.outgoing.push(|out| stream_management::write_enabled(out, None));
                 }
             }
             (Command::Request, Some(management)) => {
                 let handled = management.handle_ack_request(accepted, has_unaccepted);
-                state.outgoing.push(|out| management::write_answer(out, handled));
+                state.outgoing.push(|out| stream_management::write_answer(out, handled));
                 state.send_pending(self);
             }
             (Command::Answer { handled }, Some(management)) => {
@@ -73,7 +73,7 @@ impl Session {
             }
             (Command::Enable { .. }, Some(_)) | (Command::Resume { .. }, _) | (_, None) => {
                 let condition = Condition::UnexpectedRequest;
-                state.outgoing.push(|out| management::write_failed(out, condition, None));
+                state.outgoing.push(|out| stream_management::write_failed(out, condition, None));
             }
         }
         Ok(())
@@ -91,7 +91,7 @@ impl Session {
         let resumable = {
             let mut state = self.state.lock();
             if state.last_received_sequence != Sequence(0) || state.stream_management.is_some() {
-                return management::failed_element(Condition::UnexpectedRequest, None);
+                return stream_management::failed_element(Condition::UnexpectedRequest, None);
             }
             let resumable = state.enable_stream_management(self, config.granted_timeout_seconds(resume, max), config);
             state.stream_management.iter_mut().for_each(|management| management.is_inline = true);
@@ -105,14 +105,17 @@ impl Session {
             if is_waiting { Poll::Pending } else { Poll::Ready(()) }
         })
         .await;
-        management::enabled_element(resumable.as_ref())
+        stream_management::enabled_element(resumable.as_ref())
     }
 
     /// Appends a final ack with the number of handled stanzas, if the client enabled stream management.
     pub(crate) fn write_final_ack(&self, out: &mut Vec<u8>) {
         let state = self.state.lock();
         if let Some(management) = &state.stream_management {
-            management::write_answer(out, management.handled_count(state.inbound_window.last_accepted_sequence()));
+            stream_management::write_answer(
+                out,
+                management.handled_count(state.inbound_window.last_accepted_sequence()),
+            );
         }
     }
 
@@ -130,7 +133,7 @@ impl Session {
                 .as_mut()
                 .is_some_and(|management| management.should_request_ack_at_sweep(received))
         {
-            state.outgoing.push(management::write_request);
+            state.outgoing.push(stream_management::write_request);
             state.wake();
         }
     }
@@ -206,12 +209,12 @@ impl State {
             let is_inline = management.is_inline;
             self.outgoing.release_barrier(|out| {
                 if !is_inline {
-                    management::write_enabled(out, Some(&resumable))
+                    stream_management::write_enabled(out, Some(&resumable))
                 }
             });
         }
         if let Some(handled) = handled {
-            self.outgoing.push(|out| management::write_answer(out, handled));
+            self.outgoing.push(|out| stream_management::write_answer(out, handled));
         }
         self.wake();
     }

@@ -28,12 +28,12 @@ use vesta_wire::attach::{
 };
 use vesta_wire::high_water::BroadcastEntry;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId, Term};
-use vesta_xmpp::management::{self, Counters};
 use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::stream_management::{self, Counters};
 use vesta_xmpp::{Envelope, FullJid, MessageType, PresenceType, StanzaType, StreamError};
 
-use super::management::{Resumption, StreamManagement};
 use super::outgoing::{Batch, OutgoingLimits, OutgoingQueue};
+use super::stream_management::{Resumption, StreamManagement};
 use super::window::Window;
 use link::RouterLink;
 pub(crate) use managed::ResumptionConfig;
@@ -284,7 +284,7 @@ impl Session {
         if let Some(management) = &mut state.stream_management {
             management.push_unacked(stanza.clone());
             if is_written && !overflows && management.should_request_ack_mid_batch(target.sequence) {
-                state.outgoing.push(management::write_request);
+                state.outgoing.push(stream_management::write_request);
             }
         }
         match stanza.kind {
@@ -477,7 +477,7 @@ impl Session {
         let mut state = self.state.lock();
         let last_sequence = state.last_received_sequence;
         if state.stream_management.as_mut().is_some_and(|management| management.should_request_ack(last_sequence)) {
-            state.outgoing.push(management::write_request);
+            state.outgoing.push(stream_management::write_request);
         }
         let bytes = state.outgoing.take()?;
         Some(Batch { bytes, last_sequence })

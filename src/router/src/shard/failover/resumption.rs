@@ -27,9 +27,9 @@ use vesta_wire::attach::{
     BoundSession, RESUMED_ELSEWHERE_TEXT, RequestId, ResumedSession, ResumptionDigest, ToManager,
 };
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
-use vesta_xmpp::management::{Counters, HandledCountTooHigh, Refusal};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::stream_management::{Counters, HandledCountTooHigh, Refusal};
 use vesta_xmpp::{BareJid, FullJid, StreamError};
 
 use super::{Failover, FailoverEvent};

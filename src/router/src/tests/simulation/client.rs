@@ -5,11 +5,11 @@ use std::collections::VecDeque;
 
 use tokio::io::DuplexStream;
 use vesta_engine::store::{Credentials, Verifier};
-use vesta_xmpp::management::{Command, ServerElement};
 use vesta_xmpp::negotiation::initiating::{Action, Config, Event, Initiating, Resumption};
 use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::sasl::{Hash, Mechanism};
 use vesta_xmpp::scan::Item;
+use vesta_xmpp::stream_management::{Command, ServerElement};
 use vesta_xmpp::{BareJid, Envelope, Secret, ns};
 
 use super::pipe::XmlPipe;

@@ -1,12 +1,12 @@
 //! The client's authentication, in the SASL of RFC 6120 §6 and in SASL2 (XEP-0388) with Bind 2, FAST and upgrade tasks.
 
 use super::{Action, Failure, Initiating, Phase, Resumption, State, StepResult, send_action};
-use crate::management::{Command, Failed, ServerElement};
 use crate::negotiation::header::{random_token, sasl_element, sasl2_element};
 use crate::sasl::client::{ClientError, Credentials, Exchange, SelectionInput, select_mechanism};
 use crate::sasl::fast::{self, HashedToken, Token};
 use crate::sasl::login::{UserAgent, upgrade_task_name};
 use crate::sasl::{Hash, Mechanism, SaslCondition, SaslFailure, bearer, client, decode_base64, encode_base64, scram};
+use crate::stream_management::{Command, Failed, ServerElement};
 use crate::{Element, FullJid, Secret, ns};
 
 /// Login options other than the password.

@@ -14,12 +14,12 @@ use self::authentication::Login;
 pub use self::authentication::{Options, SavedToken};
 use super::header::{Header, random_token, version_is_supported};
 use crate::jid::prepare_domain;
-use crate::management::{Command, Failed, ServerElement};
 use crate::payload::bind;
 use crate::sasl::client::ClientError;
 use crate::sasl::scram::SaltedPassword;
 use crate::sasl::{ChannelBindings, Mechanism, SaslFailure};
 use crate::scan::{Item, StreamHeader};
+use crate::stream_management::{Command, Failed, ServerElement};
 use crate::{BareJid, Element, Envelope, FullJid, IqType, Secret, StanzaError, StanzaType, StreamError, ns};
 
 /// The account, credentials and security requirements of a login.

@@ -13,7 +13,7 @@ use super::inline::UPGRADE_HASHES;
 use super::policy::AuthMethod;
 use crate::sasl::ChannelBindings;
 use crate::sasl::login::upgrade_task_name;
-use crate::{Element, client_state, management, ns};
+use crate::{Element, client_state, ns, stream_management};
 
 impl Receiving {
     /// Whether an unauthenticated stream may register an account.
@@ -81,7 +81,7 @@ impl Receiving {
             )
             .with_child(
                 Element::new(ns::SASL2, "inline")
-                    .with_child(management::feature())
+                    .with_child(stream_management::feature())
                     .with_child(bind)
                     .with_children(fast),
             )
@@ -98,7 +98,7 @@ impl Receiving {
         }
         limits_feature(self.offer.stanza_bytes.1, self.offer.idle_seconds).write(out, ns::CLIENT);
         if !is_managed {
-            management::feature().write(out, ns::CLIENT);
+            stream_management::feature().write(out, ns::CLIENT);
         }
         client_state::feature().write(out, ns::CLIENT);
         out.extend_from_slice(&self.offer.features);

@@ -4,13 +4,13 @@
 use super::authentication::sasl_data;
 use super::{Action, FailureCause, Output, Receiving, Resumed, State, not_authorized, send};
 use crate::jid::prepare_resource;
-use crate::management::{self, Command, Refusal};
 use crate::negotiation::header::{random_token, sasl2_element};
 use crate::sasl::fast::HashedToken;
 use crate::sasl::login::{Attempt, Credential, Grant, UserAgent, Verdict, upgrade_task_name};
 use crate::sasl::{Hash, SaslCondition, encode_base64};
 use crate::scan::Item;
 use crate::stanza_error::Condition;
+use crate::stream_management::{self, Command, Refusal};
 use crate::{Element, FullJid, Secret, StanzaError, ns};
 
 /// The hash functions for which a SCRAM upgrade task (XEP-0480) can add a verifier to an account.
@@ -151,7 +151,7 @@ impl Receiving {
                     Action::Resume { account: inline.grant.account.clone(), previous: previous.clone(), handled };
                 return self.enter_stage(inline, Stage::Resumption { previous_id: previous }, resume.into());
             }
-            Some(_) => inline.inline_results.push(management::failed_element(Condition::BadRequest, None)),
+            Some(_) => inline.inline_results.push(stream_management::failed_element(Condition::BadRequest, None)),
             None => {}
         }
         self.bind_inline(inline)
@@ -166,11 +166,11 @@ impl Receiving {
         match outcome {
             // A resumed stream gets no features (XEP-0198 §9.2).
             Ok(Resumed { jid, handled }) => {
-                inline.inline_results.push(management::resumed_element(previous_id, handled));
+                inline.inline_results.push(stream_management::resumed_element(previous_id, handled));
                 vec![send(inline.into_success_xml(jid.as_str())), Action::Established(jid).into()]
             }
             Err(Refusal::Failed { condition, handled }) => {
-                inline.inline_results.push(management::failed_element(condition, handled));
+                inline.inline_results.push(stream_management::failed_element(condition, handled));
                 self.bind_inline(inline)
             }
             Err(Refusal::TooMany(error)) => vec![Action::Fail(error.into()).into()],

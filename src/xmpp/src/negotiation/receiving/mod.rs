@@ -28,7 +28,6 @@ pub use self::policy::Channel;
 pub use self::policy::{LoginPolicy, TlsProperties};
 use super::header::{Header, random_token, version_is_supported};
 use crate::jid::{prepare_domain, prepare_resource};
-use crate::management::{self, Command, Refusal};
 use crate::payload::bind;
 use crate::sasl::login::{Attempt, Credential, Verdict};
 use crate::sasl::server::account_jid;
@@ -36,6 +35,7 @@ use crate::sasl::{ChannelBindings, CredentialAnswer, CredentialQuery, gssapi};
 use crate::scan::{Item, StreamHeader};
 use crate::stanza_error::Condition;
 use crate::stream_error::StreamCondition;
+use crate::stream_management::{self, Command, Refusal};
 use crate::{BareJid, Element, Envelope, FullJid, IqType, Jid, StanzaError, StanzaType, StreamError, ns};
 
 /// The namespace of XEP-0078.
@@ -594,7 +594,7 @@ impl Receiving {
         match outcome {
             Ok(Resumed { jid, handled }) => {
                 let mut out = Vec::new();
-                management::write_resumed(&mut out, previous, handled);
+                stream_management::write_resumed(&mut out, previous, handled);
                 vec![send(out), Action::Established(jid).into()]
             }
             Err(Refusal::Failed { condition, handled }) => self.fail_resumption(account, condition, handled),
@@ -664,7 +664,7 @@ fn fail_stream(error: impl Into<StreamError>) -> Vec<Output> {
 
 fn stream_management_failure(condition: Condition, handled: Option<u32>) -> Output {
     let mut out = Vec::new();
-    management::write_failed(&mut out, condition, handled);
+    stream_management::write_failed(&mut out, condition, handled);
     send(out)
 }
 

@@ -2,11 +2,11 @@
 
 use super::pair::{Client, config};
 use super::test_channel_bindings;
-use crate::management::Failed;
 use crate::negotiation::initiating::{Config, Event, Failure, Resumption};
 use crate::sasl::Mechanism;
 use crate::sasl::client::ClientError;
 use crate::stanza_error::Condition;
+use crate::stream_management::Failed;
 
 const STREAM_HEADER: &str = "<stream:stream from='im.example.com' id='1' version='1.0' xmlns='jabber:client' \
                     xmlns:stream='http://etherx.jabber.org/streams'>";

@@ -11,11 +11,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::receiving::{Action, Event, Offer, Receiving, Resumed};
-use crate::management::{HandledCountTooHigh, Refusal};
 use crate::sasl::ChannelBindings;
 use crate::sasl::tests::stub_answer;
 use crate::scan::{Limits, Scanner};
 use crate::stanza_error::Condition;
+use crate::stream_management::{HandledCountTooHigh, Refusal};
 use crate::{Envelope, IqType, StanzaError};
 
 /// The token that is generated from the bytes of [`fake_random`].

@@ -2,12 +2,12 @@
 
 use super::{Server, bytes_to_string, fake_random, scanner, test_channel_bindings, test_offer};
 use crate::Secret;
-use crate::management::Failed;
 use crate::negotiation::initiating::{Action, Config, Event, Failure, Initiating, Resumption};
 use crate::negotiation::receiving::{self, Offer};
 use crate::sasl::client::ClientError;
 use crate::sasl::{ChannelBindings, Mechanism};
 use crate::scan::Scanner;
+use crate::stream_management::Failed;
 use crate::{BareJid, StreamError};
 
 pub(super) fn config() -> Config {

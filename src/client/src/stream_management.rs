@@ -14,8 +14,8 @@
 
 use std::collections::VecDeque;
 
-use vesta_xmpp::management::{Command, Counters, Failed, HandledCountTooHigh, ServerElement};
 use vesta_xmpp::negotiation::initiating::Resumption;
+use vesta_xmpp::stream_management::{Command, Counters, Failed, HandledCountTooHigh, ServerElement};
 use vesta_xmpp::{Element, Envelope, StanzaType};
 
 use crate::config;

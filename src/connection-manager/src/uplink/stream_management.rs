@@ -10,7 +10,7 @@ use std::sync::Arc;
 use vesta_wire::Sequence;
 use vesta_wire::erasure::ErasedStanzas;
 use vesta_xmpp::Envelope;
-use vesta_xmpp::management::{Counters, HandledCountTooHigh, Resumable};
+use vesta_xmpp::stream_management::{Counters, HandledCountTooHigh, Resumable};
 
 /// A resumable client is asked for an ack when this many stanzas are unacked.
 const ACK_REQUEST_THRESHOLD_STANZAS: u64 = 8;
