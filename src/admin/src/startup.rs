@@ -29,7 +29,7 @@ pub struct Parts {
     /// The state of plug-ins, webhooks and rules.
     pub hub: Arc<vesta_plugins::PluginHub>,
     /// The storage of uploaded files.
-    pub files: vesta_migration::personal::FileStoreResult,
+    pub files: vesta_import_export::personal::FileStoreResult,
 }
 
 impl Admin {

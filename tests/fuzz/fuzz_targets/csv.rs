@@ -6,13 +6,13 @@
 extern crate vesta_notice;
 
 #[allow(dead_code, reason = "the target uses a part of the file")]
-#[path = "../../../src/migration/src/delimited.rs"]
+#[path = "../../../src/import-export/src/delimited.rs"]
 mod delimited;
 #[allow(dead_code, reason = "the target uses a part of the file")]
-#[path = "../../../src/migration/src/users/header.rs"]
+#[path = "../../../src/import-export/src/users/header.rs"]
 mod header;
 #[allow(dead_code, reason = "the target uses a part of the file")]
-#[path = "../../../src/migration/src/users/table.rs"]
+#[path = "../../../src/import-export/src/users/table.rs"]
 mod table;
 
 use std::fmt::Display;

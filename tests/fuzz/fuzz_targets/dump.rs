@@ -3,7 +3,7 @@
 #![no_main]
 
 #[allow(dead_code, unused_imports, reason = "the target uses a part of the folder")]
-#[path = "../../../src/migration/src/openfire/dump/syntax/mod.rs"]
+#[path = "../../../src/import-export/src/openfire/dump/syntax/mod.rs"]
 mod syntax;
 
 use libfuzzer_sys::fuzz_target;

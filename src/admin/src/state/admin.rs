@@ -56,7 +56,7 @@ pub struct Admin {
     /// When this router started, in milliseconds since 1970.
     pub(crate) started_at: u64,
     pub(crate) plugin_hub: Arc<vesta_plugins::PluginHub>,
-    pub(crate) files: vesta_migration::personal::FileStoreResult,
+    pub(crate) files: vesta_import_export::personal::FileStoreResult,
 }
 
 impl Admin {

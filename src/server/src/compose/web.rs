@@ -65,7 +65,7 @@ pub(crate) fn upload_storage(settings: &Settings, data: &Path) -> Result<Storage
 
 /// Opens the storage of uploaded files for exports, erasure and copies. Fails on a router that lacks bucket access or
 /// the directory.
-pub fn open_upload_storage(settings: &Settings, data: &Path) -> vesta_migration::personal::FileStoreResult {
+pub fn open_upload_storage(settings: &Settings, data: &Path) -> vesta_import_export::personal::FileStoreResult {
     match upload_storage(settings, data).map_err(|error| error.to_string())? {
         Storage::S3(S3Config { endpoint: None, region: None, credentials: None, .. }) => {
             Err("this node has no access to the bucket: set files.s3_region or files.s3_endpoint, and its credentials"

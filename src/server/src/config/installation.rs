@@ -1,7 +1,7 @@
 //! Tells an import the settings that are in effect, so that it only ever tightens them.
 
 use serde_json::json;
-use vesta_migration::openfire::{CurrentSetting, Installation, SettingSource};
+use vesta_import_export::openfire::{CurrentSetting, Installation, SettingSource};
 
 use super::Settings;
 use super::authentication::Authentication;

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
-use vesta_migration::backup::layout::{BACKUP_CONFIGURATION, RECORDED_CONFIGURATION};
-use vesta_migration::backup::write_private_file;
+use vesta_import_export::backup::layout::{BACKUP_CONFIGURATION, RECORDED_CONFIGURATION};
+use vesta_import_export::backup::write_private_file;
 
 use super::live::keys_that_need_a_restart;
 use super::load::load_table;

@@ -9,7 +9,7 @@ use serde_json::Value;
 const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[
     (
         "vesta-admin",
-        "vesta-common vesta-dns vesta-engine vesta-identity vesta-management vesta-migration vesta-modules vesta-notice vesta-plugins vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
+        "vesta-common vesta-dns vesta-engine vesta-identity vesta-management vesta-import-export vesta-modules vesta-notice vesta-plugins vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
     ),
     ("vesta-bridges", "vesta-client vesta-common vesta-telemetry vesta-xmpp"),
     ("vesta-client", "vesta-dns vesta-xmpp"),
@@ -24,7 +24,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[
     ("vesta-identity", "vesta-common vesta-engine vesta-notice vesta-telemetry vesta-xmpp"),
     ("vesta-loadtest", "vesta-client vesta-xmpp"),
     ("vesta-management", "vesta-engine vesta-notice vesta-wire vesta-xmpp"),
-    ("vesta-migration", "vesta-engine vesta-management vesta-modules vesta-notice vesta-storage vesta-xmpp"),
+    ("vesta-import-export", "vesta-engine vesta-management vesta-modules vesta-notice vesta-storage vesta-xmpp"),
     ("vesta-modules", "vesta-engine vesta-management vesta-notice vesta-xmpp"),
     ("vesta-notice", ""),
     ("vesta-plugins", "vesta-common vesta-engine vesta-notice vesta-telemetry vesta-xmpp"),
@@ -36,7 +36,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[
     ),
     (
         "vesta-server",
-        "vesta-admin vesta-bridges vesta-client vesta-common vesta-connection-manager vesta-engine vesta-identity vesta-management vesta-migration vesta-modules vesta-notice vesta-plugins vesta-push vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
+        "vesta-admin vesta-bridges vesta-client vesta-common vesta-connection-manager vesta-engine vesta-identity vesta-management vesta-import-export vesta-modules vesta-notice vesta-plugins vesta-push vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
     ),
     ("vesta-storage", "vesta-common vesta-engine vesta-management vesta-notice vesta-telemetry vesta-xmpp"),
     ("vesta-telemetry", ""),

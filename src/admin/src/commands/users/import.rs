@@ -6,8 +6,8 @@ use serde::Deserialize;
 use serde_json::json;
 use vesta_engine::admin_requests::SetAsOwner;
 use vesta_engine::{Store, Timestamp};
-use vesta_migration::users::{self, Target, User};
-use vesta_migration::{Line, Outcome, Report};
+use vesta_import_export::users::{self, Target, User};
+use vesta_import_export::{Line, Outcome, Report};
 use vesta_modules::xep0054_vcard::commands::{check_enabled, fetch_vcard};
 
 use crate::command_registry::Role::UserManager;

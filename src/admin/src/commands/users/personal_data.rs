@@ -10,9 +10,9 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
+use vesta_import_export::personal;
+use vesta_import_export::xep0227::{Dialect, Exporter};
 use vesta_management::personal_data::Erasure;
-use vesta_migration::personal;
-use vesta_migration::xep0227::{Dialect, Exporter};
 use vesta_xmpp::BareJid;
 
 use crate::command_registry::Role::Administrator;

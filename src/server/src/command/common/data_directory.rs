@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use tokio::runtime::Runtime;
-use vesta_migration::backup::layout::UPLOADS;
-use vesta_migration::backup::{Access, BackupError, FileStorage, Installation, check_reference};
+use vesta_import_export::backup::layout::UPLOADS;
+use vesta_import_export::backup::{Access, BackupError, FileStorage, Installation, check_reference};
 use vesta_storage::backup::PostgresDatabase;
 
 use super::{Failure, output};
@@ -145,7 +145,7 @@ impl From<BackupError> for Failure {
     fn from(error: BackupError) -> Self {
         match error {
             BackupError::Refused(reason) => Self::Usage(reason),
-            error => Self::Migration(vesta_migration::Error::Input(error.to_string())),
+            error => Self::Migration(vesta_import_export::Error::Input(error.to_string())),
         }
     }
 }

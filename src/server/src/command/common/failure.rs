@@ -28,7 +28,7 @@ pub enum Failure {
     },
     /// An import or export has stopped.
     #[error(transparent)]
-    Migration(#[from] vesta_migration::Error),
+    Migration(#[from] vesta_import_export::Error),
     /// A snapshot or copy of the database has failed.
     #[error(transparent)]
     Copy(#[from] vesta_storage::CopyError),

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-use vesta_migration::tarball::{Stream, relative_name};
-use vesta_migration::users::FILE_BYTES_MAX;
+use vesta_import_export::tarball::{Stream, relative_name};
+use vesta_import_export::users::FILE_BYTES_MAX;
 
 use super::spool::Spool;
 use super::stdio::read_file;
@@ -99,9 +99,9 @@ impl Received {
 
     /// Replaces the spool's paths in an import's error, because they are gone when the operator reads it.
     pub(crate) fn without_paths(&self, failure: Failure) -> Failure {
-        let Failure::Migration(vesta_migration::Error::Input(text)) = failure else { return failure };
+        let Failure::Migration(vesta_import_export::Error::Input(text)) = failure else { return failure };
         let root = self.spool.path().display().to_string();
         let text = self.only_file().map_or(text.clone(), |file| text.replace(&*file.to_string_lossy(), "-"));
-        vesta_migration::Error::Input(text.replace(&format!("{root}/"), "").replace(&root, "-")).into()
+        vesta_import_export::Error::Input(text.replace(&format!("{root}/"), "").replace(&root, "-")).into()
     }
 }

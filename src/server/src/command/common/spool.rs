@@ -13,7 +13,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::signal::unix::{SignalKind, signal};
-use vesta_migration::backup::layout::SPOOL_PREFIX;
+use vesta_import_export::backup::layout::SPOOL_PREFIX;
 
 use super::Failure;
 use crate::compose::ADMIN_SOCKET_FILE;

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
 use std::time::Duration;
 
-use vesta_migration::tarball::Stream;
+use vesta_import_export::tarball::Stream;
 
 use super::{Failure, output, spool};
 

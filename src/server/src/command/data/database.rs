@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use vesta_admin::settings::Entry;
 use vesta_engine::{Store, StoreError};
-use vesta_migration::{HostServices, Progress};
+use vesta_import_export::{HostServices, Progress};
 use vesta_storage::SqlStore;
 
 use crate::command::common::data_directory::{FileAccess, load_settings};

@@ -4,9 +4,9 @@ use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use vesta_migration::tarball::Packer;
-use vesta_migration::xep0227::{Dialect, Exporter};
-use vesta_migration::{Progress, personal};
+use vesta_import_export::tarball::Packer;
+use vesta_import_export::xep0227::{Dialect, Exporter};
+use vesta_import_export::{Progress, personal};
 use vesta_xmpp::BareJid;
 
 use super::database::{Database, ProgressDisplay};
@@ -43,7 +43,7 @@ enum TargetServer {
 /// Writes a new file that only its owner may read. It is written under a temporary name and renamed when complete.
 fn write_new_file<T>(
     path: &Path,
-    content: impl FnOnce(&mut dyn Write) -> vesta_migration::Result<T>,
+    content: impl FnOnce(&mut dyn Write) -> vesta_import_export::Result<T>,
 ) -> Result<T, Failure> {
     if stdio::is_dash(path) {
         return stdio::write_output(|out| Ok(content(out)?));
@@ -151,7 +151,7 @@ impl ExportArguments {
                     let written = write_new_file(&self.output.join(format!("{}.xml", record.account)), |out| {
                         exporter.write_account(out, &record.account)
                     });
-                    written.map_err(|failure| vesta_migration::Error::Input(failure.to_string()))
+                    written.map_err(|failure| vesta_import_export::Error::Input(failure.to_string()))
                 })?;
             }
         } else {

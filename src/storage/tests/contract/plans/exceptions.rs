@@ -21,7 +21,7 @@ pub const SMALL_TABLES: &[(&str, &str)] = &[
 
 /// Files whose SQL is not planned, and why.
 pub const UNPLANNED_FILES: &[(&str, &str)] = &[
-    ("migration/src/openfire/", "reads all of another server's database"),
+    ("import-export/src/openfire/", "reads all of another server's database"),
     ("storage/src/tools/backup/", "copies whole tables"),
     ("storage/src/tools/citus_setup/", "distributes whole tables"),
     ("storage/src/tools/copy.rs", "copies whole tables"),

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 use tokio::runtime::Runtime;
-use vesta_migration::backup::layout::RECORDED_CONFIGURATION;
-use vesta_migration::backup::{self, Backup, CreateOptions, Created, FileStorage, Installation};
+use vesta_import_export::backup::layout::RECORDED_CONFIGURATION;
+use vesta_import_export::backup::{self, Backup, CreateOptions, Created, FileStorage, Installation};
 
 use super::location::{bucket_path, is_archive, open_archive, open_repository};
 use super::series::{self, Candidate};

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use object_store::ObjectStore;
 use object_store::prefix::PrefixStore;
-use vesta_migration::backup::{FileStorage, Repository};
-use vesta_migration::tarball::Stream;
+use vesta_import_export::backup::{FileStorage, Repository};
+use vesta_import_export::tarball::Stream;
 
 use crate::command::common::data_directory::{FileAccess, file_storage, load_settings};
 use crate::command::common::received::Received;

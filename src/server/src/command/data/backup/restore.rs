@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use vesta_migration::backup::layout::RECORDED_CONFIGURATION;
-use vesta_migration::backup::{Backup, RestoreOptions, delete_replaced, restore};
+use vesta_import_export::backup::layout::RECORDED_CONFIGURATION;
+use vesta_import_export::backup::{Backup, RestoreOptions, delete_replaced, restore};
 use vesta_storage::secrets::KEY_FILE_NAME;
 
 use super::create;

@@ -8,8 +8,10 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use tokio::runtime::Runtime;
 use vesta_engine::Timestamp;
-use vesta_migration::backup::{Backup, CreateOptions, Created, FileStorage, Installation, Repository, create_archive};
-use vesta_migration::tarball::Stream;
+use vesta_import_export::backup::{
+    Backup, CreateOptions, Created, FileStorage, Installation, Repository, create_archive,
+};
+use vesta_import_export::tarball::Stream;
 
 use super::location::{open_file, open_repository};
 use crate::command::common::spool::Spool;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use vesta_migration::{Importer, Options, RenameMap, Report, users};
+use vesta_import_export::{Importer, Options, RenameMap, Report, users};
 
 use super::sqlite;
 use crate::command::common::spool::Spool;
@@ -127,7 +127,7 @@ impl ImportAction {
         match self {
             #[cfg(feature = "importers")]
             Self::Openfire { source, security_xml, domain, write_config, common } => common.import_openfire(
-                &vesta_migration::openfire::Source { location: source, security_xml_path: security_xml, domain },
+                &vesta_import_export::openfire::Source { location: source, security_xml_path: security_xml, domain },
                 write_config.as_deref(),
             ),
             #[cfg(feature = "importers")]
@@ -154,7 +154,7 @@ pub(super) fn absolute_path(path: &Path) -> String {
 
 fn read_rename_map(path: &Path, report: &mut Report) -> Result<RenameMap, Failure> {
     RenameMap::parse(&read_file(path, users::FILE_BYTES_MAX)?, report)
-        .map_err(|error| vesta_migration::Error::Input(format!("{}: {error}", path.display())).into())
+        .map_err(|error| vesta_import_export::Error::Input(format!("{}: {error}", path.display())).into())
 }
 
 impl ImportOptions {
@@ -174,7 +174,7 @@ impl ImportOptions {
         &self,
         database: &Database,
         name: &str,
-        read: impl FnOnce(&mut Importer) -> vesta_migration::Result<T>,
+        read: impl FnOnce(&mut Importer) -> vesta_import_export::Result<T>,
     ) -> Result<(Report, T), Failure> {
         let name = self.stream_name.as_deref().unwrap_or(name);
         let options = Options {
@@ -271,8 +271,8 @@ impl ImportOptions {
         let read = |importer: &mut Importer| match users::import(importer, &bytes, &domain, &|domain| {
             rules.get(domain).cloned()
         }) {
-            Err(vesta_migration::Error::Input(reason)) => {
-                Err(vesta_migration::Error::Input(format!("{}: {reason}", file.display())))
+            Err(vesta_import_export::Error::Input(reason)) => {
+                Err(vesta_import_export::Error::Input(format!("{}: {reason}", file.display())))
             }
             outcome => outcome,
         };

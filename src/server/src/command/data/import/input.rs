@@ -116,7 +116,7 @@ fn find_openfire_database(received: &Received) -> Result<PathBuf, Failure> {
 fn find_xml(received: &Received) -> Result<Vec<PathBuf>, Failure> {
     if let Ok(file) = received.only_file() {
         #[cfg(feature = "importers")]
-        vesta_migration::xep0227::check_complete(&file)?;
+        vesta_import_export::xep0227::check_complete(&file)?;
         return Ok(vec![file]);
     }
     let directories = received.directories_with(&[".xml"]);

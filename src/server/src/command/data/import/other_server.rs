@@ -4,7 +4,7 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use vesta_migration::{openfire, xep0227};
+use vesta_import_export::{openfire, xep0227};
 
 use super::action::{ImportOptions, absolute_path};
 use crate::command::common::{Failure, io_failure, stdio};

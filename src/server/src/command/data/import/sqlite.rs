@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use vesta_migration::backup::layout::{MANIFEST, RECORDED_CONFIGURATION, UPLOADS};
-use vesta_migration::backup::{FileStorage, UploadImport};
-use vesta_migration::{Progress, Report};
+use vesta_import_export::backup::layout::{MANIFEST, RECORDED_CONFIGURATION, UPLOADS};
+use vesta_import_export::backup::{FileStorage, UploadImport};
+use vesta_import_export::{Progress, Report};
 use vesta_storage::secrets::KEY_FILE_NAME;
 use vesta_storage::{CopyError, SqliteCopy};
 
