@@ -41,7 +41,7 @@
 //! | [`sasl`] | PLAIN and SCRAM, both sides | RFC 4616, 5802, 7677, 9266 |
 //! | [`negotiation`] | stream negotiation, both sides | RFC 6120 §4–7 |
 //! | [`framing`] | a stream as separate XML documents, for WebSocket and BOSH | RFC 7395, XEP-0206 |
-//! | [`management`] | stream management: acks and resumption | XEP-0198 |
+//! | [`stream_management`] | stream management: acks and resumption | XEP-0198 |
 //! | [`client_state`] | client state indication | XEP-0352 |
 //! | [`bytestreams`] | the SOCKS5 handshake of a stream host | XEP-0065 |
 //! | [`payload`] | typed payloads, one file per specification | the specification named in each file |

@@ -7,7 +7,7 @@
 //! - `erasure`, `rename`, `listed_names`: erase and rename accounts; update the settings and rules that name them
 //! - `directory`, `user_index`, `backfills`: the LDAP synchronization; the index of users' names; indexes over older
 //!   data
-//! - `peers`, `cache_epoch`: queries to all routers; drops the router's caches after an import
+//! - `routers`, `cache_epoch`: queries to all routers; drops the router's caches after an import
 //! - `module_port`, `jobs`, `plugins`, `bridges`: the interfaces and tasks for modules, plug-ins, webhooks, rules and
 //!   bridges
 

@@ -10,7 +10,7 @@
 //! | [`session`] | sessions, their registry, and the established links that they send on |
 //! | [`window`] | client input that no router has accepted yet |
 //! | [`outgoing`] | output queued for a client |
-//! | [`management`], [`resumption`] | XEP-0198: acks and ack requests; resumption ids |
+//! | [`stream_management`], [`resumption`] | XEP-0198: acks and ack requests; resumption ids |
 //! | [`backoff`] | pauses between retries |
 //! | [`frames`] | frames from routers |
 //!

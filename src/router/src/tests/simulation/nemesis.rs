@@ -214,9 +214,9 @@ async fn inject(cluster: &TestCluster, fault: Fault, router: &'static str, rng: 
             for _ in 0..rng.next_below(200) {
                 sleep(Duration::from_millis(1)).await;
                 if rng.chance_one_in(2) {
-                    drop(cluster.store.commit_next())
+                    let _ = cluster.store.commit_next();
                 } else {
-                    drop(cluster.store.complete_next_write())
+                    let _ = cluster.store.complete_next_write();
                 }
             }
             cluster.store.resume_writes();
