@@ -8,6 +8,7 @@ mod account_lists;
 mod archive_scans;
 mod citus_writes;
 mod collections;
+mod derived_tables;
 mod groups;
 mod hosts;
 mod idempotency_keys;
