@@ -199,16 +199,19 @@ impl Invitations {
 
     /// The nodes and names of the commands that the requester may execute.
     fn available_commands(&self, context: &Context<'_>) -> Vec<(&'static str, &'static str)> {
-        let creates_accounts =
-            self.config.accounts != Accounts::Nobody && self.is_administrator(context.account.jid.as_str());
-        let commands = [
-            Some((INVITE_NODE, "Invite a contact")),
-            creates_accounts.then_some((CREATE_ACCOUNT_NODE, "Invite someone to register")),
-        ];
         if context.session.is_none() {
             return Vec::new();
         }
-        commands.into_iter().flatten().collect()
+        let mut commands = vec![(INVITE_NODE, "Invite a contact")];
+        if self.may_create_accounts(context) {
+            commands.push((CREATE_ACCOUNT_NODE, "Invite someone to register"));
+        }
+        commands
+    }
+
+    /// Whether the context's account is an administrator who may invite others to register.
+    fn may_create_accounts(&self, context: &Context<'_>) -> bool {
+        self.config.accounts != Accounts::Nobody && self.is_administrator(context.account.jid.as_str())
     }
 }
 
@@ -240,8 +243,7 @@ impl IqHandler for Invitations {
                 return Ok(Some(command.answer(command::Status::Canceled, None).to_element()));
             }
             (INVITE_NODE, _) => {
-                let allows_account =
-                    self.config.accounts == Accounts::Users || self.available_commands(context).len() > 1;
+                let allows_account = self.config.accounts == Accounts::Users || self.may_create_accounts(context);
                 Terms { adds_contact: true, allows_account, ..own }
             }
             (_, None) => {
