@@ -18,7 +18,10 @@ use crate::message_store::StoredId;
 use crate::ports::OutcomeUnknown;
 use crate::roster::{Contacts, Roster};
 use crate::store::Credentials;
-use crate::{Account, DeliveryClass, Engine, Ports, Session, SessionKey, StoreError, Timestamp, WriteContinuation};
+use crate::{
+    Account, ClusterFeature, DeliveryClass, Engine, Ports, Session, SessionKey, StoreError, Timestamp,
+    WriteContinuation,
+};
 
 impl Account {
     /// The former name of [`Self::reset_after_panic`].
@@ -63,9 +66,27 @@ impl Contacts<'_> {
 
 impl Context<'_> {
     /// Whether a rolling upgrade from a release before protocol version 7 is unfinished.
-    #[deprecated(note = "use `supports_group_signals`")]
+    #[deprecated(note = "use `all_routers_support`")]
     pub fn has_routers_before_version_7(&self) -> bool {
-        !self.supports_group_signals()
+        !self.all_routers_support(ClusterFeature::GroupSignals)
+    }
+
+    /// Whether all routers support [`ClusterFeature::GroupSignals`].
+    #[deprecated(note = "use `all_routers_support`")]
+    pub fn supports_group_signals(&self) -> bool {
+        self.all_routers_support(ClusterFeature::GroupSignals)
+    }
+
+    /// Whether all routers support [`ClusterFeature::Feeds`].
+    #[deprecated(note = "use `all_routers_support`")]
+    pub fn supports_feeds(&self) -> bool {
+        self.all_routers_support(ClusterFeature::Feeds)
+    }
+
+    /// Whether all routers support [`ClusterFeature::AccountIds`].
+    #[deprecated(note = "use `all_routers_support`")]
+    pub fn supports_account_ids(&self) -> bool {
+        self.all_routers_support(ClusterFeature::AccountIds)
     }
 
     /// The former name of [`Self::send_admin_iq`].

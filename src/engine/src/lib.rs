@@ -26,6 +26,7 @@ mod rfc6121;
 pub mod testing;
 
 pub use api::account::Account;
+pub use api::features::ClusterFeature;
 pub use api::{account, hooks, http, module, service};
 pub use data::delivery_class::DeliveryClass;
 pub use data::host::{DomainFilter, DomainKind, Host, RouteTable, is_within};

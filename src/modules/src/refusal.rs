@@ -1,5 +1,6 @@
 //! A stanza error with an application-specific condition.
 
+use vesta_engine::ClusterFeature;
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
 use vesta_notice::Notice;
@@ -82,8 +83,8 @@ pub(crate) fn respond(context: &Context<'_>, request: &Envelope, outcome: Result
     }
 }
 
-/// Refuses a change that a router of release 0.1.2 would ignore.
-pub(crate) fn require_upgraded_routers(context: &Context<'_>) -> Result<(), StanzaError> {
+/// Refuses a change that a router without the feature would ignore.
+pub(crate) fn require_upgraded_routers(context: &Context<'_>, feature: ClusterFeature) -> Result<(), StanzaError> {
     let notice = notice!("routers-need-upgrade", "this is possible once all routers are upgraded");
-    if context.supports_account_ids() { Ok(()) } else { Err(context.refusal(Condition::NotAllowed, notice)) }
+    if context.all_routers_support(feature) { Ok(()) } else { Err(context.refusal(Condition::NotAllowed, notice)) }
 }

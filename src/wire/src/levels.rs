@@ -31,8 +31,10 @@ pub const LOGIN_HISTORY: u32 = 7;
 pub const KERBEROS: u32 = 7;
 /// A rollback of the database resets the shards. Until then they continue.
 pub const RESET: u32 = 7;
-/// The number of shards can change, and routers can request clients' acks.
+/// The number of shards can change.
 pub const RESHARDING: u32 = 8;
+/// Routers can request clients' acks.
+pub const ACK_REQUESTS: u32 = 8;
 /// Routers work with distributed tables.
 pub const CITUS: u32 = 8;
 /// A broadcast can be a feed message to subscribed accounts.
@@ -49,6 +51,10 @@ pub const QUEUES_BY_SHARD: u32 = 10;
 pub const ENCRYPTION: u32 = 10;
 /// Routers maintain the index tables that backfills fill.
 pub const INDEX_TABLES: u32 = 10;
+/// Routers page a sorted list of users by its sort key, not by an offset.
+pub const USER_LIST_CURSORS: u32 = 10;
+/// Routers name the rooms whose memory holds an account's unarchived messages.
+pub const UNARCHIVED_MESSAGE_QUERIES: u32 = 10;
 /// Routers list, start and postpone their jobs on request.
 pub const JOBS: u32 = 10;
 /// Managers ask for the commit of frames that a router has only processed.

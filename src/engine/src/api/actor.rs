@@ -6,15 +6,11 @@ use super::account::Account;
 use super::context::Context;
 use super::filter::{Direction, FilterDecision, FilterScope, RuleSet};
 use super::groups;
+use crate::api::features::ClusterFeature;
 use crate::data::account_id::{AccountId, SenderStamp};
 use crate::data::store::StoreError;
 
 impl Context<'_> {
-    /// Whether all routers know [account ids](crate::account_id). Until then, services know accounts by their names.
-    pub fn supports_account_ids(&self) -> bool {
-        self.ports.supports_account_ids()
-    }
-
     /// The permanent id of a local or remote account.
     pub async fn account_id(&self, account: &BareJid) -> Result<AccountId, StoreError> {
         let is_local = self.routes.is_host(account.domain());
@@ -26,7 +22,7 @@ impl Context<'_> {
     pub async fn sender_id(&self, sender: &BareJid, stanza: &Envelope) -> Result<AccountId, StoreError> {
         match SenderStamp::read(stanza, sender) {
             Some(id) if matches!(stanza.kind, StanzaType::Presence(_)) => Ok(id),
-            _ if !self.supports_account_ids() => Ok(AccountId::from_name(sender)),
+            _ if !self.all_routers_support(ClusterFeature::AccountIds) => Ok(AccountId::from_name(sender)),
             _ => self.account_id(sender).await,
         }
     }

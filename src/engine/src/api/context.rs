@@ -174,11 +174,6 @@ impl<'a> Context<'a> {
         self.ports.led_shards()
     }
 
-    /// Whether every router is told of changes to groups. False during a rolling upgrade from release 0.1.1.
-    pub fn supports_group_signals(&self) -> bool {
-        !self.ports.has_routers_before_version_7()
-    }
-
     /// Whether a session is connected, and its client has read enough to be sent another burst of stanzas.
     pub fn has_capacity(&self, session: SessionKey) -> bool {
         self.ports.has_capacity(&[session])

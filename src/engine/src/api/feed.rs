@@ -27,12 +27,6 @@ impl Hooks {
 }
 
 impl Context<'_> {
-    /// Whether all routers know feeds. Until then, subscribers get headlines, and sessions have no high-water marks for
-    /// feeds.
-    pub fn supports_feeds(&self) -> bool {
-        self.ports.supports_feeds()
-    }
-
     /// The high-water marks of a session that is bound or has just ended. `None` until a new leader has learned them.
     pub fn feed_marks(&self, session: &Session) -> Option<FeedMarks> {
         self.ports.feed_marks(session.key)

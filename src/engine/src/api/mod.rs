@@ -20,6 +20,7 @@ pub(crate) mod deployment;
 mod disco;
 mod event;
 mod extensions;
+pub(crate) mod features;
 pub(crate) mod feed;
 mod filter;
 mod former_names;

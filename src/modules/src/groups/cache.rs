@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex};
 
 use async_lock::{OnceCell, Semaphore};
 use async_trait::async_trait;
+use vesta_engine::ClusterFeature;
 use vesta_engine::hooks::Context;
 use vesta_engine::roster::{Group, GroupSource, GroupView};
 use vesta_engine::store::GroupLogPosition;
@@ -65,7 +66,8 @@ impl Validity {
     fn missing_catch_up(&self, context: &Context<'_>) -> Option<u64> {
         let fence = context.fence();
         let is_checked = self.checked_leaderships.get(&fence.shard) == Some(&fence)
-            || (self.checked_second == Some(context.now().0 / 1_000) && !context.supports_group_signals());
+            || (self.checked_second == Some(context.now().0 / 1_000)
+                && !context.all_routers_support(ClusterFeature::GroupSignals));
         Some(if is_checked { self.required } else { self.started + 1 }).filter(|it| *it > self.finished)
     }
 }
@@ -189,7 +191,7 @@ impl HostGroups {
     }
 
     async fn revalidate(&self, context: &Context<'_>, number: u64) -> Result<(), StoreError> {
-        let is_upgrading = !context.supports_group_signals();
+        let is_upgrading = !context.all_routers_support(ClusterFeature::GroupSignals);
         self.catch_up(context.store(), number).await?;
         let mut validity = lock(&self.validity);
         if is_upgrading {

@@ -1,6 +1,7 @@
 //! The configuration with which a service's new rooms start. It is stored as a submitted form under the service's own
 //! address.
 
+use vesta_engine::ClusterFeature;
 use vesta_engine::hooks::Context;
 use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
@@ -41,7 +42,7 @@ fn store_change(config: &RoomConfig) -> Change {
 pub(super) async fn change(context: &mut Context<'_>, form: Option<Form>) -> Result<(), StanzaError> {
     match form {
         None => context.remove_entity().await?,
-        Some(_) if !context.supports_group_signals() => {
+        Some(_) if !context.all_routers_support(ClusterFeature::RoomDefaults) => {
             return Err(context.refusal(Condition::NotAcceptable, upgrade_pending()));
         }
         Some(form) => {

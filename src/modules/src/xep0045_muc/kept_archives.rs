@@ -3,6 +3,7 @@
 //! The messages move to an entity of the same service, `NAME~TIME~RANDOM`, which is no room. So searches, retention and
 //! erasure cover them like any other archive, and a later room of that name inherits nothing.
 
+use vesta_engine::ClusterFeature;
 use vesta_engine::hooks::Context;
 use vesta_engine::store::{Change, RETENTION_DAYS_KEY};
 use vesta_engine::{Store, StoreError, Timestamp};
@@ -39,7 +40,7 @@ pub(super) async fn keep(context: &mut Context<'_>, policy: TemporaryRooms) -> R
     let store = context.store();
     let room = context.account.jid.clone();
     // A router of an earlier release would take the archive for an incomplete room, and delete it.
-    if policy == TemporaryRooms::Delete || !context.supports_account_ids() {
+    if policy == TemporaryRooms::Delete || !context.all_routers_support(ClusterFeature::KeptArchives) {
         return Ok(());
     }
     context.wait_for_writes().await?;

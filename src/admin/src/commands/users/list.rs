@@ -104,7 +104,7 @@ async fn read_page(
 ) -> Result<Page<FoundUser>> {
     let paging = &listing.paging;
     let router = &call.router;
-    let is_upgraded = router.config.is_single_node() || router.feature_level() >= levels::INDEX_TABLES;
+    let is_upgraded = router.config.is_single_node() || router.feature_level() >= levels::USER_LIST_CURSORS;
     if listing.has_default_order()
         || paging.cursor.as_ref().map_or(is_upgraded, |cursor| order.accepts(query.domain, cursor))
     {

@@ -40,7 +40,7 @@ pub(super) async fn erase_queued(admin: &Admin, account: &BareJid, keep_conversa
 
 /// Routers of earlier releases do not answer. While they run, the erasure asks every room.
 fn answering_shard_count(admin: &Admin) -> u32 {
-    if admin.router.feature_level() >= levels::INDEX_TABLES { admin.router.shard_count() } else { 0 }
+    if admin.router.feature_level() >= levels::UNARCHIVED_MESSAGE_QUERIES { admin.router.shard_count() } else { 0 }
 }
 
 /// Repeats the query until the answers cover every shard, and returns their rooms.

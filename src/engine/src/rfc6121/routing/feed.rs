@@ -7,6 +7,7 @@ use vesta_xmpp::{Envelope, MessageType, StanzaType};
 
 use super::store::enqueue;
 use super::{copy, deliver, filter};
+use crate::api::features::ClusterFeature;
 use crate::api::hooks::Context;
 use crate::data::delivery_class::DeliveryClass;
 use crate::data::feed::{FeedBroadcast, Publication, Subscribers, is_announcement, is_authored_by};
@@ -47,7 +48,7 @@ impl Context<'_> {
 /// Passes a feed message to the router. During a rolling upgrade it goes out as headlines, which older routers neither
 /// store nor bounce.
 pub(crate) fn send(context: &Context<'_>, feed: &FeedBroadcast) {
-    if context.supports_feeds() {
+    if context.all_routers_support(ClusterFeature::Feeds) {
         return context.ports.publish(feed);
     }
     for stanza in feed.plain_copies(MessageType::Headline, feed.subscribers.as_slice()) {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use vesta_engine::ClusterFeature;
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
 use vesta_engine::roster::Audience;
@@ -23,8 +24,8 @@ impl PendingBookmarks {
         let groups = cache.current(context).await?;
         let list = groups.reload_bookmarks(context.store()).await?;
         // During a rolling upgrade, the upgraded routers compare versions every second instead.
-        let has_told_routers =
-            !context.supports_group_signals() || tell_other_routers(context, &BookmarksChanged {}).await;
+        let has_told_routers = !context.all_routers_support(ClusterFeature::SharedBookmarks)
+            || tell_other_routers(context, &BookmarksChanged {}).await;
         for before in &self.earlier {
             let mut to = recipients(context, &groups, before).await?;
             if let Some(after) = list.by_name.get(&before.name) {

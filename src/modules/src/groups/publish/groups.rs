@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
+use vesta_engine::ClusterFeature;
 use vesta_engine::hooks::Context;
 use vesta_engine::shard_request::ShardRequest;
 use vesta_engine::store::Change;
@@ -71,7 +72,7 @@ impl PendingChange {
         let before = LoadedGroup::new(&context.host.domain, self.before.clone().into(), members);
         let event = GroupChanged { name, is_deleted: after.is_none() };
         let after = after.unwrap_or_default();
-        if !context.supports_group_signals() {
+        if !context.all_routers_support(ClusterFeature::GroupSignals) {
             signal_members(context, &before, &after);
         } else {
             let has_told_routers = tell_other_routers(context, &event).await;

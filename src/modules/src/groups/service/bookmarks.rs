@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use vesta_engine::ClusterFeature;
 use vesta_engine::hooks::Context;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, StanzaError};
@@ -55,7 +56,9 @@ async fn change_bookmarks(
     request: BookmarkRequest,
 ) -> Result<(), StanzaError> {
     match request {
-        BookmarkRequest::Create { .. } if !context.supports_group_signals() => Err(upgrade_pending_error(context)),
+        BookmarkRequest::Create { .. } if !context.all_routers_support(ClusterFeature::SharedBookmarks) => {
+            Err(upgrade_pending_error(context))
+        }
         BookmarkRequest::Create { bookmark } if list.contains(&bookmark.name) => {
             Err(context
                 .refusal(Condition::Conflict, notice!("bookmark-exists", "the bookmark exists already").at("name")))

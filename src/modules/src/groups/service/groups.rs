@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use vesta_engine::ClusterFeature;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
 use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::shard_request::Encoded;
@@ -122,7 +123,7 @@ impl Groups {
             }
             Request::Delegate(is_delegated) => set_mark(context, DELEGATED_KEY, is_delegated.then(String::new)).await?,
             Request::IncludeAll(count) => {
-                require_upgraded_routers(context)?;
+                require_upgraded_routers(context, ClusterFeature::GroupRenamesAndRules)?;
                 if let Some(count) = count
                     && header.sharing != Sharing::Nobody
                 {
@@ -132,7 +133,7 @@ impl Groups {
             }
             Request::CheckSize(count) => self.check_size(context, &header.sharing, count).await?,
             Request::RenameFrom(name) => {
-                require_upgraded_routers(context)?;
+                require_upgraded_routers(context, ClusterFeature::GroupRenamesAndRules)?;
                 set_mark(context, RENAMED_FROM_KEY, name).await?;
             }
             Request::Add(members) => change.added = &members - &existing,
@@ -149,7 +150,9 @@ impl Groups {
             Request::Configure { label, sharing } => {
                 let checked = label.as_deref().map_or(Ok(()), check_name);
                 checked.map_err(|cause| context.refusal(Condition::BadRequest, cause.at("label")))?;
-                if !matches!(sharing, Sharing::Nobody | Sharing::Members) && !context.supports_group_signals() {
+                if !matches!(sharing, Sharing::Nobody | Sharing::Members)
+                    && !context.all_routers_support(ClusterFeature::GroupSharing)
+                {
                     return Err(upgrade_pending_error(context));
                 }
                 header.label = label;

@@ -5,6 +5,7 @@
 
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
+use vesta_engine::ClusterFeature;
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
 use vesta_xmpp::{Element, Jid, StanzaError, ns};
@@ -40,7 +41,7 @@ async fn read_name(context: &Context<'_>, member: &Jid) -> Result<String, StoreE
 #[async_trait]
 impl VCardExtension for Groups {
     async fn before_save(&self, context: &mut Context<'_>, saved: &SavedCard<'_>) -> Result<(), StanzaError> {
-        if context.session.is_some() || !context.supports_group_signals() {
+        if context.session.is_some() || !context.all_routers_support(ClusterFeature::MemberNames) {
             return Ok(());
         }
         let member = Jid::from(context.account.jid.clone());

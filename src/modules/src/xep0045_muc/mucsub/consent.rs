@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use vesta_engine::ClusterFeature;
 use vesta_engine::account_id::AccountId;
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Signal};
 use vesta_engine::store::Change;
@@ -118,7 +119,7 @@ impl Hook<Signal> for RecordLeftRoom {
 /// Has the rooms end the subscriptions that somebody whom the account now blocks has made for it.
 pub(crate) async fn withdraw_after_block(context: &Context<'_>, blocked: &BTreeSet<String>) -> Result<(), StanzaError> {
     let account = &context.account.jid;
-    if !context.supports_account_ids()
+    if !context.all_routers_support(ClusterFeature::ConsentReviews)
         || !context.routes.domains(DomainKind::Service).any(|it| context.has_module_at(it, MODULE_NAME))
     {
         return Ok(());

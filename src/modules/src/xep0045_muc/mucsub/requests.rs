@@ -1,5 +1,6 @@
 //! Handles MUC/Sub requests, and makes the checks for which a room needs the store.
 
+use vesta_engine::ClusterFeature;
 use vesta_engine::DomainKind;
 use vesta_engine::hooks::Context;
 use vesta_engine::store::Change;
@@ -59,7 +60,7 @@ async fn check_new_subscriber(
 ) -> Result<(), StanzaError> {
     let refused = |text: &str| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
     // An older router that leads the room would neither serve its subscriptions nor end them.
-    if !context.supports_feeds() {
+    if !context.all_routers_support(ClusterFeature::Feeds) {
         return refused("Subscriptions are possible once all routers are upgraded.");
     }
     if !context.hooks.admits(&request.account) {

@@ -10,6 +10,7 @@
 
 use std::sync::Arc;
 
+use vesta_engine::ClusterFeature;
 use vesta_engine::audit;
 use vesta_engine::hooks::Context;
 use vesta_engine::message_store::{StoredId, StoredQuery};
@@ -59,7 +60,9 @@ pub(super) async fn broadcast_message(
     let message = if is_stored && room.config.is_archived {
         // A router of an earlier release would show the author to clients.
         match author.as_ref() {
-            Some(author) if context.supports_account_ids() => audit::add_author(&mut archive_copy, author),
+            Some(author) if context.all_routers_support(ClusterFeature::AccountIds) => {
+                audit::add_author(&mut archive_copy, author)
+            }
             _ => drop(
                 archive_copy
                     .remove_children(|namespace, _| namespace == audit::NAMESPACE)

@@ -1,5 +1,6 @@
 //! Supplies a room with the current members of its groups, and handles the requests that change its groups.
 
+use vesta_engine::ClusterFeature;
 use vesta_engine::hooks::Context;
 use vesta_engine::shard_request::Encoded;
 use vesta_xmpp::payload::muc::Affiliation;
@@ -48,7 +49,9 @@ impl MucService {
             return Ok(Some(effects));
         }
         let grant = match (GroupAffiliation::decode(payload), GroupChanged::decode(payload)) {
-            (Some(_), _) if !context.supports_group_signals() => return Err(upgrade_pending_error(context)),
+            (Some(_), _) if !context.all_routers_support(ClusterFeature::GroupAffiliations) => {
+                return Err(upgrade_pending_error(context));
+            }
             (Some(grant), _) => grant,
             (_, Some(GroupChanged { name, is_deleted: true })) => {
                 GroupAffiliation { group: name, affiliation: Affiliation::None }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use vesta_engine::ClusterFeature;
 use vesta_engine::extension::Decision;
 use vesta_engine::hooks::Context;
 use vesta_engine::service::Outgoing;
@@ -72,8 +73,9 @@ impl MucService {
             }
             (StanzaType::Message(_), None) => room.handle_message(stanza, context.now()),
             (StanzaType::Message(_), Some(nick)) => {
-                let hides_author =
-                    |to: &vesta_xmpp::BareJid| context.supports_account_ids() && context.routes.is_host(to.domain());
+                let hides_author = |to: &vesta_xmpp::BareJid| {
+                    context.all_routers_support(ClusterFeature::AccountIds) && context.routes.is_host(to.domain())
+                };
                 room.handle_private_message(stanza, nick, context.now(), || context.stanza_key(), hides_author)
             }
             (StanzaType::Iq(IqType::Get | IqType::Set), None) => {

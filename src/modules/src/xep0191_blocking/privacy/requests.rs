@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use vesta_engine::ClusterFeature;
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, IqAnswer, IqHandler, IqRequest, Order, Scope, SessionEnded};
 use vesta_engine::{Session, Slot};
 use vesta_xmpp::stanza_error::Condition;
@@ -77,7 +78,7 @@ impl Requests {
         before: &PrivacyLists,
         change: &Element,
     ) -> Result<(), StanzaError> {
-        require_upgraded_routers(context)?;
+        require_upgraded_routers(context, ClusterFeature::PrivacyLists)?;
         let mut lists = before.clone();
         let name = change.attribute("name").filter(|it| !it.is_empty());
         let others = Vec::from_iter(context.sessions().into_iter().filter(|it| it.key != session.key));

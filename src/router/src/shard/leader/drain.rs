@@ -133,8 +133,12 @@ impl ShardLeader {
 
     async fn collect_acks(&self) {
         for _ in 0..ACK_REQUESTS_MAX {
-            for link in
-                self.router.managers.links_for(self.shard).iter().filter(|it| it.protocol_version >= levels::RESHARDING)
+            for link in self
+                .router
+                .managers
+                .links_for(self.shard)
+                .iter()
+                .filter(|it| it.protocol_version >= levels::ACK_REQUESTS)
             {
                 link.send(ToManager::RequestAcks(self.shard));
             }

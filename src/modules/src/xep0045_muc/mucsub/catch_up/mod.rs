@@ -24,6 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use vesta_engine::ClusterFeature;
 use vesta_engine::feed::FeedReader;
 use vesta_engine::hooks::{
     Activity, Context, Flow, Hook, Hooks, Order, SessionActivity, SessionAvailable, SessionEnded, SessionUnavailable,
@@ -189,7 +190,7 @@ impl FeedReader for CatchUp {
 #[async_trait]
 impl Hook<SessionAvailable> for CatchUp {
     async fn on(&self, context: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
-        if !context.supports_feeds() {
+        if !context.all_routers_support(ClusterFeature::Feeds) {
             return Flow::Continue;
         }
         let mut state = take_state(context);
@@ -234,7 +235,7 @@ impl Hook<SessionActivity> for CatchUp {
     }
 
     async fn on(&self, context: &mut Context<'_>, event: &mut SessionActivity) -> Flow {
-        if !context.supports_feeds() {
+        if !context.all_routers_support(ClusterFeature::Feeds) {
             return Flow::Continue;
         }
         let mut state = take_state(context);
