@@ -20,6 +20,7 @@ use vesta_storage::import::{Row, UNFINISHED_IMPORT_KEY};
 use vesta_xmpp::sasl::{Hash, scram};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, Secret, StanzaType, ns};
 
+use crate::ItemKind;
 use crate::duplicates::RecentRows;
 use crate::rename::{RenameMap, Renames};
 use crate::writer::{Batch, BatchWriter};
@@ -197,11 +198,12 @@ impl Importer {
     /// `kind` is its category in the report.
     pub(crate) fn create_account_or_entity(
         &mut self,
-        kind: &'static str,
+        kind: impl Into<ItemKind>,
         jid: &BareJid,
         name: &str,
         created: Timestamp,
     ) -> Result<bool> {
+        let kind = kind.into();
         let state = self.accounts.get(jid).copied();
         let refusal = match state {
             Some(AccountState::Importing | AccountState::Skipped) => Some("duplicate entry in the input"),
@@ -231,7 +233,7 @@ impl Importer {
         if !matches!(state, Some(AccountState::Unfinished(_))) {
             // Without a flush in between, so that a renamed account never exists without its origin.
             self.batch.push((jid.clone(), Row::Account { created, replaces }));
-            if kind == "accounts" {
+            if kind == ItemKind::Accounts {
                 // A replaced account keeps its id, as it keeps its grants.
                 let id = if replaces {
                     self.id_of(jid)

@@ -28,6 +28,7 @@ pub mod backup;
 mod delimited;
 mod duplicates;
 mod importer;
+mod item_kind;
 #[cfg(feature = "importers")]
 pub mod openfire;
 pub mod personal;
@@ -44,6 +45,7 @@ mod xml;
 use std::path::Path;
 
 pub use importer::{HostServices, Importer, Options, Progress};
+pub use item_kind::ItemKind;
 pub use rename::RenameMap;
 pub use report::{Line, Outcome, Report};
 use vesta_notice::Notice;

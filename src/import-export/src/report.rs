@@ -10,21 +10,11 @@ use parking_lot::Mutex;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::Notice;
 use crate::report_file::ReportFile;
+use crate::{ItemKind, Notice};
 
 /// The maximum number of items that the report names for each reason. Further ones are only counted.
 const SUBJECTS_PER_REASON_MAX: usize = 100;
-/// The kinds whose items each need the operator's decision, so that the report names them all.
-const FULLY_LISTED_KINDS: [&str; 7] = [
-    "access restrictions",
-    "run-time settings",
-    "properties",
-    "room service properties",
-    "tables",
-    "columns",
-    "renames",
-];
 /// Bounds the memory for a fully listed kind.
 const FULL_LIST_MAX: usize = 20_000;
 const SUBJECT_CHARS_MAX: usize = 200;
@@ -61,7 +51,7 @@ pub struct Line {
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
     outcome: Outcome,
-    kind: &'static str,
+    kind: ItemKind,
     reason: String,
 }
 
@@ -99,38 +89,40 @@ impl Report {
         if let Some(file) = &self.file {
             let outcome = format!("{:?}", key.outcome).to_lowercase();
             let [subject, reason] = [subject, &key.reason].map(to_printable);
-            file.lock().write([&outcome, key.kind, &count.to_string(), &subject, &reason]);
+            file.lock().write([&outcome, key.kind.label(), &count.to_string(), &subject, &reason]);
         }
     }
 
     /// Counts `count` imported items of one kind.
-    pub fn record_imported(&mut self, kind: &'static str, count: usize) {
+    pub fn record_imported(&mut self, kind: impl Into<ItemKind>, count: usize) {
         if count > 0 {
-            self.items.entry(Key { outcome: Outcome::Imported, kind, reason: String::new() }).or_default().count +=
-                count as u64;
+            self.items
+                .entry(Key { outcome: Outcome::Imported, kind: kind.into(), reason: String::new() })
+                .or_default()
+                .count += count as u64;
         }
     }
 
     /// Records an item that was imported with changes.
-    pub fn record_changed(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<Notice>) {
+    pub fn record_changed(&mut self, kind: impl Into<ItemKind>, subject: impl Display, reason: impl Into<Notice>) {
         self.record(Outcome::Changed, kind, subject.to_string().into(), reason.into());
     }
 
     /// Records an item that was not imported.
-    pub fn record_skipped(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<Notice>) {
+    pub fn record_skipped(&mut self, kind: impl Into<ItemKind>, subject: impl Display, reason: impl Into<Notice>) {
         self.record(Outcome::Skipped, kind, subject.to_string().into(), reason.into());
     }
 
     /// Records a changed or skipped item whose name has a translation.
-    pub fn record(&mut self, outcome: Outcome, kind: &'static str, subject: Notice, reason: Notice) {
-        let key = Key { outcome, kind, reason: reason.to_string() };
+    pub fn record(&mut self, outcome: Outcome, kind: impl Into<ItemKind>, subject: Notice, reason: Notice) {
+        let key = Key { outcome, kind: kind.into(), reason: reason.to_string() };
         self.write_to_file(&key, 1, subject.english());
         let subjects = vec![subject.reworded(|it| it.chars().take(SUBJECT_CHARS_MAX).collect())];
         self.add(key, Items { reason, count: 1, subjects, is_truncated: false });
     }
 
     fn add(&mut self, mut key: Key, mut new: Items) {
-        let is_fully_listed = FULLY_LISTED_KINDS.contains(&key.kind);
+        let is_fully_listed = key.kind.is_fully_listed();
         let reasons_max = if is_fully_listed { FULL_LIST_MAX } else { REASONS_MAX };
         let subjects_max = if is_fully_listed { FULL_LIST_MAX } else { SUBJECTS_PER_REASON_MAX };
         if self.items.len() >= reasons_max && key.outcome != Outcome::Imported && !self.items.contains_key(&key) {
@@ -158,7 +150,7 @@ impl Report {
             format!("{key} = {value} at {domain}")
         };
         let reason = Notice::from("the imported data needs them");
-        let key = Key { outcome: Outcome::Changed, kind: "run-time settings", reason: reason.to_string() };
+        let key = Key { outcome: Outcome::Changed, kind: ItemKind::RuntimeSettings, reason: reason.to_string() };
         if !self.items.get(&key).is_some_and(|items| items.subjects.iter().any(|it| it.english() == text)) {
             self.write_to_file(&key, 1, &text);
             self.add(key, Items { reason, count: 1, subjects: vec![text.into()], is_truncated: false });
@@ -182,16 +174,14 @@ impl Report {
 
     /// The main cause, if the import has neither added anything nor updated an account.
     pub fn why_nothing_is_imported(&self) -> Option<String> {
-        let is_update = |key: &Key| key.outcome == Outcome::Changed && key.kind == "accounts";
+        let is_update = |key: &Key| key.outcome == Outcome::Changed && key.kind == ItemKind::Accounts;
         if self.items.keys().any(|key| key.outcome == Outcome::Imported || is_update(key)) {
             return None;
         }
-        let skipped = self
-            .items
-            .iter()
-            .filter(|(key, _)| key.outcome == Outcome::Skipped && !FULLY_LISTED_KINDS.contains(&key.kind));
-        Some(match skipped.max_by_key(|(key, items)| (key.kind == "accounts", items.count)) {
-            Some((key, _)) => format!("skipped {}: {}", key.kind, to_printable(&key.reason)),
+        let skipped =
+            self.items.iter().filter(|(key, _)| key.outcome == Outcome::Skipped && !key.kind.is_fully_listed());
+        Some(match skipped.max_by_key(|(key, items)| (key.kind == ItemKind::Accounts, items.count)) {
+            Some((key, _)) => format!("skipped {}: {}", key.kind.label(), to_printable(&key.reason)),
             None => "the input has no accounts".into(),
         })
     }
@@ -200,7 +190,7 @@ impl Report {
     pub fn lines(&self) -> impl Iterator<Item = Line> {
         self.items.iter().map(|(key, items)| Line {
             outcome: key.outcome,
-            kind: key.kind,
+            kind: key.kind.label(),
             count: items.count,
             reason: items.reason.clone(),
             subjects: items.subjects.clone(),
@@ -223,6 +213,7 @@ impl Display for Report {
             if heading.replace(outcome) != Some(outcome) {
                 writeln!(out, "{outcome:?}:")?;
             }
+            let kind = kind.label();
             writeln!(out, "{count:>9} {kind}{}{}", if reason.is_empty() { "" } else { ": " }, to_printable(reason))?;
             subjects.iter().try_for_each(|subject| writeln!(out, "{:12}{}", "", to_printable(subject.english())))?;
             if *is_truncated {

@@ -12,11 +12,15 @@ mod delimited;
 #[path = "../../../src/import-export/src/users/header.rs"]
 mod header;
 #[allow(dead_code, reason = "the target uses a part of the file")]
+#[path = "../../../src/import-export/src/item_kind.rs"]
+mod item_kind;
+#[allow(dead_code, reason = "the target uses a part of the file")]
 #[path = "../../../src/import-export/src/users/table.rs"]
 mod table;
 
 use std::fmt::Display;
 
+use item_kind::ItemKind;
 use libfuzzer_sys::fuzz_target;
 use vesta_notice::Notice;
 
@@ -33,9 +37,9 @@ fn is_among(word: &str, list: &str) -> bool {
 struct Report;
 
 impl Report {
-    fn record(&mut self, _outcome: Outcome, _kind: &str, _subject: impl Display, _reason: Notice) {}
+    fn record(&mut self, _outcome: Outcome, _kind: impl Into<ItemKind>, _subject: impl Display, _reason: Notice) {}
 
-    fn record_skipped(&mut self, _kind: &str, _subject: impl Display, _reason: impl Into<String>) {}
+    fn record_skipped(&mut self, _kind: impl Into<ItemKind>, _subject: impl Display, _reason: impl Into<String>) {}
 }
 
 fuzz_target!(|input: &[u8]| {

@@ -15,6 +15,7 @@ use super::providers::{Provider, Providers, Subject};
 use super::secrets::SecurityConfig;
 use super::tables::Row;
 use super::{Context, Import, RowResult, rosters};
+use crate::ItemKind;
 use crate::{Result, xml};
 
 /// The accounts that were created from `ofUser`.
@@ -54,7 +55,7 @@ fn import_users(import: &mut Import<'_>, security: &SecurityConfig, administrato
             |providers: &Providers| providers.uses_for(Provider::Database, &name, administrators.contains(&account));
         let password = if is_used_by(&auth_providers) { passwords.read(row)? } else { Password::External };
         let created = row.time("creationdate").unwrap_or(context.importer.options.now);
-        if !context.importer.create_account_or_entity("accounts", &account, account.as_str(), created)? {
+        if !context.importer.create_account_or_entity(ItemKind::Accounts, &account, account.as_str(), created)? {
             if !auth_providers.uses_for(Provider::Ldap, &name, administrators.contains(&account)) {
                 context.without_ldap_login.insert(account);
             }

@@ -6,6 +6,7 @@ use super::dump::Dump;
 use super::dump::formats::{CSV_ROUTE, ORACLE_ROUTE, SQL_SERVER_ROUTE};
 use super::live::LiveDatabase;
 use super::tables::Tables;
+use crate::ItemKind;
 use crate::{Error, Importer, Result};
 
 /// Tables that every Openfire has.
@@ -35,7 +36,7 @@ pub(super) fn open(importer: &mut Importer, location: &str) -> Result<(Box<dyn T
     }
     for name in CORE_TABLES.iter().filter(|name| !tables.has_table(name)) {
         let reason = "not found, and taken to be empty; if one has rows, add it to the dump or grant SELECT on it";
-        importer.report.record_changed("tables", name, reason);
+        importer.report.record_changed(ItemKind::Tables, name, reason);
     }
     Ok((tables, security_xml))
 }

@@ -3,6 +3,7 @@
 
 use super::Import;
 use super::tables::Row;
+use crate::ItemKind;
 use crate::{Report, is_among, xml};
 
 /// What the import does with a column.
@@ -191,6 +192,6 @@ pub(super) fn report_unread_tables(import: &mut Import<'_>) {
         };
         let known = UNREAD_TABLES.iter().find(|(tables, _)| is_among(&table, tables));
         let reason = known.map_or(UNKNOWN_TABLE, |(_, reason)| *reason);
-        import.context.importer.report.record_skipped("tables", subject, reason);
+        import.context.importer.report.record_skipped(ItemKind::Tables, subject, reason);
     }
 }

@@ -49,6 +49,7 @@ use self::providers::{Provider, Providers, Subject};
 use self::secrets::SecurityConfig;
 pub use self::settings::{Configuration, CurrentSetting, Installation, SettingSource};
 use self::tables::{Row, Tables};
+use crate::ItemKind;
 use crate::{Error, Importer, Notice, Result};
 
 /// The tables whose rows count towards the progress display.
@@ -244,7 +245,7 @@ impl Context<'_> {
             && account.local().is_some()
             && !self.importer.was_skipped(account);
         let now = self.importer.options.now;
-        if may_be_new && self.importer.create_account_or_entity("accounts", account, account.as_str(), now)? {
+        if may_be_new && self.importer.create_account_or_entity(ItemKind::Accounts, account, account.as_str(), now)? {
             Ok(())
         } else {
             Err("their account is not imported".into())

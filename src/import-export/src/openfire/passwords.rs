@@ -10,6 +10,7 @@ use vesta_xmpp::{BareJid, Secret};
 use super::secrets::{Blowfish, SecurityConfig};
 use super::tables::Row;
 use super::{Import, RowResult};
+use crate::ItemKind;
 use crate::xml::SkipReason;
 use crate::{Importer, Result, xep0227};
 
@@ -107,13 +108,13 @@ impl Password {
             Self::Scram { verifiers, decryption_failed } => {
                 if decryption_failed {
                     let reason = "the password cannot be decrypted, so only its SCRAM-SHA-1 keys are imported; see --security-xml";
-                    report.record_changed("accounts", account, reason);
+                    report.record_changed(ItemKind::Accounts, account, reason);
                 }
                 importer.add_verifiers(account, Credentials { verifiers })?;
             }
             Self::Missing => {
                 let reason = "no password in the input; it needs a new one, or an external provider";
-                report.record_changed("accounts", account, reason);
+                report.record_changed(ItemKind::Accounts, account, reason);
             }
             Self::External => {
                 let reason = "Openfire checked this login with another provider (provider.auth.className); the account needs that provider or a new password";

@@ -8,6 +8,7 @@ use super::inventory::is_data_table;
 use super::properties::{Properties, matches_any};
 use super::tables::{Row, RowCallback, Tables};
 use super::{Context, Import};
+use crate::ItemKind;
 use crate::Result;
 use crate::rename::Renames;
 
@@ -148,6 +149,6 @@ fn report_external_users(context: &mut Context<'_>) {
     if context.has_external_users() && context.importer.renames.affects(&context.domain) {
         let reason =
             "whoever has a new name in the directory gets that account; rename the users there before anybody logs in";
-        context.importer.report.record_changed("renames", "the directory's users", reason);
+        context.importer.report.record_changed(ItemKind::Renames, "the directory's users", reason);
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use vesta_xmpp::jid::{prepare_domain, prepare_local};
 
 use super::describe_refusal;
+use crate::ItemKind;
 use crate::delimited::{self, Cell, Records, SEPARATORS, line_error};
 use crate::{Error, Report, Result};
 
@@ -39,7 +40,7 @@ impl RenameMap {
         let mut map = Self::default();
         for (line, text) in (1..).zip(text.lines()).filter(|(_, text)| !is_filler(text)) {
             if line < header_line {
-                report.record_skipped("renames", format_args!("line {line}"), "above the rename map's header");
+                report.record_skipped(ItemKind::Renames, format_args!("line {line}"), "above the rename map's header");
             } else if line == header_line {
                 header = Header::parse(text);
             } else if let Some([old, new]) = header.as_ref().map_or_else(|| split_pair(text), |it| it.select(text)) {

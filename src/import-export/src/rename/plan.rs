@@ -12,9 +12,10 @@ use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::digest128;
 
 use super::map::{Entry, RenameMap, fold, fold_domain};
+use crate::ItemKind;
 use crate::{Error, Importer, Notice, Result};
 
-const KIND: &str = "renames";
+const KIND: ItemKind = ItemKind::Renames;
 /// A renamed account or room has a hash of its old address under this key. A later import can thus tell it from a
 /// namesake.
 const ORIGIN_KEY: &str = "imported-from";

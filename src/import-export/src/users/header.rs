@@ -1,5 +1,6 @@
 //! Finds a user list's header, and decides what each column means.
 
+use crate::ItemKind;
 use crate::delimited::{Records, SEPARATORS, line_error};
 use crate::{Notice, Report, is_among};
 
@@ -145,7 +146,7 @@ impl Header {
     /// Keeps the best heading for each column, and reports the others.
     fn choose_columns(&mut self, report: &mut Report) -> Result<(), Notice> {
         self.headings.iter().filter(|it| it.column.is_none() && !it.text.trim().is_empty()).for_each(|heading| {
-            report.record_skipped("columns", heading.text.trim(), notice!("csv-column-unknown", "unknown"));
+            report.record_skipped(ItemKind::Columns, heading.text.trim(), notice!("csv-column-unknown", "unknown"));
         });
         let mut ranked = Vec::from_iter(self.headings.iter_mut().filter(|it| {
             // Each of these columns can close an account, so all of them count.
@@ -168,7 +169,7 @@ impl Header {
                 }
                 let reason =
                     notice!("csv-column-unused", "the column {column:?} is used instead", column = best.text.trim());
-                report.record_skipped("columns", other.text.trim(), reason);
+                report.record_skipped(ItemKind::Columns, other.text.trim(), reason);
                 other.column = None;
             }
         }

@@ -22,6 +22,7 @@ use vesta_storage::import::Row;
 use vesta_xmpp::{Element, Secret, ns};
 
 pub use self::user::{Target, User};
+use crate::ItemKind;
 pub use crate::delimited::FILE_BYTES_MAX;
 use crate::rename::Renames;
 use crate::{Importer, Notice, Report, Result};
@@ -82,7 +83,7 @@ fn import_user(importer: &mut Importer, user: &User) -> Result<()> {
     let is_update = importer.options.overwrite && importer.exists(account);
     if is_update {
         update_existing(importer, user)?;
-    } else if importer.create_account_or_entity("accounts", account, label, importer.options.now)? {
+    } else if importer.create_account_or_entity(ItemKind::Accounts, account, label, importer.options.now)? {
         importer.add_vcard(account, user.vcard(None))?;
     } else {
         return Ok(());

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::header::{Column, Header, Heading};
+use crate::ItemKind;
 use crate::delimited::{self, Cell, Record, Records, line_label};
 use crate::{Notice, Outcome, Report};
 
@@ -130,7 +131,11 @@ pub(super) fn read(bytes: &[u8], report: &mut Report, each: &mut RowCallback<'_>
         let Record { line, cells, has_stray_quote } = record?;
         for (number, (heading, cell)) in (1..).zip(header.headings.iter().zip(&cells)) {
             if heading.text.trim().is_empty() && !cell.is_blank() && unnamed_columns.insert(number) {
-                report.record_skipped("columns", number, notice!("csv-column-unnamed", "the column has no heading"));
+                report.record_skipped(
+                    ItemKind::Columns,
+                    number,
+                    notice!("csv-column-unnamed", "the column has no heading"),
+                );
             }
         }
         let row = Row { line, header: &header, cells: &cells };

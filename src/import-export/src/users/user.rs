@@ -11,6 +11,7 @@ use super::header::Column;
 use super::password;
 use super::state::{self, State};
 use super::table::Row;
+use crate::ItemKind;
 use crate::delimited::line_label;
 use crate::rename::{self, Renames};
 use crate::{Notice, Outcome, Report, is_among, xml};
@@ -91,7 +92,7 @@ impl User {
             (false, None) => Some(notice!("csv-profile-updated", "got the new profile, and keeps its password")),
         };
         for reason in self.notes.iter().cloned().chain(change) {
-            report.record(Outcome::Changed, "accounts", self.report_label.clone(), reason);
+            report.record(Outcome::Changed, ItemKind::Accounts, self.report_label.clone(), reason);
         }
     }
 

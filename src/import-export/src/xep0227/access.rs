@@ -11,6 +11,7 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Element, Jid, Secret};
 
 use super::credentials::parse_verifier;
+use crate::ItemKind;
 use crate::{Importer, Result};
 
 /// The values of Tigase's `status` with which an account can log in.
@@ -61,7 +62,7 @@ pub(super) fn disables_host(element: &Element) -> bool {
 
 pub(super) fn report_lock(importer: &mut Importer, account: &BareJid, cause: &str) {
     let reason = format!("locked, because {cause} at the source; `vesta ctl user unlock` opens it");
-    importer.report.record_changed("accounts", account, reason);
+    importer.report.record_changed(ItemKind::Accounts, account, reason);
 }
 
 impl Access {
@@ -113,7 +114,7 @@ impl Access {
         if let Some(password) = self.password {
             if self.verifiers.is_empty() && resembles_digest(password.expose()) {
                 let reason = "the password is hexadecimal, and is imported as it is; if it is a digest, set a new one";
-                importer.report.record_changed("accounts", account, reason);
+                importer.report.record_changed(ItemKind::Accounts, account, reason);
             }
             return importer.add_password(account, password);
         }
@@ -121,17 +122,21 @@ impl Access {
             && self.verifiers.is_empty()
         {
             let reason = format!("the provider {provider:.40} owns it; configure that provider here too");
-            importer.report.record_changed("accounts", account, reason);
+            importer.report.record_changed(ItemKind::Accounts, account, reason);
             return Ok(());
         }
         if self.verifiers.is_empty() {
             let cause = refusal.unwrap_or("no password in the input");
             let reason = format!("{cause}; it needs a new one, or an external provider");
-            importer.report.record_changed("accounts", account, reason);
+            importer.report.record_changed(ItemKind::Accounts, account, reason);
             return Ok(());
         }
         if let Some(cause) = refusal {
-            importer.report.record_changed("accounts", account, format!("{cause}; only the SCRAM keys are imported"));
+            importer.report.record_changed(
+                ItemKind::Accounts,
+                account,
+                format!("{cause}; only the SCRAM keys are imported"),
+            );
         }
         importer.add_verifiers(account, Credentials { verifiers: self.verifiers })
     }

@@ -7,6 +7,7 @@ use super::import::Import;
 use super::reader::Reader;
 use super::unknown::Shape;
 use super::user::PendingUser;
+use crate::ItemKind;
 use crate::{Result, input_error, xml};
 
 /// The plug-in does not name itself, but no other known exporter begins an XEP-0227 file in this way.
@@ -60,7 +61,7 @@ pub(super) fn import(import: &mut Import<'_>, reader: &mut Reader, root: &Elemen
         }
         match reader.read_element()? {
             Ok(user) => import_user(import, reader, &host, &user)?,
-            Err(reason) => import.importer.report.record_skipped("accounts", reader.error("<User>"), reason),
+            Err(reason) => import.importer.report.record_skipped(ItemKind::Accounts, reader.error("<User>"), reason),
         }
         Ok(())
     })

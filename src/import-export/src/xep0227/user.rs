@@ -21,6 +21,7 @@ use super::messages::MessageList;
 use super::reader::Reader;
 use super::unknown::Shape;
 use super::{NS_PIE_MAM, NS_VESTA, nodes, timestamps};
+use crate::ItemKind;
 use crate::importer::MessageCategory;
 use crate::privacy::{self, NS_PRIVACY};
 use crate::xml::{self, SkipReason};
@@ -126,14 +127,14 @@ impl PendingUser {
         let account = match importer.renames.new_address(name, host.domain()) {
             Ok(account) => account,
             Err(reason) => {
-                importer.report.record_skipped("accounts", name, reason);
+                importer.report.record_skipped(ItemKind::Accounts, name, reason);
                 return Ok(None);
             }
         };
         // Reuse the interrupted run's time, so that messages without a timestamp get the same ids even if the file was
         // edited since.
         let default_time = importer.previous_creation_time(&account).unwrap_or(file_time);
-        if !importer.create_account_or_entity("accounts", &account, account.as_str(), default_time)? {
+        if !importer.create_account_or_entity(ItemKind::Accounts, &account, account.as_str(), default_time)? {
             return Ok(None);
         }
         importer.ensure_host(account.domain());
@@ -155,7 +156,7 @@ impl PendingUser {
         match timestamps::parse(text) {
             Some(time) => self.rows.push(Row::Created(time.at)),
             None => importer.report.record_changed(
-                "accounts",
+                ItemKind::Accounts,
                 &self.account,
                 "its time of creation is unreadable; it has the file's",
             ),

@@ -6,6 +6,7 @@ use serde::Deserialize;
 use serde_json::json;
 use vesta_engine::admin_requests::SetAsOwner;
 use vesta_engine::{Store, Timestamp};
+use vesta_import_export::ItemKind;
 use vesta_import_export::users::{self, Target, User};
 use vesta_import_export::{Line, Outcome, Report};
 use vesta_modules::xep0054_vcard::commands::{check_enabled, fetch_vcard};
@@ -72,10 +73,10 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
     while let Some((outcome, user)) = outcomes.next().await {
         match outcome {
             Ok(is_new) => {
-                report.record_imported("accounts", is_new.into());
+                report.record_imported(ItemKind::Accounts, is_new.into());
                 user.report_changes(is_new, &mut report);
             }
-            Err(error) => report.record(Outcome::Skipped, "accounts", user.report_label, error.notice),
+            Err(error) => report.record(Outcome::Skipped, ItemKind::Accounts, user.report_label, error.notice),
         }
     }
     Ok(report.lines().collect())

@@ -12,6 +12,7 @@ use self::xml_file::StoredProperty;
 pub(super) use self::xml_file::XmlFile;
 use super::Import;
 use super::secrets::{SecurityConfig, may_be_ciphertext};
+use crate::ItemKind;
 use crate::{Error, Report, Result};
 
 /// Openfire reads these from `openfire.xml`. For all others, the database takes precedence.
@@ -139,7 +140,7 @@ impl Properties {
         for (name, property) in &self.by_name {
             if property.was_read.get() && self.assumed_plain.contains(name) {
                 let reason = "looks encrypted, but is used as it is, because security.xml does not list it; check that the file is this installation's";
-                report.record_changed("properties", name, reason);
+                report.record_changed(ItemKind::Properties, name, reason);
             }
             let reason = match property.content {
                 Content::Undecryptable => UNDECRYPTABLE,
@@ -148,9 +149,13 @@ impl Properties {
                 }
                 Content::Suspect | Content::Text(_) => continue,
             };
-            report.record_skipped("properties", name, reason);
+            report.record_skipped(ItemKind::Properties, name, reason);
             if property.was_read.get() && unreadable::safe_value(name).is_some() {
-                report.record_changed("properties", name, "unreadable, so the most restrictive value is assumed");
+                report.record_changed(
+                    ItemKind::Properties,
+                    name,
+                    "unreadable, so the most restrictive value is assumed",
+                );
             }
         }
     }

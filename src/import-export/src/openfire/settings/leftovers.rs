@@ -1,6 +1,7 @@
 //! Reports the properties that do not carry over, by name and never by value.
 
 use super::plan::Plan;
+use crate::ItemKind;
 use crate::openfire::properties::{Properties, matches_any};
 
 /// A line of the report names at most this many items.
@@ -9,7 +10,7 @@ const NAMES_PER_LINE: usize = 100;
 /// The known properties that have no counterpart. Names and values are patterns for [`matches_any`].
 pub(super) struct Catalog {
     /// The properties' kind in the report.
-    kind: &'static str,
+    kind: ItemKind,
     restrictions: &'static [Restriction],
     /// Values that describe how Vesta behaves anyway, each with its properties.
     same_in_vesta: &'static [(&'static str, &'static str)],
@@ -30,7 +31,7 @@ const fn restriction(names: &'static str, open_values: &'static str, remedy: &'s
 
 #[rustfmt::skip]
 pub(super) const SERVER: Catalog = Catalog {
-    kind: "properties",
+    kind: ItemKind::Properties,
     restrictions: &[
         // Logins
         restriction("hybridAuthProvider.*.overrideList", "", "tie each of these users to a provider with `vesta ctl user set-provider`"),
@@ -88,7 +89,7 @@ pub(super) const SERVER: Catalog = Catalog {
 
 #[rustfmt::skip]
 pub(super) const ROOM_SERVICE: Catalog = Catalog {
-    kind: "room service properties",
+    kind: ItemKind::RoomServiceProperties,
     restrictions: &[
         restriction("discover.membersOnly", "true", "everyone finds a public room, even if it is for members; hide such rooms"),
         restriction("history.type history.maxNumber", "all number defaultype 25", "whoever may join a room can read its archive; configure each room"),

@@ -4,6 +4,7 @@ use super::ldap;
 use super::limit::Limit;
 use super::listeners::{needs_certificate, needs_tls};
 use super::plan::Plan;
+use crate::ItemKind;
 use crate::openfire::Context;
 use crate::openfire::properties::Properties;
 
@@ -123,7 +124,7 @@ fn forbid_passwords(plan: &mut Plan<'_>, property: &str) {
 fn configure_kerberos(plan: &mut Plan<'_>, properties: &Properties) {
     let Some(jaas_file) = properties.get("sasl.gssapi.config") else { return };
     let reason = "Kerberos is off until you name its keytab; see the configuration's notes";
-    plan.report.record_changed("properties", "sasl.gssapi.config", reason);
+    plan.report.record_changed(ItemKind::Properties, "sasl.gssapi.config", reason);
     plan.note(format!(
         "Openfire uses Kerberos. Set authentication.kerberos.keytab_file to the keyTab in {jaas_file}, and add \"kerberos\" to \
          authentication.providers. To admit more than the keytab's realm, set authentication.kerberos.realms."

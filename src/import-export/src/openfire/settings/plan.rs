@@ -7,10 +7,11 @@ use toml::Value;
 
 use super::configuration::Configuration;
 use super::limit::{Limit, add_missing, entries_of};
+use crate::ItemKind;
 use crate::openfire::Context;
 use crate::{Importer, Report, Result};
 
-const RESTRICTIONS: &str = "access restrictions";
+const RESTRICTIONS: ItemKind = ItemKind::AccessRestrictions;
 
 /// The Vesta installation that receives an import.
 pub trait Installation {
@@ -93,7 +94,7 @@ impl<'a> Plan<'a> {
     /// Reports a property that carries over with a difference.
     pub(super) fn changed(&mut self, property: impl Display, reason: &str) {
         self.note(format!("{property}: {reason}."));
-        self.report.record_changed("properties", property, reason);
+        self.report.record_changed(ItemKind::Properties, property, reason);
     }
 
     /// Reports a restriction that Vesta does not enforce.
@@ -177,7 +178,7 @@ impl<'a> Plan<'a> {
             reason +=
                 "; they apply to the domain's existing users too, so review them in the console's Changed settings";
         }
-        self.report.record_changed("run-time settings", subject, reason);
+        self.report.record_changed(ItemKind::RuntimeSettings, subject, reason);
     }
 
     /// Writes the run-time settings, and moves the report's lines to the importer.

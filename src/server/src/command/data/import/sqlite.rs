@@ -41,7 +41,7 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions)
         report.record_skipped("changes", directory.display(), reason);
     }
     let copy = runtime.block_on(SqliteCopy::open(&scratch.snapshot()))?;
-    copy.tables.iter().for_each(|(table, rows)| report.record_imported(table, *rows as usize));
+    copy.tables.iter().for_each(|(table, rows)| report.record_imported(*table, *rows as usize));
     let bar = ProgressDisplay::new();
     bar.begin(copy.tables.iter().map(|(_, rows)| rows).sum());
     let store = database.existing_store(directory)?;
