@@ -16,7 +16,7 @@ use crate::command_registry::{Call, CommandSet, Effect, Registry};
 use crate::commands::common::domain_or_empty;
 use crate::commands::time_range::TimeRange;
 use crate::error::{Notice, Result};
-use crate::services::audit::failures;
+use crate::services::audit::annotations::Annotations;
 use crate::support::pages::Language;
 use crate::types::{Page, Time};
 
@@ -159,7 +159,10 @@ async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
             via,
             command,
             input,
-            outcome: mentioned_accounts.and_then(|it| failures::read(&it)).unwrap_or_default().reworded(|_| outcome),
+            outcome: mentioned_accounts
+                .and_then(|it| Annotations::from_stored(&it)?.failure)
+                .unwrap_or_default()
+                .reworded(|_| outcome),
             id,
         };
     let entries = rows.into_iter().map(entry).collect();

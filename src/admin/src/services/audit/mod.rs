@@ -4,11 +4,11 @@
 //! |---|---|
 //! | `subjects` | which accounts an entry names, and where |
 //! | `pseudonyms` | replaces an erased account in those places |
-//! | `failures` | keeps a failure's notice for the console |
+//! | `annotations` | stores those, and a failure's notice for the console |
 //! | `repeats` | omits a back end's repeated calls for one conversation |
 //! | `retention` | deletes old entries |
 
-pub(crate) mod failures;
+pub(crate) mod annotations;
 pub(crate) mod pseudonyms;
 mod repeats;
 pub(crate) mod retention;
@@ -17,6 +17,7 @@ mod subjects;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::annotations::Annotations;
 use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
 use vesta_common::jobs::Schedule;
@@ -33,7 +34,7 @@ const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(60);
 /// An audit entry whose command is still running.
 pub(crate) struct PendingEntry {
     id: u64,
-    subjects: String,
+    annotations: Annotations,
 }
 
 /// Runs a command if its audit entry can be written.
@@ -142,14 +143,19 @@ pub(crate) async fn begin_entry(
         outcome: "started".into(),
         mentioned_accounts: None,
     };
-    let subjects = json!(subjects::find_subjects(&entry, &admin.config.default_domain)).to_string();
-    entry.mentioned_accounts = Some(subjects.clone());
-    Ok(PendingEntry { id: admin.store.append_audit_entry(now(), caller.front_end, &entry).await?, subjects })
+    let annotations = Annotations::new(subjects::find_subjects(&entry, &admin.config.default_domain));
+    entry.mentioned_accounts = Some(annotations.to_stored());
+    let id = admin.store.append_audit_entry(now(), caller.front_end, &entry).await?;
+    Ok(PendingEntry { id, annotations })
 }
 
-pub(crate) async fn finish_entry(admin: &Admin, PendingEntry { id, subjects }: PendingEntry, error: Option<Notice>) {
-    let new_subjects =
-        error.as_ref().and_then(|it| failures::append(&subjects, it)).unwrap_or_else(|| subjects.clone());
+pub(crate) async fn finish_entry(admin: &Admin, entry: PendingEntry, error: Option<Notice>) {
+    let PendingEntry { id, annotations } = entry;
+    let subjects = annotations.to_stored();
+    let new_subjects = match &error {
+        Some(error) => annotations.with_failure(error).to_stored(),
+        None => subjects.clone(),
+    };
     // The error text may name an account that was erased while the command ran. In that case, `if_erased` is stored
     // instead.
     let (outcome, if_erased) = match error {

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use vesta_storage::audit::Entry;
 use vesta_xmpp::BareJid;
 
+use super::annotations::Annotations;
 use super::subjects::{self, Subject, strings_mut};
 use crate::command_registry::{Caller, Input};
 use crate::error::Result;
@@ -116,8 +117,11 @@ impl Erasure<'_> {
     /// Returns the audit entry with the erased account replaced by its pseudonym. `None` if the entry does not name the
     /// account as its actor or in an address field.
     fn rewrite(&self, old: &Entry) -> Option<Entry> {
-        let recorded = old.mentioned_accounts.as_deref().and_then(|subjects| serde_json::from_str(subjects).ok());
-        let mut subjects: Vec<Subject> = recorded.unwrap_or_else(|| subjects::find_subjects(old, self.default_domain));
+        // The failure's notice may name the account, so only the subjects are kept.
+        let mut subjects = match old.mentioned_accounts.as_deref().and_then(Annotations::from_stored) {
+            Some(recorded) => recorded.subjects,
+            None => subjects::find_subjects(old, self.default_domain),
+        };
         let matching =
             Vec::from_iter((0..subjects.len()).filter(|index| subjects[*index].account == self.account.as_str()));
         if matching.is_empty() {
@@ -150,7 +154,7 @@ impl Erasure<'_> {
         if !input.is_empty() {
             entry.input = Value::Object(input).to_string();
         }
-        Some(Entry { mentioned_accounts: Some(json!(subjects).to_string()), ..entry })
+        Some(Entry { mentioned_accounts: Some(Annotations::new(subjects).to_stored()), ..entry })
     }
 
     /// Replaces the address that `subjects[index]` points to with the pseudonym, and returns the original text. `None`
