@@ -37,7 +37,7 @@ impl Command {
 impl Admin {
     /// Checks the caller's role and domain, and fills in an omitted domain. Returns the virtual host that the call acts
     /// on.
-    pub(super) async fn authorize(&self, caller: &Caller, command: &Command, input: &mut Input) -> Result<String> {
+    pub(crate) async fn authorize(&self, caller: &Caller, command: &Command, input: &mut Input) -> Result<String> {
         let own_domain = caller.grant.domain.as_ref();
         command.check_permitted_for(caller)?;
         if let Some(field) = command.input("domain")

@@ -68,7 +68,7 @@ pub struct Command {
     pub(crate) allows_notified_account: bool,
     /// The read-only fields of the object that the command writes. An input may include them, so that a GET's result
     /// can be written back.
-    pub(super) read_only_fields: Vec<String>,
+    pub(crate) read_only_fields: Vec<String>,
     pub(crate) handler: CodedHandler<Call>,
 }
 

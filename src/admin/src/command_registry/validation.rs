@@ -41,7 +41,7 @@ pub(crate) fn wrong_type(name: &str, expected: Kind) -> Error {
 }
 
 /// Refuses unknown and missing fields, values of the wrong type, and text that XML or SQL cannot hold.
-pub(super) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
+pub(crate) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
     if let Some(field) = fields.iter().find(|field| field.is_required && !input.contains_key(&field.name)) {
         return Err(missing_field(&field.name));
     }

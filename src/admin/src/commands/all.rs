@@ -7,7 +7,6 @@ use vesta_management::Declarations;
 use super::{access, archive, cluster, configuration, connections, extensions, identity, users};
 use crate::command_registry::{Call, Command, CommandSet, Registry};
 use crate::error::Result;
-use crate::services::audit;
 
 static EXTENSION_COMMANDS: OnceLock<fn(&mut Registry)> = OnceLock::new();
 
@@ -27,7 +26,7 @@ pub(crate) fn load() -> &'static CommandSet {
         EXTENSION_COMMANDS.get().inspect(|register| register(&mut registry));
         registry.0[..builtin_count].iter_mut().for_each(|command| command.is_builtin = true);
         registry.find_read_only_fields();
-        CommandSet { commands: registry.0, modules, run_audited: audit::run_command }
+        CommandSet { commands: registry.0, modules }
     })
 }
 

@@ -7,6 +7,7 @@
 //! - `erasure`, `rename`, `listed_names`: erase and rename accounts; update the settings and rules that name them
 //! - `directory`, `user_index`, `backfills`: the LDAP synchronization; the index of users' names; indexes over older
 //!   data
+//! - `execution`: runs a command, for every front end
 //! - `routers`, `cache_epoch`: queries to all routers; drops the router's caches after an import
 //! - `module_port`, `jobs`, `plugins`, `bridges`: the interfaces and tasks for modules, plug-ins, webhooks, rules and
 //!   bridges
@@ -20,6 +21,7 @@ pub(crate) mod cache_epoch;
 pub(crate) mod directory;
 pub mod domains;
 pub(crate) mod erasure;
+mod execution;
 mod group_names;
 pub(crate) mod jobs;
 pub mod listed_names;
