@@ -78,6 +78,10 @@ impl Caller {
         Self::unrestricted("vesta ctl", "ctl")
     }
 
+    pub(crate) fn is_ctl(&self) -> bool {
+        self.front_end == Self::ctl().front_end
+    }
+
     /// An administrator of all domains who has no account.
     pub(crate) fn unrestricted(name: &str, front_end: &'static str) -> Self {
         Self {

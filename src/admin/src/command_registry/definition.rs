@@ -66,6 +66,8 @@ pub struct Command {
     pub(crate) is_builtin: bool,
     /// Whether a user manager may run the command on an account that a rule notifies.
     pub(crate) allows_notified_account: bool,
+    /// Whether `vesta ctl` may run the command while its audit entry cannot be written, to repair the cluster.
+    pub(crate) works_without_database: bool,
     /// The read-only fields of the object that the command writes. An input may include them, so that a GET's result
     /// can be written back.
     pub(crate) read_only_fields: Vec<String>,
@@ -128,6 +130,7 @@ impl Registry {
             download: None,
             is_builtin: false,
             allows_notified_account: false,
+            works_without_database: false,
             output_schema,
             read_only_fields: Vec::new(),
             handler: Arc::new(move |call, input| handler(convert(call), input)),
@@ -169,6 +172,11 @@ impl Command {
     pub fn allow_scope(&mut self, scope: BackEndScope) -> &mut Self {
         self.back_end = scope.access();
         self.back_end_scope = Some(scope);
+        self
+    }
+
+    pub(crate) fn allow_without_database(&mut self) -> &mut Self {
+        self.works_without_database = true;
         self
     }
 

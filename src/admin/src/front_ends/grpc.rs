@@ -1,27 +1,23 @@
-//! The gRPC front end for `vesta ctl`. It serves the registry's commands, and adds audit entries to the service's older
-//! methods.
+//! The gRPC front end for `vesta ctl`. It serves the registry's commands as JSON.
 //!
-//! The subcommands for accounts, sessions and the cluster use those methods, because every release serves them. Their
-//! entries have the names of the registry's commands, and are written before they act.
+//! The released methods that change accounts, sessions and the cluster are adapters over the same commands. Those that
+//! list users, sessions and routers read from the router, as the commands do.
 
-use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures_util::future::maybe_done;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use vesta_wire::administration::{
     AccountAction, AccountCommand, Administration, AdministrationError, ClusterCommand, ClusterStatus, CommandOutcome,
     SessionRecord, UserRecord,
 };
-use vesta_xmpp::{BareJid, Element};
+use vesta_xmpp::{BareJid, Element, Secret};
 
-use crate::command_registry::{Caller, Input, router_stopping};
-use crate::error::Error;
-use crate::services::audit;
+use crate::command_registry::{Caller, Input};
+use crate::error::{Error, ErrorKind};
+use crate::services::audit::AuditedAction;
 use crate::state::Admin;
 
 type Result<T> = std::result::Result<T, AdministrationError>;
@@ -49,50 +45,52 @@ pub struct RequestWithOptions {
 /// The gRPC service.
 pub struct Service(pub Arc<Admin>);
 
-/// How long a command that works without the database waits for its audit entry.
-const AUDIT_TIMEOUT: Duration = Duration::from_secs(1);
-
 impl Service {
-    /// Writes the audit entry and then runs `action`. Both run in a task, so that a caller's disconnect cannot cancel
-    /// them halfway.
-    async fn run_audited(
-        &self,
-        command: &'static str,
-        domain: &str,
-        input: Value,
-        action: impl Future<Output = Result<CommandOutcome>> + Send + 'static,
-    ) -> Result<CommandOutcome> {
-        let admin = self.0.clone();
-        let domain = self.0.host_of(domain).unwrap_or_default();
-        let (sender, outcome) = tokio::sync::oneshot::channel();
-        self.0.router.spawn(async move {
-            let caller = Caller::ctl();
-            let input = input.to_string();
-            let mut entry = pin!(maybe_done(audit::begin_entry(&admin, &caller, command, &domain, &input)));
-            // An operator must be able to repair the cluster while the database is down.
-            if matches!(command, "cluster.decommission" | "cluster.size" | "session.close" | "trace") {
-                let _ = tokio::time::timeout(AUDIT_TIMEOUT, entry.as_mut()).await;
-            } else {
-                entry.as_mut().await;
-                if let Some(Err(error)) = entry.as_mut().output_mut() {
-                    return drop(sender.send(Err(AdministrationError::Unavailable(error.notice.clone()))));
-                }
-            }
-            let outcome = action.await;
-            let error = outcome.as_ref().err().map(|it| Error::from(it.clone()).notice.reworded(|_| it.to_string()));
-            let mut finish = pin!(maybe_done(async {
-                entry.as_mut().await;
-                match entry.as_mut().take_output() {
-                    Some(Ok(entry)) => audit::finish_entry(&admin, entry, error).await,
-                    _ => tracing::warn!(command, input, "cannot write to the audit log; check the database"),
-                }
-            }));
-            let _ = tokio::time::timeout(AUDIT_TIMEOUT, finish.as_mut()).await;
-            drop(sender.send(outcome));
-            finish.await;
-        });
-        outcome.await.map_err(|_| AdministrationError::Unavailable(router_stopping().notice))?
+    async fn run_command(&self, name: &str, input: Value) -> Result<CommandOutcome> {
+        self.0.call_with_json(&Caller::ctl(), name, input).await.map_err(released_error)?;
+        Ok(CommandOutcome::Done)
     }
+
+    /// Runs an action that has no command in the registry, and records it under `name`.
+    async fn run_action(&self, name: &'static str, input: Value, command: AccountCommand) -> Result<CommandOutcome> {
+        let admin = self.0.clone();
+        let action = AuditedAction {
+            caller: Caller::ctl(),
+            name,
+            domain: admin.host_of(command.account.domain()).unwrap_or_default(),
+            input: input.to_string(),
+            works_without_database: matches!(command.action, AccountAction::Trace { .. }),
+        };
+        let work = async move { action.run(&admin, admin.run_account_action(&command.account, command.action)).await };
+        self.0.run_to_completion(Box::pin(work)).await.flatten().map_err(released_error)
+    }
+}
+
+/// The name and input of the registry's command that does the same as `command`.
+pub fn registry_command(command: &ClusterCommand) -> (&'static str, Value) {
+    match command {
+        ClusterCommand::Decommission { router } => ("cluster.decommission", json!({ "router": router })),
+        ClusterCommand::Resize { size } => ("cluster.size", json!({ "routers": size })),
+        ClusterCommand::Reshard { shards } => ("cluster.reshard", json!({ "shards": shards })),
+    }
+}
+
+/// The error that the released methods return for a command's error.
+fn released_error(error: Error) -> AdministrationError {
+    match (error.code(), error.kind) {
+        ("account-exists", _) => AdministrationError::Exists,
+        ("no-leader", _) => AdministrationError::NoLeader,
+        (_, ErrorKind::NotFound) => AdministrationError::NotFound(error.notice),
+        (_, ErrorKind::Unavailable | ErrorKind::Throttled) => AdministrationError::Unavailable(error.notice),
+        _ => AdministrationError::Invalid(error.notice),
+    }
+}
+
+fn account_with_password(account: &BareJid, password: &Secret) -> Result<Value> {
+    let Ok(password) = std::str::from_utf8(password.expose()) else {
+        return Err(AdministrationError::Invalid("the password is not UTF-8".into()));
+    };
+    Ok(json!({ "account": account.as_str(), "password": password }))
 }
 
 /// Copies a request's elements and attributes without their text, which may contain a room's password.
@@ -106,27 +104,33 @@ fn without_text(element: &Element) -> Element {
 #[async_trait]
 impl Administration for Service {
     async fn run_account_command(&self, command: AccountCommand) -> Result<CommandOutcome> {
-        let account = command.account.clone();
-        let mut input = json!({ "account": command.account.as_str() });
-        let name = match &command.action {
-            AccountAction::Create { .. } => "user.add",
-            AccountAction::SetPassword { .. } => "user.passwd",
-            AccountAction::Remove => "user.remove",
+        let account = &command.account;
+        match &command.action {
+            AccountAction::Create { password } => {
+                self.run_command("user.add", account_with_password(account, password)?).await
+            }
+            AccountAction::SetPassword { password } => {
+                self.run_command("user.passwd", account_with_password(account, password)?).await
+            }
+            AccountAction::Remove => self.run_command("user.remove", json!({ "account": account.as_str() })).await,
             AccountAction::CloseSessions { resource } => {
-                input =
-                    json!({ "session": resource.as_ref().map_or(account.to_string(), |it| format!("{account}/{it}")) });
-                "session.close"
+                let session = match resource {
+                    Some(resource) => format!("{account}/{resource}"),
+                    None => account.to_string(),
+                };
+                self.run_command("session.close", json!({ "session": session })).await
             }
-            AccountAction::Trace { .. } => "trace",
-            AccountAction::SendIq { is_set: false, .. } => return self.0.backend.run_account_command(command).await,
-            // Only an older `vesta ctl` sends this action.
+            AccountAction::Trace { .. } => {
+                self.run_action("trace", json!({ "account": account.as_str() }), command).await
+            }
+            // Only an older `vesta ctl` sends IQs.
+            AccountAction::SendIq { is_set: false, .. } => self.0.backend.run_account_command(command).await,
             AccountAction::SendIq { payload, .. } => {
-                input = json!({ "to": account.as_str(), "request": String::from_utf8_lossy(&without_text(payload).to_bytes("")) });
-                "service.request"
+                let request = without_text(payload).to_bytes("");
+                let input = json!({ "to": account.as_str(), "request": String::from_utf8_lossy(&request) });
+                self.run_action("service.request", input, command).await
             }
-        };
-        let backend = self.0.backend.clone();
-        self.run_audited(name, account.domain(), input, async move { backend.run_account_command(command).await }).await
+        }
     }
 
     async fn users(&self, host: &str, after: Option<&BareJid>, limit: u32) -> Result<Vec<UserRecord>> {
@@ -142,13 +146,8 @@ impl Administration for Service {
     }
 
     async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome> {
-        let (name, input) = match &command {
-            ClusterCommand::Decommission { router } => ("cluster.decommission", json!({ "router": router })),
-            ClusterCommand::Resize { size } => ("cluster.size", json!({ "routers": size })),
-            ClusterCommand::Reshard { shards } => ("cluster.reshard", json!({ "shards": shards })),
-        };
-        let backend = self.0.backend.clone();
-        self.run_audited(name, "", input, async move { backend.run_cluster_command(command).await }).await
+        let (name, input) = registry_command(&command);
+        self.run_command(name, input).await
     }
 
     async fn run_json_command(&self, request: Bytes) -> Result<Bytes> {

@@ -66,7 +66,7 @@ impl Server for ModulePort {
     }
 
     fn is_cli_caller(&self) -> bool {
-        self.caller.front_end == Caller::ctl().front_end
+        self.caller.is_ctl()
     }
 
     fn caller_has_role(&self, role: vesta_management::Role) -> bool {

@@ -126,7 +126,9 @@ impl Administration for AdministrationClient {
         match with_timeout(ADMINISTRATION_TIMEOUT, client.call(proto::Json { text })).await {
             Ok(reply) => Ok(reply.text),
             Err(status) if status.code() == Code::Unimplemented => {
-                Err(AdministrationError::Unavailable("the server is too old for this command; upgrade it".into()))
+                let notice =
+                    vesta_notice::notice!("server-too-old", "the server is too old for this command; upgrade it");
+                Err(AdministrationError::Unavailable(notice))
             }
             Err(status) => Err(status_to_error(&status)),
         }

@@ -51,13 +51,15 @@ pub(crate) fn register(registry: &mut Registry) {
         "Drain. The connection manager moves its clients to the others, and exits.",
         drain_manager,
     );
-    registry.define(
-        "cluster.decommission",
-        "DELETE /cluster/routers/{router}",
-        Operator,
-        "Decommission. The router's shards move to the others, and it leaves the cluster.",
-        decommission,
-    );
+    registry
+        .define(
+            "cluster.decommission",
+            "DELETE /cluster/routers/{router}",
+            Operator,
+            "Decommission. The router's shards move to the others, and it leaves the cluster.",
+            decommission,
+        )
+        .allow_without_database();
     registry.define(
         "cluster.clear-cache",
         "POST /cluster/clear-cache",
@@ -73,6 +75,7 @@ pub(crate) fn register(registry: &mut Registry) {
             "Set size. Surplus routers are decommissioned.",
             resize_cluster,
         )
+        .allow_without_database()
         .effect = Effect::Destructive;
     registry
         .define(

@@ -32,13 +32,15 @@ pub(crate) fn register(registry: &mut Registry) {
         "Session. Shows one session's details.",
         show_session,
     );
-    registry.define(
-        "session.close",
-        "DELETE /sessions/{session}",
-        UserManager,
-        "Close. The client is disconnected, and may log in again.",
-        close,
-    );
+    registry
+        .define(
+            "session.close",
+            "DELETE /sessions/{session}",
+            UserManager,
+            "Close. The client is disconnected, and may log in again.",
+            close,
+        )
+        .allow_without_database();
     registry
         .define(
             "message.send",

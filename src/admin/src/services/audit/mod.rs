@@ -20,6 +20,8 @@ use std::time::Duration;
 use self::annotations::Annotations;
 use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
+use tokio::sync::oneshot;
+use tokio::time::timeout;
 use vesta_common::jobs::Schedule;
 use vesta_storage::audit::Entry;
 
@@ -37,6 +39,63 @@ pub(crate) struct PendingEntry {
     annotations: Annotations,
 }
 
+/// How long an action that works without the database waits for each of its two writes to the audit log.
+const OPTIONAL_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What the audit log records about an action.
+pub(crate) struct AuditedAction {
+    pub(crate) caller: Caller,
+    pub(crate) name: &'static str,
+    pub(crate) domain: String,
+    /// A JSON object without secrets.
+    pub(crate) input: String,
+    /// Whether the action runs even if its entry cannot be written.
+    pub(crate) works_without_database: bool,
+}
+
+impl AuditedAction {
+    /// Writes the entry, runs `work`, and adds the outcome to the entry.
+    pub(crate) async fn run<T>(self, admin: &Arc<Admin>, work: impl Future<Output = Result<T>>) -> Result<T> {
+        if self.works_without_database {
+            return self.run_without_waiting(admin, work).await;
+        }
+        let entry = begin_entry(admin, &self.caller, self.name, &self.domain, &self.input).await?;
+        let outcome = work.await;
+        finish_entry(admin, entry, failure_of(&outcome)).await;
+        outcome
+    }
+
+    /// Leaves both writes to a task, which goes on if they take long.
+    async fn run_without_waiting<T>(self, admin: &Arc<Admin>, work: impl Future<Output = Result<T>>) -> Result<T> {
+        let (report_begun, begun) = oneshot::channel::<()>();
+        let (report_failure, failure) = oneshot::channel();
+        let (report_finished, finished) = oneshot::channel::<()>();
+        let writer = admin.clone();
+        admin.router.spawn(async move {
+            let entry = begin_entry(&writer, &self.caller, self.name, &self.domain, &self.input).await;
+            drop(report_begun);
+            match (entry, failure.await) {
+                (Ok(entry), Ok(failure)) => finish_entry(&writer, entry, failure).await,
+                _ => tracing::warn!(
+                    command = self.name,
+                    input = self.input,
+                    "cannot write to the audit log; check the database"
+                ),
+            }
+            drop(report_finished);
+        });
+        let _ = timeout(OPTIONAL_WRITE_TIMEOUT, begun).await;
+        let outcome = work.await;
+        let _ = report_failure.send(failure_of(&outcome));
+        let _ = timeout(OPTIONAL_WRITE_TIMEOUT, finished).await;
+        outcome
+    }
+}
+
+fn failure_of<T>(outcome: &Result<T>) -> Option<Notice> {
+    outcome.as_ref().err().map(|error| error.notice.clone())
+}
+
 /// Runs a command if its audit entry can be written.
 pub(crate) fn run_command(command: &Command, call: Call, domain: String, input: Input) -> BoxFuture<'_, Result<Value>> {
     Box::pin(async move {
@@ -45,10 +104,14 @@ pub(crate) fn run_command(command: &Command, call: Call, domain: String, input: 
         if repeat_key.is_some_and(|key| admin.audited_calls.contains(key)) {
             return command.execute(call, input).await;
         }
-        let recorded = redacted_input(command, &input);
-        let entry = begin_entry(&admin, &call.caller, command.name, &domain, &recorded).await?;
-        let outcome = command.execute(call, input).await;
-        finish_entry(&admin, entry, outcome.as_ref().err().map(|error| error.notice.clone())).await;
+        let action = AuditedAction {
+            caller: call.caller.clone(),
+            name: command.name,
+            domain,
+            input: redacted_input(command, &input),
+            works_without_database: command.works_without_database && call.caller.is_ctl(),
+        };
+        let outcome = action.run(&admin, command.execute(call, input)).await;
         if let Some(key) = repeat_key
             && outcome.is_ok()
         {

@@ -8,6 +8,7 @@ use vesta_wire::administration::{AccountAction, AccountCommand, Administration};
 use vesta_wire::grpc::AdministrationClient;
 use vesta_xmpp::{BareJid, Jid, Secret};
 
+use super::change::Change;
 use super::options::Options;
 use super::request::with_wait_notice;
 use crate::command::common::{Failure, output, parse_account};
@@ -51,35 +52,26 @@ pub(super) enum SessionAction {
     },
 }
 
-pub(super) async fn run_account_action(
-    server: &AdministrationClient,
-    account: BareJid,
-    action: AccountAction,
-) -> Result<(), Failure> {
-    with_wait_notice(server.run_account_command(AccountCommand { account, action })).await?;
-    Ok(())
-}
-
 pub(super) async fn run_user_action(options: &Options, action: &UserAction) -> Result<(), Failure> {
     match action {
         UserAction::Add { account } => {
             let account = parse_account(account)?;
             let server = options.connect().await?;
             let password = ask_password()?;
-            run_account_action(&server, account.clone(), AccountAction::Create { password }).await?;
+            Change::AddUser { account: account.clone(), password }.send(&server).await?;
             output::print_line(format_args!("{account} was added."));
         }
         UserAction::Passwd { account } => {
             let account = parse_account(account)?;
             let server = options.connect().await?;
             let password = ask_password()?;
-            run_account_action(&server, account.clone(), AccountAction::SetPassword { password }).await?;
+            Change::SetPassword { account: account.clone(), password }.send(&server).await?;
             output::print_line(format_args!("{account} has a new password; its sessions were ended."));
         }
         UserAction::Remove { account } => {
             let account = parse_account(account)?;
             let server = options.connect().await?;
-            run_account_action(&server, account.clone(), AccountAction::Remove).await?;
+            Change::RemoveUser(account.clone()).send(&server).await?;
             output::print_line(format_args!("{account} was removed."));
         }
         UserAction::List { domain } => list_users(&options.connect().await?, domain).await?,
@@ -93,7 +85,8 @@ pub(super) async fn trace_account(options: &Options, account: &str, duration: Du
     }
     let account = parse_account(account)?;
     let duration_seconds = duration.as_secs_f64().ceil() as u32;
-    run_account_action(&options.connect().await?, account.clone(), AccountAction::Trace { duration_seconds }).await?;
+    let command = AccountCommand { account: account.clone(), action: AccountAction::Trace { duration_seconds } };
+    with_wait_notice(options.connect().await?.run_account_command(command)).await?;
     match duration_seconds {
         0 => output::print_line(format_args!("Stopped tracing {account}.")),
         _ => output::print_line(format_args!(
@@ -154,9 +147,8 @@ pub(super) async fn run_session_action(server: &AdministrationClient, action: &S
         SessionAction::Close { jid: address } => {
             let address = Jid::parse(address)
                 .map_err(|error| Failure::Usage(format!("{address:?} is not an address: {error}")))?;
-            let resource = address.resource().map(str::to_owned);
-            run_account_action(server, parse_account(address.bare_str())?, AccountAction::CloseSessions { resource })
-                .await?;
+            parse_account(address.bare_str())?;
+            Change::CloseSessions(address.clone()).send(server).await?;
             output::print_line(format_args!("{address} was closed."));
         }
     }

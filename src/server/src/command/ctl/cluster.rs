@@ -13,6 +13,7 @@ use vesta_wire::administration::{
 };
 use vesta_wire::grpc::AdministrationClient;
 
+use super::change::Change;
 use super::registry::CommandInvocation;
 use super::request::{list_all_pages, with_wait_notice};
 use crate::command::common::{Failure, output, parse_period};
@@ -114,8 +115,7 @@ async fn send_and_print(server: &AdministrationClient, action: &Action) -> Resul
             }
         }
         Action::Decommission { router, .. } => {
-            with_wait_notice(server.run_cluster_command(ClusterCommand::Decommission { router: router.clone() }))
-                .await?;
+            Change::Cluster(ClusterCommand::Decommission { router: router.clone() }).send(server).await?;
             output::print_line(format_args!(
                 "{router} is being relieved of its shards and ends then; `vesta ctl cluster status` shows how far it is."
             ));
@@ -127,14 +127,14 @@ async fn send_and_print(server: &AdministrationClient, action: &Action) -> Resul
                     number.parse().map_err(|_| Failure::Usage(format!("{number:?} is neither a number nor `any`")))?,
                 ),
             };
-            with_wait_notice(server.run_cluster_command(ClusterCommand::Resize { size })).await?;
+            Change::Cluster(ClusterCommand::Resize { size }).send(server).await?;
             match size {
                 Some(size) => output::print_line(format_args!("The cluster is to have {size} routers at most.")),
                 None => output::print_line("The cluster takes as many routers as come."),
             }
         }
         Action::Reshard { shards, .. } => {
-            with_wait_notice(server.run_cluster_command(ClusterCommand::Reshard { shards: *shards })).await?;
+            Change::Cluster(ClusterCommand::Reshard { shards: *shards }).send(server).await?;
             output::print_line(format_args!("The number of shards is set to {shards}."));
         }
         // The dispatcher handles recovery, because it needs no running server.

@@ -2,6 +2,7 @@
 
 mod account;
 mod ban;
+mod change;
 mod cluster;
 mod confirmation;
 pub(crate) mod dispatch;

@@ -12,11 +12,11 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use vesta_client::{Config, Event, Security, Stream, Trust};
-use vesta_wire::administration::{AccountAction, Administration};
+use vesta_wire::administration::Administration;
 use vesta_wire::grpc::AdministrationClient;
 use vesta_xmpp::BareJid;
 
-use super::account::run_account_action;
+use super::change::Change;
 use crate::command::common::{Failure, output, parse_account, parse_period};
 use crate::config::quantity::Period;
 use crate::kubernetes::Api;
@@ -72,12 +72,7 @@ impl SmokeTest {
         let test = async {
             for _ in 0..2 {
                 let account = parse_account(&format!("smoke-test-{}@{}", random_hex()?, self.domain))?;
-                run_account_action(
-                    server,
-                    account.clone(),
-                    AccountAction::Create { password: password.as_str().into() },
-                )
-                .await?;
+                Change::AddUser { account: account.clone(), password: password.as_str().into() }.send(server).await?;
                 accounts.push(account);
             }
             self.run_checks(server, &accounts, &password, &trust).await
@@ -86,7 +81,7 @@ impl SmokeTest {
             .await
             .unwrap_or_else(|elapsed| Err(step_failure("the test", elapsed)));
         for account in accounts {
-            if let Err(error) = run_account_action(server, account.clone(), AccountAction::Remove).await {
+            if let Err(error) = Change::RemoveUser(account.clone()).send(server).await {
                 output::print_error_line(format_args!("vesta: cannot remove the temporary account {account}: {error}"));
                 outcome = outcome.and(Err(error));
             }

@@ -13,3 +13,4 @@ response-unreadable = Die Antwort eines Moduls ist unlesbar: { $cause }
 sort-field-unknown = Nach „{ $field }“ lässt sich nicht sortieren. Die Felder sind: { $names }.
 xml-invalid = Ungültiges XML: { $cause }
 routers-need-upgrade = Das ist möglich, sobald alle Router aktualisiert sind.
+server-too-old = Der Server ist für diesen Befehl zu alt. Aktualisieren Sie ihn.

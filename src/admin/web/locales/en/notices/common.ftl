@@ -13,3 +13,4 @@ response-unreadable = Cannot read a module's answer: { $cause }
 sort-field-unknown = Cannot sort by "{ $field }"; the fields are { $names }.
 xml-invalid = Invalid XML: { $cause }
 routers-need-upgrade = This is possible once all routers are upgraded.
+server-too-old = The server is too old for this command. Upgrade it.

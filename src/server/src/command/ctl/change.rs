@@ -1,0 +1,69 @@
+//! Sends the changes that the subcommands of release 0.1.0 make. They run the registry's commands, and keep that
+//! release's exit code and its ability to administer a router of that release.
+
+use serde_json::{Value, json};
+use vesta_wire::administration::{AccountAction, AccountCommand, Administration, AdministrationError, ClusterCommand};
+use vesta_wire::grpc::AdministrationClient;
+use vesta_xmpp::{BareJid, Jid, Secret};
+
+use super::request::{call_command, with_wait_notice};
+use crate::command::common::Failure;
+
+pub(super) enum Change {
+    AddUser {
+        account: BareJid,
+        password: Secret,
+    },
+    SetPassword {
+        account: BareJid,
+        password: Secret,
+    },
+    RemoveUser(BareJid),
+    /// One session, or all sessions of an account.
+    CloseSessions(Jid),
+    Cluster(ClusterCommand),
+}
+
+impl Change {
+    pub(super) async fn send(self, server: &AdministrationClient) -> Result<(), Failure> {
+        let (name, input) = self.to_command();
+        match call_command(server, name, input).await {
+            Ok(_) => Ok(()),
+            Err(Failure::Administration(AdministrationError::Unavailable(notice)))
+                if notice.code() == Some("server-too-old") =>
+            {
+                Ok(self.send_without_registry(server).await?)
+            }
+            // These subcommands exit with 1, not 64, if the server refuses a value.
+            Err(Failure::Refused(error)) => Err(Failure::Unreachable(error.to_string())),
+            Err(failure) => Err(failure),
+        }
+    }
+
+    /// The name and input of the registry's command.
+    fn to_command(&self) -> (&'static str, Value) {
+        let with_password = |account: &BareJid, password: &Secret| json!({ "account": account.as_str(), "password": String::from_utf8_lossy(password.expose()) });
+        match self {
+            Self::AddUser { account, password } => ("user.add", with_password(account, password)),
+            Self::SetPassword { account, password } => ("user.passwd", with_password(account, password)),
+            Self::RemoveUser(account) => ("user.remove", json!({ "account": account.as_str() })),
+            Self::CloseSessions(address) => ("session.close", json!({ "session": address.as_str() })),
+            Self::Cluster(command) => vesta_admin::grpc::registry_command(command),
+        }
+    }
+
+    /// Uses the gRPC methods of release 0.1.0.
+    async fn send_without_registry(self, server: &AdministrationClient) -> Result<(), AdministrationError> {
+        let (account, action) = match self {
+            Self::AddUser { account, password } => (account, AccountAction::Create { password }),
+            Self::SetPassword { account, password } => (account, AccountAction::SetPassword { password }),
+            Self::RemoveUser(account) => (account, AccountAction::Remove),
+            Self::CloseSessions(address) => {
+                let resource = address.resource().map(str::to_owned);
+                (address.to_bare(), AccountAction::CloseSessions { resource })
+            }
+            Self::Cluster(command) => return with_wait_notice(server.run_cluster_command(command)).await.map(drop),
+        };
+        with_wait_notice(server.run_account_command(AccountCommand { account, action })).await.map(drop)
+    }
+}
