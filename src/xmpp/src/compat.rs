@@ -7,13 +7,17 @@ use crate::negotiation::initiating::Initiating;
 #[cfg(feature = "sasl")]
 use crate::negotiation::initiating::Resumption;
 #[cfg(feature = "sasl")]
-use crate::negotiation::receiving::{Receiving, TlsProperties};
+use crate::negotiation::receiving::{Action, Event, Input, Output, Receiving, TlsProperties};
 use crate::payload::archive::{Metadata, Preferences, Query};
 use crate::payload::muc::user::User;
 use crate::payload::stanza_id::{OriginId, StanzaId};
 #[cfg(feature = "sasl")]
+use crate::sasl::login::Credential;
+#[cfg(feature = "sasl")]
 use crate::sasl::{Hash, Mechanism, client::Exchange, scram::SaltedPassword};
 use crate::scan::{Limits, ScanError, Scanner};
+#[cfg(feature = "sasl")]
+use crate::stream_error::StreamCondition;
 use crate::{BareJid, DedupKey, Element, Envelope, Flags, Jid, StanzaType};
 
 impl Flags {
@@ -181,6 +185,19 @@ impl StanzaType {
 
 #[cfg(feature = "sasl")]
 impl Receiving {
+    /// [`Self::step`] for a driver that supports only the default login policy, and answers [`Action::Ask`].
+    #[deprecated(note = "use `step`")]
+    pub fn handle(&mut self, event: Event, random: &mut dyn FnMut(&mut [u8])) -> Vec<Action> {
+        let action = |output| match output {
+            Output::Action(action) => action,
+            Output::Verify(attempt) if let Credential::Question(question) = attempt.credential.clone() => {
+                Action::Ask(question)
+            }
+            _ => Action::Fail(StreamCondition::InternalServerError.into()),
+        };
+        self.step(Input::Event(event), random).into_iter().map(action).collect()
+    }
+
     /// The former name of [`Self::set_tls_properties`].
     #[deprecated(note = "renamed to `set_tls_properties`")]
     pub fn set_channel(&mut self, channel: TlsProperties) {

@@ -6,7 +6,8 @@ use rcgen::{CertificateParams, KeyPair};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio_rustls::TlsAcceptor;
-use vesta_xmpp::negotiation::receiving::{Action, Event, Offer, Receiving};
+use vesta_xmpp::negotiation::receiving::{Action, Event, Input, Offer, Output, Receiving};
+use vesta_xmpp::sasl::login::{Credential, Verdict};
 use vesta_xmpp::sasl::scram::{Keys, salted_password};
 use vesta_xmpp::sasl::{ChannelBindings, CredentialAnswer, CredentialQuery, SaslCondition};
 use vesta_xmpp::scan::{Limits, Scanner};
@@ -125,16 +126,28 @@ impl LoginServer {
     pub async fn serve(&self, transport: impl Transport + 'static, direct_tls: bool) -> Box<dyn Transport> {
         let mut transport: Box<dyn Transport> = Box::new(transport);
         let mut machine = Receiving::new(Arc::new(self.feature_offer()));
-        let mut actions = Vec::new();
+        let mut outputs = Vec::new();
         if direct_tls {
             let bindings = self.accept_tls(&mut transport).await;
-            actions = machine.handle(Event::TlsEstablished(bindings), &mut random::fill);
+            outputs = machine.step(Input::Event(Event::TlsEstablished(bindings)), &mut random::fill);
         }
         let mut scanner = scanner();
         let mut unread = Vec::new();
         loop {
             let mut next = None;
-            for action in actions {
+            for output in outputs {
+                let action = match output {
+                    Output::Action(action) => action,
+                    Output::Verify(attempt) => {
+                        let Credential::Question(question) = &attempt.credential else {
+                            panic!("only passwords are offered")
+                        };
+                        let account = machine.named_account().expect("the login names an account");
+                        next = Some(Input::Verdict(Verdict::from_answer(account, answer_sasl(question))));
+                        continue;
+                    }
+                    Output::Bind { .. } => unreachable!("Bind 2 is not offered"),
+                };
                 match action {
                     Action::Send(bytes) => {
                         transport.write_all(&bytes).await.expect("the client reads");
@@ -146,28 +159,30 @@ impl LoginServer {
                     Action::StartTls if !self.injected_plaintext.is_empty() => return transport,
                     Action::StartTls => {
                         scanner = self::scanner();
-                        next = Some(Event::TlsEstablished(self.accept_tls(&mut transport).await));
+                        next = Some(Input::Event(Event::TlsEstablished(self.accept_tls(&mut transport).await)));
                     }
                     Action::Restart => scanner = self::scanner(),
-                    Action::Ask(question) => next = Some(Event::Answered(answer_sasl(&question))),
                     Action::Bind { account, resource } => {
                         let resource = resource.unwrap_or_else(|| "given".into());
-                        next = Some(Event::Bound(Ok(account.with_resource(&resource).expect("a resource"))));
+                        next =
+                            Some(Input::Event(Event::Bound(Ok(account.with_resource(&resource).expect("a resource")))));
                     }
                     Action::Established(_) | Action::Resume { .. } | Action::Fail(_) | Action::Close => {
                         return transport;
                     }
-                    Action::Register(_) => unreachable!("registration is not offered"),
+                    Action::Register(_) | Action::Ask(_) => {
+                        unreachable!("registration is not offered, and logins are verified")
+                    }
                 }
             }
-            let event = match next {
-                Some(event) => event,
+            let input = match next {
+                Some(input) => input,
                 None => match next_item(&mut scanner, &mut unread, &mut transport).await {
-                    Some(event) => event,
+                    Some(event) => Input::Event(event),
                     None => return transport,
                 },
             };
-            actions = machine.handle(event, &mut random::fill);
+            outputs = machine.step(input, &mut random::fill);
         }
     }
 

@@ -249,10 +249,10 @@ impl Negotiation {
 
     /// Passes `error` to the state machine and buffers the resulting output.
     fn fail(&mut self, error: StreamError) {
-        for action in self.state_machine.handle(Event::Failed(error), &mut crate::random::fill) {
-            match action {
-                Action::Send(bytes) => self.output.extend_from_slice(&bytes),
-                Action::Fail(error) => close::write_error(&mut self.output, &error),
+        for output in self.state_machine.step(Input::Event(Event::Failed(error)), &mut crate::random::fill) {
+            match output {
+                Output::Action(Action::Send(bytes)) => self.output.extend_from_slice(&bytes),
+                Output::Action(Action::Fail(error)) => close::write_error(&mut self.output, &error),
                 _ => {}
             }
         }

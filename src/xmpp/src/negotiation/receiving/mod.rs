@@ -48,7 +48,7 @@ pub enum Event {
     Item(Item),
     /// The TLS handshake requested by [`Action::StartTls`] has completed, or the connection uses direct TLS.
     TlsEstablished(ChannelBindings),
-    /// The answer to [`Action::Ask`].
+    /// The answer to [`Action::Ask`]. With [`Receiving::step`], use [`Input::Verdict`].
     Answered(CredentialAnswer),
     /// The outcome of [`Action::Bind`].
     Bound(Result<FullJid, StanzaError>),
@@ -82,6 +82,8 @@ pub enum Action {
     StartTls,
     /// Create a new scanner for the restarted stream. Keep the input that follows the current item.
     Restart,
+    /// [`Receiving::step`] yields [`Output::Verify`] in place of this.
+    ///
     /// Look up the salt or check the credentials that the [`CredentialQuery`] names, then report
     /// [`Event::Answered`]. Do not pass in items meanwhile.
     Ask(CredentialQuery),
@@ -116,7 +118,7 @@ pub enum Action {
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Input {
-    /// An event, as for [`Receiving::handle`].
+    /// An event of the stream or its transport.
     Event(Event),
     /// The answer to [`Output::Verify`].
     Verdict(Verdict),
@@ -129,7 +131,7 @@ pub enum Input {
 /// A request from [`Receiving::step`] to the driver.
 #[derive(Debug)]
 pub enum Output {
-    /// An action, as from [`Receiving::handle`].
+    /// An action on the stream or its transport.
     Action(Action),
     /// Verify a login, then report [`Input::Verdict`].
     Verify(Box<Attempt>),
@@ -328,22 +330,7 @@ impl Receiving {
         self.device.as_deref()
     }
 
-    /// Handles one event. `random` fills a slice with unpredictable bytes (stream ids, nonces).
-    ///
-    /// This supports only the default [`LoginPolicy`]. Use [`Receiving::step`] for others.
-    pub fn handle(&mut self, event: Event, random: &mut dyn FnMut(&mut [u8])) -> Vec<Action> {
-        let action = |output| match output {
-            Output::Action(action) => action,
-            Output::Verify(attempt) if let Credential::Question(question) = attempt.credential.clone() => {
-                Action::Ask(question)
-            }
-            _ => Action::Fail(StreamCondition::InternalServerError.into()),
-        };
-        self.step(Input::Event(event), random).into_iter().map(action).collect()
-    }
-
-    /// Handles one input. Unlike [`Receiving::handle`], it supports any [`LoginPolicy`], and yields [`Output::Verify`]
-    /// instead of [`Action::Ask`].
+    /// Handles one input. `random` fills a slice with unpredictable bytes (stream ids, nonces).
     pub fn step(&mut self, input: Input, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
         match (std::mem::replace(&mut self.state, State::Finished), input) {
             (state, Input::Event(event)) => self.on_event(state, event, random),

@@ -80,6 +80,7 @@ impl Server {
         }
     }
 
+    #[expect(deprecated, reason = "these tests cover the released adapter together with `step`")]
     fn handle_event(&mut self, event: Event) -> String {
         let actions = self.negotiation.handle(event, &mut fake_random);
         actions.into_iter().map(|action| self.perform_action(action)).collect()
