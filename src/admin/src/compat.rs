@@ -55,7 +55,7 @@ impl Admin {
 }
 
 impl Registry {
-    /// Registers a command, as [`Declarations::add_command`](vesta_management::Declarations::add_command) does.
+    /// Registers a command, as [`Declarations::define`](vesta_management::Declarations::define) does.
     pub fn add<I, O, F>(
         &mut self,
         name: &'static str,

@@ -7,24 +7,25 @@ use serde::{Deserialize, Serialize};
 use vesta_server::extension::async_trait;
 use vesta_server::extension::engine::hooks::Context;
 use vesta_server::extension::engine::store::Change;
-use vesta_server::extension::management::personal_data::{Export, ExportPart, PersonalData};
+use vesta_server::extension::management::coded::{Error, Result};
+use vesta_server::extension::management::personal_data::{AccountData, Export, ExportPart};
 use vesta_server::extension::management::request::{Request, Respond};
 use vesta_server::extension::management::types::OneDomain;
-use vesta_server::extension::management::{CommandContext, Database, Declarations, Result, Role};
+use vesta_server::extension::management::{CommandContext, Database, Declarations, Role};
 use vesta_server::extension::xmpp::{BareJid, Element};
 
 use crate::{DRAFT_KEY, LengthLimit, NAMESPACE};
 
-pub fn declare(it: &mut Declarations) {
-    it.add_command(
+pub fn declare(declarations: &mut Declarations) {
+    declarations.define(
         "brevity.show",
         "GET /domains/{domain}/brevity",
         Role::Viewer,
         "Show the longest message",
         show_limit,
     );
-    it.add_job("brevity", Duration::from_secs(15), delete_drafts);
-    it.personal_data.push(Box::new(DraftPersonalData));
+    declarations.define_job("brevity", Duration::from_secs(15), delete_drafts);
+    declarations.define_account_data(DraftPersonalData);
 }
 
 /// Requests the message length limit from a host's instance of the module, which holds the configuration.
@@ -37,7 +38,7 @@ impl Request for GetLimit {
 }
 
 #[async_trait]
-impl Respond<GetLimit> for LengthLimit {
+impl Respond<GetLimit, Error> for LengthLimit {
     async fn respond(&self, _: &mut Context<'_>, _: GetLimit) -> Result<usize> {
         Ok(self.characters_max)
     }
@@ -49,8 +50,8 @@ struct Output {
 }
 
 async fn show_limit(call: CommandContext, OneDomain { domain }: OneDomain) -> Result<Output> {
-    call.check_host(domain.as_str())?;
-    Ok(Output { characters_max: call.send(&domain, GetLimit).await? })
+    call.require_host(domain.as_str())?;
+    Ok(Output { characters_max: call.send_json(&domain, GetLimit).await? })
 }
 
 /// Asks an account's shard to delete the draft, because only that shard may write the account's data.
@@ -63,7 +64,7 @@ impl Request for DeleteDraft {
 }
 
 #[async_trait]
-impl Respond<DeleteDraft> for LengthLimit {
+impl Respond<DeleteDraft, Error> for LengthLimit {
     async fn respond(&self, context: &mut Context<'_>, _: DeleteDraft) -> Result<()> {
         Ok(context.write(vec![Change::DataRemove { key: DRAFT_KEY.into() }]).await?)
     }
@@ -71,7 +72,7 @@ impl Respond<DeleteDraft> for LengthLimit {
 
 async fn delete_drafts(call: CommandContext, host: BareJid) -> Result<()> {
     for (account, _) in call.database().data_by_account(host.as_str(), DRAFT_KEY, None, 1_000).await? {
-        call.send(&account, DeleteDraft).await?;
+        call.send_json(&account, DeleteDraft).await?;
     }
     Ok(())
 }
@@ -80,11 +81,10 @@ async fn delete_drafts(call: CommandContext, host: BareJid) -> Result<()> {
 struct DraftPersonalData;
 
 #[async_trait]
-impl PersonalData for DraftPersonalData {
+impl AccountData for DraftPersonalData {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         let Some(draft) = database.data(account, DRAFT_KEY).await? else { return Ok(()) };
-        export
-            .add(ExportPart::Element(Element::new(NAMESPACE, "draft").with_text(String::from_utf8_lossy(&draft))))
-            .await
+        let element = Element::new(NAMESPACE, "draft").with_text(String::from_utf8_lossy(&draft));
+        Ok(export.add(ExportPart::Element(element)).await?)
     }
 }

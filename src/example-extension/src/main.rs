@@ -78,8 +78,8 @@ impl Module for LengthLimit {
         hooks.server.feature(NAMESPACE);
         hooks.outbound_message(Order::Filters, self.clone());
         hooks.add_http_route("GET", "/brevity", self.clone());
-        request::register::<administration::GetLimit>(hooks, self.clone());
-        request::register::<administration::DeleteDraft>(hooks, self);
+        request::register_json::<administration::GetLimit, _>(hooks, self.clone());
+        request::register_json::<administration::DeleteDraft, _>(hooks, self);
     }
 }
 

@@ -16,6 +16,8 @@ use crate::types::Properties;
 use crate::{Database, Role};
 
 /// A handler's interface to the router that runs it, including the identity of the caller.
+///
+/// Methods have defaults because they were added after a release. The default of each check refuses.
 #[async_trait]
 pub trait Server: Send + Sync {
     /// The virtual hosts and their modules.
@@ -60,30 +62,37 @@ pub trait Server: Send + Sync {
     }
 
     /// Fails if the account has more privileges than the caller, or would have them once it is created.
-    async fn check_may_manage(&self, account: &BareJid) -> Result<()>;
+    async fn require_may_manage(&self, account: &BareJid) -> coded::Result<()> {
+        #[allow(deprecated)]
+        Ok(self.check_may_manage(account).await?)
+    }
 
     /// Sends an IQ with full privileges to the shard leader of an account, a service, or a service entity such as a
-    /// room. An empty result is returned as an empty element.
-    async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element>;
+    /// room. An empty result is returned as an empty element. This is the transport of the typed requests.
+    async fn exchange(&self, to: &BareJid, is_set: bool, payload: Element) -> coded::Result<Element> {
+        #[allow(deprecated)]
+        Ok(self.send_iq(to, is_set, payload).await?)
+    }
 
     /// Fails if a directory decides a group's members, or with `room`, that the room refers to the group.
-    async fn check_not_synchronized(&self, _host: &str, _group: &str, _room: Option<&BareJid>) -> Result<()> {
-        Ok(())
+    async fn require_unsynchronized(&self, host: &str, group: &str, room: Option<&BareJid>) -> coded::Result<()> {
+        #[allow(deprecated)]
+        Ok(self.check_not_synchronized(host, group, room).await?)
     }
 
     /// Whether the caller could change each setting and filter rule that names a group.
     fn controls_settings_of_group(&self, _host: &str, _group: &str) -> Result<bool> {
-        Ok(true)
+        Ok(false)
     }
 
     /// Fails if the configuration file names a group.
     fn require_group_not_in_file(&self, _host: &str, _group: &str) -> coded::Result<()> {
-        Ok(())
+        Err(not_implemented("require_group_not_in_file"))
     }
 
     /// Replaces a group's name in the run-time settings and filter rules. Both groups must exist.
     async fn rename_group_in_settings(&self, _host: &str, _old: &str, _new: &str) -> coded::Result<()> {
-        Ok(())
+        Err(not_implemented("rename_group_in_settings"))
     }
 
     /// The names of a host's groups whose members a directory decides.
@@ -118,20 +127,27 @@ pub trait Server: Send + Sync {
     /// Deletes the files in a folder of the file storage, and returns how many it could delete.
     async fn delete_files(&self, folder: &[String]) -> usize;
 
-    /// [`Server::check_may_manage`] with a coded error.
-    async fn require_may_manage(&self, account: &BareJid) -> coded::Result<()> {
-        Ok(self.check_may_manage(account).await?)
+    #[doc(hidden)]
+    #[deprecated(note = "use `require_may_manage`")]
+    async fn check_may_manage(&self, _account: &BareJid) -> Result<()> {
+        Err(not_implemented("require_may_manage").into())
     }
 
-    /// [`Server::check_not_synchronized`] with a coded error.
-    async fn require_unsynchronized(&self, host: &str, group: &str, room: Option<&BareJid>) -> coded::Result<()> {
-        Ok(self.check_not_synchronized(host, group, room).await?)
+    #[doc(hidden)]
+    #[deprecated(note = "use `require_unsynchronized`")]
+    async fn check_not_synchronized(&self, _host: &str, _group: &str, _room: Option<&BareJid>) -> Result<()> {
+        Err(not_implemented("require_unsynchronized").into())
     }
 
-    /// [`Server::send_iq`] with a coded error: the transport of [`CommandContext::request`].
-    async fn exchange(&self, to: &BareJid, is_set: bool, payload: Element) -> coded::Result<Element> {
-        Ok(self.send_iq(to, is_set, payload).await?)
+    #[doc(hidden)]
+    #[deprecated(note = "use `exchange`")]
+    async fn send_iq(&self, _to: &BareJid, _is_set: bool, _payload: Element) -> Result<Element> {
+        Err(not_implemented("exchange").into())
     }
+}
+
+fn not_implemented(method: &str) -> coded::Error {
+    coded::ErrorKind::Forbidden.because(format!("this server does not implement {method}"))
 }
 
 /// The context that a handler receives along with its input.

@@ -38,10 +38,11 @@ pub use role::Role;
 /// The commands, jobs and personal data handlers that modules have declared.
 #[derive(Default)]
 pub struct Declarations {
-    /// The commands added with [`Declarations::add_command`].
+    /// The commands added with [`Declarations::define`].
     pub commands: Vec<command::DeclaredCommand<CommandContext>>,
-    /// The jobs added with [`Declarations::add_job`].
+    /// The jobs added with [`Declarations::define_job`].
     pub jobs: Vec<job::Job>,
-    /// The modules' personal data handlers. Export and erasure run them in this order.
+    /// The handlers added with [`Declarations::define_account_data`], in their released form.
+    #[allow(deprecated)]
     pub personal_data: Vec<Box<dyn personal_data::PersonalData>>,
 }

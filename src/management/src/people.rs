@@ -5,6 +5,7 @@ use serde::Serialize;
 
 use crate::CommandContext;
 use crate::coded::Result;
+#[allow(deprecated)]
 pub use crate::compat::page_of_people;
 use crate::list::{Listing, Page};
 

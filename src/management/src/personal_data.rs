@@ -1,6 +1,6 @@
 //! The export and erasure of a module's data about an account.
 //!
-//! An account's own values are deleted with it. A module declares [`PersonalData`] for data that it keeps in other
+//! An account's own values are deleted with it. A module declares [`AccountData`] for data that it keeps in other
 //! accounts and service entities (such as rooms), for files, and for values that the export must contain.
 
 use async_trait::async_trait;
@@ -10,12 +10,14 @@ use vesta_engine::message_store::StoredMessage;
 use vesta_engine::rename::Rename;
 use vesta_xmpp::{BareJid, Element};
 
-use crate::error::{ErrorKind, Result, none_if_not_found};
+use crate::coded::{ErrorKind, Result, none_if_not_found};
+#[allow(deprecated)]
+pub use crate::compat::PersonalData;
 use crate::{CommandContext, Database, Declarations};
 
-/// Exports and erases a module's data about an account. The methods also run while the module is disabled.
+/// Exports, erases and renames a module's data about an account. The methods also run while the module is disabled.
 #[async_trait]
-pub trait PersonalData: Send + Sync {
+pub trait AccountData: Send + Sync {
     /// Adds the data to an export. This must work without a running server.
     async fn export(&self, _database: &dyn Database, _account: &BareJid, _export: &mut Export) -> Result<()> {
         Ok(())
@@ -99,7 +101,7 @@ pub struct Export(mpsc::Sender<ExportPart>);
 
 impl Export {
     /// Adds a part to the export. Waits while the export's buffer is full.
-    pub async fn add(&mut self, part: ExportPart) -> Result<()> {
+    pub async fn add(&mut self, part: ExportPart) -> crate::Result<()> {
         self.0.send(part).await.map_err(|_| ErrorKind::Unavailable.with_detail("the export was cancelled"))
     }
 
@@ -111,7 +113,7 @@ impl Export {
         kind: &'static str,
         key: &str,
         details: &str,
-    ) -> Result<()> {
+    ) -> crate::Result<()> {
         for (entity, value) in database.owners_with_value(key, details).await? {
             self.add(ExportPart::Membership { kind, entity, details: Element::parse(&value).ok() }).await?;
         }
@@ -120,21 +122,34 @@ impl Export {
 }
 
 impl Declarations {
+    /// Adds a module's data about accounts. Export and erasure run in the order of these calls.
+    pub fn define_account_data(&mut self, data: impl AccountData + 'static) {
+        self.push_account_data(data);
+    }
+
+    /// What all modules have added.
+    pub fn account_data(&self) -> Vec<&dyn AccountData> {
+        self.adapted_personal_data().collect()
+    }
+
     /// Streams the export parts of all modules for one account.
     pub fn export<'a>(
         &'a self,
         database: &'a dyn Database,
         account: &'a BareJid,
-    ) -> impl Stream<Item = Result<ExportPart>> + 'a {
+    ) -> impl Stream<Item = crate::Result<ExportPart>> + 'a {
         let (sender, parts) = mpsc::channel(16);
         let run = async move {
             let mut export = Export(sender);
-            for module in &self.personal_data {
+            for module in self.account_data() {
                 module.export(database, account, &mut export).await?;
             }
             Ok(())
         };
-        stream::select(parts.map(Ok), stream::once(run).filter_map(async |outcome: Result<()>| outcome.err().map(Err)))
+        stream::select(
+            parts.map(Ok),
+            stream::once(run).filter_map(async |outcome: crate::Result<()>| outcome.err().map(Err)),
+        )
     }
 }
 
@@ -171,7 +186,7 @@ impl Erasure {
 
     /// Records the outcome of a request that deletes data. A refusal does not stop the erasure, because it may be
     /// permanent: a disabled module refuses every request.
-    pub fn record_outcome<T>(&mut self, to: &BareJid, outcome: Result<T>) -> Result<()> {
+    pub fn record<T>(&mut self, to: &BareJid, outcome: Result<T>) -> Result<()> {
         match none_if_not_found(outcome) {
             Err(error) if error.kind == ErrorKind::Unavailable => return Err(error),
             Err(error) => {

@@ -14,6 +14,7 @@ use vesta_xmpp::{BareJid, Element};
 
 use crate::CommandContext;
 use crate::coded::{self, unreadable_response};
+#[allow(deprecated)]
 pub use crate::compat::{answer, register};
 
 /// A typed request to a module on a shard. Routers of two versions exchange requests during an upgrade, so new fields

@@ -13,6 +13,7 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{BareJid, Jid, Secret};
 
 use crate::coded::{Notice, Result};
+#[allow(deprecated)]
 pub use crate::compat::{done_response, parse_document, saved_response};
 
 /// Milliseconds per day.

@@ -3,8 +3,9 @@
 
 use vesta_engine::DomainKind;
 use vesta_engine::shard_request::ShardRequest;
+use vesta_management::CommandContext;
+use vesta_management::coded::Result;
 use vesta_management::personal_data::Erasure;
-use vesta_management::{CommandContext, Result};
 use vesta_xmpp::{BareJid, Element, Jid};
 
 use crate::entity::parse_stored_xml;
@@ -33,7 +34,7 @@ pub(crate) async fn erase_from_values(
             && let Some(value) = call.database().data(&owner, key).await?
             && let Some(request) = eraser(&parse_stored_xml(&value)?, &erasure.account)
         {
-            erasure.record_outcome(&owner, call.request(&owner, request).await.map_err(Into::into))?;
+            erasure.record(&owner, call.request(&owner, request).await)?;
         }
     }
     Ok(())

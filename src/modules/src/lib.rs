@@ -118,10 +118,10 @@ pub fn declare(declarations: &mut vesta_management::Declarations) {
         MANIFESTS.iter().filter(|it| it.0 == name).for_each(|(_, manifest)| (manifest.declare)(declarations));
     }
     retraction::declare(declarations);
-    declarations.personal_data.push(Box::new(xep0060_pubsub::personal_data::PubsubPersonalData {
+    declarations.define_account_data(xep0060_pubsub::personal_data::PubsubPersonalData {
         markers_node: xep0490_displayed::NODE,
         is_setting_for: xep0492_notification_settings::is_setting_for,
-    }));
+    });
     MANIFESTS.iter().filter(|it| !first.contains(&it.0)).for_each(|(_, manifest)| (manifest.declare)(declarations));
 }
 

@@ -89,24 +89,12 @@ impl Server for ModulePort {
         self.caller.token.as_ref().map(|token| (token.hash.as_str(), Timestamp(token.expires_at)))
     }
 
-    async fn check_may_manage(&self, account: &BareJid) -> Result<()> {
-        Ok(self.require_may_manage(account).await?)
-    }
-
     async fn require_may_manage(&self, account: &BareJid) -> coded::Result<()> {
         self.admin.check_may_manage(&self.caller, account).await
     }
 
-    async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
-        Ok(self.exchange(to, is_set, payload).await?)
-    }
-
     async fn exchange(&self, to: &BareJid, is_set: bool, payload: Element) -> coded::Result<Element> {
         self.admin.exchange(to, is_set, payload).await
-    }
-
-    async fn check_not_synchronized(&self, host: &str, group: &str, room: Option<&BareJid>) -> Result<()> {
-        Ok(self.require_unsynchronized(host, group, room).await?)
     }
 
     async fn require_unsynchronized(&self, host: &str, group: &str, room: Option<&BareJid>) -> coded::Result<()> {
@@ -181,5 +169,19 @@ impl Server for ModulePort {
             tracing::warn!(%error, "cannot delete an erased account's files; the next sweep retries");
         }
         deleted
+    }
+
+    // The released names, for extensions.
+
+    async fn check_may_manage(&self, account: &BareJid) -> Result<()> {
+        Ok(self.require_may_manage(account).await?)
+    }
+
+    async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+        Ok(self.exchange(to, is_set, payload).await?)
+    }
+
+    async fn check_not_synchronized(&self, host: &str, group: &str, room: Option<&BareJid>) -> Result<()> {
+        Ok(self.require_unsynchronized(host, group, room).await?)
     }
 }

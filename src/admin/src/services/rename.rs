@@ -77,7 +77,7 @@ async fn run_remaining_steps(admin: &Arc<Admin>, rename: &Rename) -> Result<()> 
     }
     admin.store.forget_invalidations_of(&rename.old).await?;
     call.reload_after_rename(&rename.new, rename).await?;
-    for module in &CommandSet::get().modules.personal_data {
+    for module in CommandSet::get().modules.account_data() {
         module.rename(&call, rename).await?;
     }
     update_relayed_messages(admin, &call, rename).await?;
@@ -90,7 +90,7 @@ async fn update_relayed_messages(admin: &Admin, call: &CommandContext, rename: &
     let mut mentions = Mentions::new(&admin.store, &hosts, &rename.old, Some(&[])).await?;
     while let Some(messages) = mentions.next_batch().await? {
         for message in messages {
-            for module in &CommandSet::get().modules.personal_data {
+            for module in CommandSet::get().modules.account_data() {
                 if let Some(new) = module.rename_in_relayed_message(call, &message.stanza, rename).await?
                     && let Ok(owner) = BareJid::from_prepared(&message.owner)
                 {

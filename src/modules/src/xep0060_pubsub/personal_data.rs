@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 use async_trait::async_trait;
 use vesta_engine::rename::Rename;
 use vesta_engine::{DomainKind, Timestamp};
-use vesta_management::personal_data::{Erasure, Export, PersonalData};
-use vesta_management::{CommandContext, Database, Result, database};
+use vesta_management::coded::Result;
+use vesta_management::personal_data::{AccountData, Erasure, Export};
+use vesta_management::{CommandContext, Database, database};
 use vesta_xmpp::{BareJid, Element};
 
 use super::Item;
@@ -25,10 +26,10 @@ pub(crate) struct PubsubPersonalData {
 }
 
 #[async_trait]
-impl PersonalData for PubsubPersonalData {
+impl AccountData for PubsubPersonalData {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         let key = member_key(account);
-        export.add_memberships(database, "pubsub", &key, &key).await
+        Ok(export.add_memberships(database, "pubsub", &key, &key).await?)
     }
 
     /// Makes the new address the publisher of the account's items, and updates the accounts that have muted it.
@@ -86,7 +87,7 @@ async fn retract_items(data: &PubsubPersonalData, call: &CommandContext, erasure
                 Ok(()) => call.request(&owner, AsOwner(request)).await,
                 Err(_) => call.request(&owner, request).await,
             };
-            erasure.record_outcome(&owner, outcome.map_err(Into::into))?;
+            erasure.record(&owner, outcome)?;
         }
         let Some(last) = items.pop() else { return Ok(()) };
         after = last;

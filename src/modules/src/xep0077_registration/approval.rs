@@ -15,7 +15,7 @@ use vesta_engine::{Store, StoreError};
 use vesta_management::Role::{UserManager, Viewer};
 use vesta_management::coded::{self, Error, ErrorKind};
 use vesta_management::list::{Listing, Page};
-use vesta_management::personal_data::{Erasure, PersonalData};
+use vesta_management::personal_data::{AccountData, Erasure};
 use vesta_management::request::{Request, Respond, register_json};
 use vesta_management::types::{Account, Domain, Done, OneAccount, Time};
 use vesta_management::{CommandContext, Declarations};
@@ -47,7 +47,7 @@ pub(super) fn declare(it: &mut Declarations) {
         "Reject. The name becomes free again.",
         reject,
     );
-    it.personal_data.push(Box::new(Approvals));
+    it.define_account_data(Approvals);
     it.define_job("registration", Duration::from_secs(3_600), reject_expired);
 }
 
@@ -103,8 +103,8 @@ pub async fn awaits_approval(store: &dyn Store, account: &BareJid) -> Result<boo
 struct Approvals;
 
 #[async_trait]
-impl PersonalData for Approvals {
-    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
+impl AccountData for Approvals {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> coded::Result<()> {
         if awaits_approval(call.database(), &erasure.account).await? {
             call.send_json(&erasure.account, Decide { is_approved: false }).await?;
         }

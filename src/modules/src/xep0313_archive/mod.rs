@@ -252,5 +252,5 @@ impl Hook<InboundMessage> for Archive {
 }
 
 pub(crate) fn declare(declarations: &mut vesta_management::Declarations) {
-    declarations.personal_data.push(Box::new(preferences::PreferencesPersonalData));
+    declarations.define_account_data(preferences::PreferencesPersonalData);
 }

@@ -11,7 +11,8 @@ use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope}
 use vesta_engine::store::Change;
 use vesta_engine::{DomainKind, StoreError};
 use vesta_management::CommandContext;
-use vesta_management::personal_data::{Erasure, PersonalData};
+use vesta_management::coded;
+use vesta_management::personal_data::{AccountData, Erasure};
 use vesta_xmpp::payload::archive::{Policy, Preferences};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Jid, StanzaError, ns};
@@ -73,8 +74,8 @@ pub(super) async fn is_archiving_allowed(
 pub(crate) struct PreferencesPersonalData;
 
 #[async_trait::async_trait]
-impl PersonalData for PreferencesPersonalData {
-    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
+impl AccountData for PreferencesPersonalData {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> coded::Result<()> {
         crate::erasure::erase_from_values(call, erasure, DomainKind::Host, STORAGE_KEY, erase_request).await
     }
 }

@@ -9,9 +9,9 @@ use vesta_management::coded::{Result, no_account};
 use vesta_management::command::BackEndScope;
 use vesta_management::command::Effect;
 use vesta_management::list::{Listing, Page};
-use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData};
+use vesta_management::personal_data::{AccountData, Erasure, Export, ExportPart};
 use vesta_management::types::{Account, Done, Time};
-use vesta_management::{CommandContext, Database, Declarations, Result as PlainResult, Role};
+use vesta_management::{CommandContext, Database, Declarations, Role};
 use vesta_xmpp::BareJid;
 
 use super::owners::{former_entities, home_entity, records_by_owner};
@@ -28,7 +28,7 @@ pub(crate) fn declare_commands(it: &mut Declarations) {
     let text = "Delete file. Its link stops working at once.";
     it.define("user.delete-file", "DELETE /users/{account}/files/{id}", Role::Administrator, text, delete)
         .allow_scope(BackEndScope::Delete);
-    it.personal_data.push(Box::new(UploadedFiles));
+    it.define_account_data(UploadedFiles);
 }
 
 /// The account's files, each with the entity that has its record.
@@ -135,8 +135,8 @@ async fn delete(call: CommandContext, OneFile { account, id }: OneFile) -> Resul
 struct UploadedFiles;
 
 #[async_trait]
-impl PersonalData for UploadedFiles {
-    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> PlainResult<()> {
+impl AccountData for UploadedFiles {
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         for (entity, FileRecord { id, name, .. }) in stored_files(database, account).await? {
             export
                 .add(ExportPart::File { object_path: [folder(account.domain(), &entity), vec![id]].concat(), name })
@@ -145,18 +145,18 @@ impl PersonalData for UploadedFiles {
         Ok(())
     }
 
-    async fn rename(&self, call: &CommandContext, rename: &Rename) -> PlainResult<()> {
+    async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
         let Some(entity) = home_entity(&rename.old) else { return Ok(()) };
-        call.update_renamed_address(&entity, rename).await
+        Ok(call.update_renamed_address(&entity, rename).await?)
     }
 
     /// Counts the files now, because their stored metadata is deleted with the account.
-    async fn prepare_erasure(&self, call: &CommandContext, erasure: &mut Erasure) -> PlainResult<()> {
+    async fn prepare_erasure(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         erasure.remaining_file_count += stored_files(call.database(), &erasure.account).await?.len();
         Ok(())
     }
 
-    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> PlainResult<()> {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         let Some(home) = home_entity(&erasure.account) else { return Ok(()) };
         // The periodic cleanup deletes the files under former names, and those that share a folder with a renamed
         // account's.
@@ -169,7 +169,7 @@ impl PersonalData for UploadedFiles {
         erasure.remaining_file_count = erasure.remaining_file_count.saturating_sub(deleted);
         // The entity waits for the sweep, and its name is a hash of the account's.
         if deleted > 0 && erasure.remaining_file_count == 0 && call.database().account_exists(&home).await? {
-            erasure.record_outcome(&home, call.request(&home, Swept { kept: 0 }).await.map_err(Into::into))?;
+            erasure.record(&home, call.request(&home, Swept { kept: 0 }).await)?;
         }
         Ok(())
     }

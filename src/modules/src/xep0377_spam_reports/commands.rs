@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::DomainKind;
 use vesta_management::coded::Result;
 use vesta_management::list::{Page, Paging};
-use vesta_management::personal_data::{Erasure, PersonalData};
+use vesta_management::personal_data::{AccountData, Erasure};
 use vesta_management::types::Domain;
 use vesta_management::{CommandContext, Declarations, Role};
 use vesta_xmpp::{BareJid, Element};
@@ -19,7 +19,7 @@ use crate::erasure::{erase_from_values, refers_to};
 
 pub(crate) fn declare_commands(it: &mut Declarations) {
     it.define("report.list", "GET /domains/{domain}/reports", Role::UserManager, "Reports of abuse", list_reports);
-    it.personal_data.push(Box::new(ReportsAboutAccount));
+    it.define_account_data(ReportsAboutAccount);
     it.define_job("spam_reports", UPDATE_INTERVAL, update_catalog);
 }
 
@@ -30,8 +30,8 @@ async fn update_catalog(call: CommandContext, host: BareJid) -> Result<()> {
 struct ReportsAboutAccount;
 
 #[async_trait]
-impl PersonalData for ReportsAboutAccount {
-    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
+impl AccountData for ReportsAboutAccount {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         erase_from_values(call, erasure, DomainKind::Host, REPORTS_KEY, erase_request).await?;
         // A stale entry still has the erased reports' text.
         let engine = call.engine();

@@ -9,7 +9,7 @@ use vesta_engine::catalog::CatalogQuery;
 use vesta_management::Role::UserManager;
 use vesta_management::coded::{ErrorKind, Result, none_if_not_found};
 use vesta_management::list::{Listing, Page};
-use vesta_management::personal_data::{Erasure, PersonalData};
+use vesta_management::personal_data::{AccountData, Erasure};
 use vesta_management::types::{Address, Domain, Done};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::payload::date_time::DateTime;
@@ -28,7 +28,7 @@ pub(crate) fn declare_commands(it: &mut Declarations) {
     it.define("invite.create", "POST /invitations", UserManager, text, invite);
     it.define("invite.revoke", "DELETE /domains/{domain}/invitations/{id}", UserManager, "Revoke", revoke);
     it.define_job("invitations", Duration::from_secs(6 * 3600), delete_expired_invitations);
-    it.personal_data.push(Box::new(AccountInvitations));
+    it.define_account_data(AccountInvitations);
 }
 
 async fn delete_expired_invitations(call: CommandContext, host: BareJid) -> Result<()> {
@@ -50,10 +50,10 @@ async fn delete_expired_invitations(call: CommandContext, host: BareJid) -> Resu
 struct AccountInvitations;
 
 #[async_trait]
-impl PersonalData for AccountInvitations {
+impl AccountData for AccountInvitations {
     /// Deletes the invitations that the account has created, and those issued or claimed for its user name. They can be
     /// deleted directly from the database, because the service does not cache them.
-    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         let account = &erasure.account;
         let Some(service) = token_store_address(account.domain()) else { return Ok(()) };
         for (key, value) in call.database().data_mentioning(&service, KEY_PREFIX, account).await? {

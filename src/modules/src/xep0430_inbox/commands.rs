@@ -13,7 +13,7 @@ use vesta_management::Role::Administrator;
 use vesta_management::coded::{Error, ErrorKind, Result};
 use vesta_management::command::Effect;
 use vesta_management::list::Paging;
-use vesta_management::personal_data::{Export, PersonalData};
+use vesta_management::personal_data::{AccountData, Export};
 use vesta_management::request::{self, Request, Respond};
 use vesta_management::types::{Account, Address, Saved, Time};
 use vesta_management::{CommandContext, Database, Declarations};
@@ -37,7 +37,7 @@ pub(crate) fn declare(it: &mut Declarations) {
     let text = "Mark as read. Clears the unread count of a user's conversation or group on all devices.";
     it.define("inbox.mark-read", "POST /users/{account}/inbox/read", Administrator, text, mark_read)
         .allow_back_end_chat();
-    it.personal_data.push(Box::new(RoomPositions));
+    it.define_account_data(RoomPositions);
 }
 
 pub(super) fn register(hooks: &mut Hooks, markers: Arc<Markers>) {
@@ -232,15 +232,10 @@ impl Respond<MarkRead, Error> for Markers {
 struct RoomPositions;
 
 #[async_trait]
-impl PersonalData for RoomPositions {
-    async fn export(
-        &self,
-        database: &dyn Database,
-        account: &BareJid,
-        export: &mut Export,
-    ) -> vesta_management::Result<()> {
+impl AccountData for RoomPositions {
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         let key = reader_key(account.as_str());
-        export.add_memberships(database, "inbox", &key, &key).await
+        Ok(export.add_memberships(database, "inbox", &key, &key).await?)
     }
 }
 

@@ -4,7 +4,7 @@
 //! A pseudonym is random. If it were derived from the account's name, even with a secret key, someone could find the
 //! name by erasing guessed names and comparing their pseudonyms.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use vesta_storage::audit::Entry;
 use vesta_xmpp::BareJid;
 

@@ -48,8 +48,7 @@ pub(super) async fn erase(
             let Some(from) = stanza.attribute("from").and_then(|from| Jid::parse(from).ok()) else { continue };
             if involves_account(admin, call, &stanza, &from, account).await? {
                 if from.is_full() {
-                    erasure
-                        .record_outcome(&owner, forget_conversation(call, &owner, from).await.map_err(Into::into))?;
+                    erasure.record(&owner, forget_conversation(call, &owner, from).await)?;
                 }
                 count += admin.store.delete_messages(&owner, &[message.id]).await?;
                 changed_owners.push(owner);
@@ -85,7 +84,7 @@ async fn involves_account(
     if from.bare_str() == account.as_str() || (is_notice && mentions::contains(&body(), account)) {
         return Ok(true);
     }
-    for module in &CommandSet::get().modules.personal_data {
+    for module in CommandSet::get().modules.account_data() {
         if module.has_relayed_message(call, message, account).await? {
             return Ok(true);
         }

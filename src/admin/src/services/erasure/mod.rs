@@ -53,9 +53,9 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
         }
     }
     let call = admin.to_module_call();
-    let modules = &CommandSet::get().modules.personal_data;
+    let modules = CommandSet::get().modules.account_data();
     let mut erasure = Erasure::new(account.clone(), options.keep_conversations);
-    for module in modules {
+    for module in &modules {
         module.prepare_erasure(&call, &mut erasure).await?;
     }
     admin.store.mark_ids_for_erasure(account).await?;
@@ -71,7 +71,7 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
     while admin.store.log_prune("", StoredId(0), PRUNE_BATCH_SIZE).await? > 0 {}
     let roster_entry_count = rosters::erase(admin, account).await?;
     let marked = if options.keep_conversations { None } else { Some(messages::mark_holders(admin, account).await?) };
-    for module in modules {
+    for module in &modules {
         module.erase(&call, &mut erasure).await?;
     }
     unarchived::erase_queued(admin, account, options.keep_conversations).await?;

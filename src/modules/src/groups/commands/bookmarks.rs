@@ -9,9 +9,9 @@ use vesta_engine::shard_request::ShardRequest;
 use vesta_management::Role::{UserManager, Viewer};
 use vesta_management::coded::{ErrorKind, Result, none_if_not_found};
 use vesta_management::list::{Listing, Page};
-use vesta_management::personal_data::{Export, PersonalData};
+use vesta_management::personal_data::{AccountData, Export};
 use vesta_management::types::{Domain, Done, Saved, mark_fields_unchanged_if_omitted};
-use vesta_management::{CommandContext, Database, Declarations, Result as PlainResult};
+use vesta_management::{CommandContext, Database, Declarations};
 use vesta_xmpp::BareJid;
 
 use super::groups::{Group, parse_account};
@@ -36,16 +36,16 @@ pub(super) fn declare(it: &mut Declarations) {
     it.define("bookmark.delete", "DELETE /domains/{domain}/bookmarks/{name}", UserManager, text, delete);
     let text = "Bookmarks. Lists the shared bookmarks that name the group.";
     it.define("group.bookmarks", "GET /domains/{domain}/groups/{name}/bookmarks", Viewer, text, list_of_group);
-    it.personal_data.push(Box::new(BookmarkPersonalData));
+    it.define_account_data(BookmarkPersonalData);
 }
 
 struct BookmarkPersonalData;
 
 #[async_trait]
-impl PersonalData for BookmarkPersonalData {
-    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> PlainResult<()> {
+impl AccountData for BookmarkPersonalData {
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         let key = account_key(account);
-        export.add_memberships(database, "bookmarks", &key, &key).await
+        Ok(export.add_memberships(database, "bookmarks", &key, &key).await?)
     }
 }
 

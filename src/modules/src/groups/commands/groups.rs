@@ -13,9 +13,9 @@ use vesta_management::Role::{Administrator, UserManager, Viewer};
 use vesta_management::coded::{ErrorKind, Notice, Result, none_if_not_found};
 use vesta_management::command::Effect;
 use vesta_management::list::{Listing, Page};
-use vesta_management::personal_data::{Export, PersonalData};
+use vesta_management::personal_data::{AccountData, Export};
 use vesta_management::types::{Domain, Done, OneAccount, Properties, Saved, mark_fields_unchanged_if_omitted};
-use vesta_management::{CommandContext, Database, Declarations, Result as PlainResult};
+use vesta_management::{CommandContext, Database, Declarations};
 use vesta_xmpp::{BareJid, Jid};
 
 use super::list::{self, GROUPS, GroupRow, GroupSummary};
@@ -74,7 +74,7 @@ pub(crate) fn declare(it: &mut Declarations) {
         undelegate,
     )
     .effect = Effect::Change;
-    it.personal_data.push(Box::new(GroupPersonalData));
+    it.define_account_data(GroupPersonalData);
     bookmarks::declare(it);
     it.define_job("groups", REPUBLISH_INTERVAL, maintain);
 }
@@ -98,10 +98,10 @@ async fn maintain(call: CommandContext, host: BareJid) -> Result<()> {
 struct GroupPersonalData;
 
 #[async_trait]
-impl PersonalData for GroupPersonalData {
+impl AccountData for GroupPersonalData {
     /// Updates the properties in which the importer and Openfire's REST API keep the administrators of the account's
     /// groups.
-    async fn rename(&self, call: &CommandContext, rename: &Rename) -> PlainResult<()> {
+    async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
         let domain = service_domain(rename.new.domain());
         for (group, _) in stored_values(call.database(), &domain, &member_key(&rename.new)).await? {
             let mut notes = call.properties(&group).await?;
@@ -119,8 +119,8 @@ impl PersonalData for GroupPersonalData {
         Ok(())
     }
 
-    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> PlainResult<()> {
-        export.add_memberships(database, "group", &member_key(account), GROUP_KEY).await
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
+        Ok(export.add_memberships(database, "group", &member_key(account), GROUP_KEY).await?)
     }
 }
 

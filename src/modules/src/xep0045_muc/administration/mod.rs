@@ -68,7 +68,7 @@ pub(crate) fn declare(declarations: &mut Declarations) {
     history::declare(declarations);
     subscriptions::declare(declarations);
     declarations.define_job(MODULE_NAME, crate::catalog::UPDATE_INTERVAL, maintain);
-    declarations.personal_data.push(Box::new(personal_data::RoomPersonalData));
+    declarations.define_account_data(personal_data::RoomPersonalData);
 }
 
 async fn maintain(call: CommandContext, host: BareJid) -> Result<()> {

@@ -6,7 +6,7 @@ use vesta_engine::message_store::StoredMessage;
 use vesta_engine::rename::Rename;
 use vesta_engine::{DomainKind, Timestamp, audit};
 use vesta_management::coded::Result;
-use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData};
+use vesta_management::personal_data::{AccountData, Erasure, Export, ExportPart};
 use vesta_management::{CommandContext, Database};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
@@ -23,13 +23,8 @@ use crate::xep0045_muc::subscription::subscription_key;
 pub(super) struct RoomPersonalData;
 
 #[async_trait]
-impl PersonalData for RoomPersonalData {
-    async fn export(
-        &self,
-        database: &dyn Database,
-        account: &BareJid,
-        export: &mut Export,
-    ) -> vesta_management::Result<()> {
+impl AccountData for RoomPersonalData {
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         let key = affiliation_key(account);
         export.add_memberships(database, "room", &key, &key).await?;
         let key = subscription_key(account);
@@ -46,7 +41,7 @@ impl PersonalData for RoomPersonalData {
         Ok(())
     }
 
-    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         if erasure.keep_conversations {
             return Ok(());
         }
@@ -57,7 +52,7 @@ impl PersonalData for RoomPersonalData {
     }
 
     /// Updates the real JID that the account's messages have in non-anonymous rooms.
-    async fn rename(&self, call: &CommandContext, rename: &Rename) -> vesta_management::Result<()> {
+    async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
         let Some(owner) = call.database().name_owner(&rename.new).await? else { return Ok(()) };
         let mut messages = RoomMessages::find(call.database(), &rename.old, owner.id).await?;
         while let Some((room, page)) = messages.next().await? {
@@ -73,12 +68,7 @@ impl PersonalData for RoomPersonalData {
 
     /// Whether a room relayed the message for `account`: an invitation, a decline (XEP-0045 §7.8.2) or a private
     /// message.
-    async fn has_relayed_message(
-        &self,
-        call: &CommandContext,
-        message: &Element,
-        account: &BareJid,
-    ) -> vesta_management::Result<bool> {
+    async fn has_relayed_message(&self, call: &CommandContext, message: &Element, account: &BareJid) -> Result<bool> {
         let mut mediated = message.child(ns::MUC_USER, "x").into_iter().flat_map(Element::children);
         if mediated.any(|it| refers_to(it, "from", account)) {
             return Ok(true);
@@ -96,7 +86,7 @@ impl PersonalData for RoomPersonalData {
         _: &CommandContext,
         stanza: &[u8],
         rename: &Rename,
-    ) -> vesta_management::Result<Option<Vec<u8>>> {
+    ) -> Result<Option<Vec<u8>>> {
         Ok(["invite", "decline"].into_iter().find_map(|child| with_new_real_jid(stanza, child, "from", rename)))
     }
 }

@@ -29,7 +29,7 @@ pub use self::policy::{LoginPolicy, TlsProperties};
 use super::header::{Header, random_token, version_is_supported};
 use crate::jid::{prepare_domain, prepare_resource};
 use crate::payload::bind;
-use crate::sasl::login::{Attempt, Credential, Verdict};
+use crate::sasl::login::{Attempt, Verdict};
 use crate::sasl::server::account_jid;
 use crate::sasl::{ChannelBindings, CredentialAnswer, CredentialQuery, gssapi};
 use crate::scan::{Item, StreamHeader};

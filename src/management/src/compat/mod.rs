@@ -1,5 +1,9 @@
 //! The functions of earlier releases, whose errors have no code.
 
+#![allow(deprecated)]
+
+mod personal_data;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +15,7 @@ use vesta_engine::hooks::{Context, Hooks, IqAnswer};
 use vesta_engine::shard_request::Encoded;
 use vesta_xmpp::{BareJid, Element};
 
+pub use self::personal_data::PersonalData;
 use crate::coded::Notice;
 use crate::command::DeclaredCommand;
 use crate::list::{Listing, Page, Paging};
@@ -23,6 +28,7 @@ use crate::{CommandContext, Declarations, Result, Role};
 macro_rules! without_code {
     ($($old:ident $([$($generics:tt)*])? ($($name:ident: $type:ty),*) -> $output:ty = $new:ident;)*) => {$(
         #[doc = concat!("[`Self::", stringify!($new), "`] with a plain error.")]
+        #[deprecated(note = "use the method that its documentation names")]
         pub fn $old $(<$($generics)*>)? (&self, $($name: $type),*) -> Result<$output> {
             Ok(self.$new($($name),*)?)
         }
@@ -48,6 +54,7 @@ impl Listing {
     }
 
     /// [`Self::sorted_field`] with a plain error.
+    #[deprecated(note = "use `sorted_field`")]
     pub fn sort_field<T: JsonSchema>(&self) -> Result<Option<&str>> {
         Ok(self.sorted_field::<T>()?)
     }
@@ -61,16 +68,19 @@ impl CommandContext {
     }
 
     /// [`Self::require_account`] with a plain error.
+    #[deprecated(note = "use `require_account`")]
     pub async fn check_account_exists(&self, account: &BareJid) -> Result<()> {
         Ok(self.require_account(account).await?)
     }
 
     /// [`Self::save_properties`] with a plain error.
+    #[deprecated(note = "use `save_properties`")]
     pub async fn set_properties(&self, owner: &BareJid, properties: &Properties) -> Result<()> {
         Ok(self.save_properties(owner, properties).await?)
     }
 
     /// [`Self::send_json`] with a plain error.
+    #[deprecated(note = "use `send_json`")]
     pub async fn send<R: Request>(&self, to: &BareJid, request: R) -> Result<R::Response> {
         Ok(self.send_json(to, request).await?)
     }
@@ -83,6 +93,7 @@ impl CommandContext {
 
 impl<C: Send + 'static> DeclaredCommand<C> {
     /// [`Self::define`] for a handler with a plain error.
+    #[deprecated(note = "use `define`")]
     pub fn new<I, O, F>(
         name: &'static str,
         route: &'static str,
@@ -101,6 +112,7 @@ impl<C: Send + 'static> DeclaredCommand<C> {
 
 impl Declarations {
     /// [`Self::define`] for a handler with a plain error.
+    #[deprecated(note = "use `define`")]
     pub fn add_command<I, O, F>(
         &mut self,
         name: &'static str,
@@ -118,6 +130,7 @@ impl Declarations {
     }
 
     /// [`Self::define_job`] for a job with a plain error.
+    #[deprecated(note = "use `define_job`")]
     pub fn add_job<F>(&mut self, module: &'static str, interval: Duration, run: fn(CommandContext, BareJid) -> F)
     where
         F: Future<Output = Result<()>> + Send + 'static,
@@ -127,31 +140,37 @@ impl Declarations {
 }
 
 /// [`register_json`] for a responder with a plain error.
+#[deprecated(note = "use `register_json`")]
 pub fn register<R: Request>(hooks: &mut Hooks, responder: Arc<dyn Respond<R>>) {
     register_json(hooks, responder);
 }
 
 /// [`answer_json`] for a responder with a plain error.
+#[deprecated(note = "use `answer_json`")]
 pub async fn answer<R: Request>(responder: &dyn Respond<R>, context: &mut Context<'_>, payload: &Element) -> IqAnswer {
     answer_json(responder, context, payload).await
 }
 
 /// [`page_with_names`] with a plain error.
+#[deprecated(note = "use `page_with_names`")]
 pub async fn page_of_people<T: Person>(call: &CommandContext, list: &Listing, rows: Vec<T>) -> Result<Page<Named<T>>> {
     Ok(page_with_names(call, list, rows).await?)
 }
 
 /// [`parse_xml`] with a plain error.
+#[deprecated(note = "use `parse_xml`")]
 pub fn parse_document(text: &str) -> Result<Element> {
     Ok(parse_xml(text)?)
 }
 
 /// Returns a successful result with a message that has no code.
+#[deprecated(note = "use `done!`")]
 pub fn done_response(message: impl Into<String>) -> Result<Done> {
     Ok(Notice::from(message.into()).into())
 }
 
 /// Returns a successful result with a message that has no code, and the created or updated object.
+#[deprecated(note = "use `Saved::new`")]
 pub fn saved_response<T>(message: impl Into<String>, object: T) -> Result<Saved<T>> {
     Ok(Saved::new(message.into().into(), object))
 }
