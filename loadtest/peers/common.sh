@@ -117,7 +117,7 @@ answers() {
 
 # clients.pem and clients.key: self-signed, for localhost, on the curve that the servers are compared with.
 make_certificate() {
-    has openssl || "$root/tests/install" openssl
+    has openssl || "$root/tests/support/install" openssl
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30 -subj /CN=localhost \
         -addext subjectAltName=DNS:localhost -keyout "$directory/clients.key" -out "$directory/clients.pem" 2>/dev/null
 }
@@ -125,8 +125,8 @@ make_certificate() {
 # A PostgreSQL server for this directory alone, as durable as in production, the same for every server that has one; sets `postgres` to
 # its URL, and `database` to what it says of itself.
 start_postgres() {
-    has psql && compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || "$root/tests/install" postgresql postgresql-client
-    postgres=$(VESTA_POSTGRES_DIR=$directory/postgres VESTA_POSTGRES_FSYNC=on "$root/tests/postgres" start)
+    has psql && compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || "$root/tests/support/install" postgresql postgresql-client
+    postgres=$(VESTA_POSTGRES_DIR=$directory/postgres VESTA_POSTGRES_FSYNC=on "$root/tests/support/services/postgres" start)
     database=$(psql --no-psqlrc --quiet --tuples-only --no-align -d "$postgres" -c "
         SELECT 'PostgreSQL ' || split_part(current_setting('server_version'), ' ', 1) || ' with '
             || string_agg(name || ' ' || setting, ', ' ORDER BY name)
@@ -180,7 +180,7 @@ stop() {
     [[ -f $directory/processes ]] || return 0
     end_processes
     if [[ -d $directory/postgres ]]; then
-        VESTA_POSTGRES_DIR=$directory/postgres "$root/tests/postgres" stop
+        VESTA_POSTGRES_DIR=$directory/postgres "$root/tests/support/services/postgres" stop
     fi
     rm -f "$directory"/{processes,commands,checks,facts}
 }

@@ -52,8 +52,8 @@ def postgres(settings: str, fsync: str = "on") -> Iterator[str]:
             "VESTA_POSTGRES_SETTINGS": f"shared_preload_libraries = pg_stat_statements\n{settings}",
         }
         try:
-            url = run(ROOT / "tests/postgres", "start", **variables)
+            url = run(ROOT / "tests/support/services/postgres", "start", **variables)
             sql(url, "CREATE EXTENSION pg_stat_statements")
             yield url
         finally:
-            run(ROOT / "tests/postgres", "stop", **variables)
+            run(ROOT / "tests/support/services/postgres", "stop", **variables)

@@ -1,4 +1,4 @@
-"""A throwaway Debian machine with systemd, through tests/debian/container."""
+"""A throwaway Debian machine with systemd, through tests/support/services/debian/container."""
 
 import os
 import subprocess
@@ -9,7 +9,7 @@ from pathlib import Path
 from code_blocks import ROOT
 from terminal import Terminal
 
-CONTAINER = str(ROOT / "tests/debian/container")
+CONTAINER = str(ROOT / "tests/support/services/debian/container")
 
 
 class Machine:

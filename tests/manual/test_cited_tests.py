@@ -41,7 +41,7 @@ def ledger_faults():
 
 def exists(name):
     if name.endswith(".xmpp"):
-        return f"tests/transcripts/{name}" in tracked_paths()
+        return f"tests/data/transcripts/{name}" in tracked_paths()
     if "/" in name:
         return name in tracked_paths()
     if name[0].isupper():

@@ -16,7 +16,7 @@ FIRST_RUN = "docs/start/first-run.md"
 CLIENTS = "docs/start/clients.md"
 CONFIGURATION = "docs/operators/install/configuration.md"
 LAST_LINE_OF_START = r" chat-page install\s"
-# Stands in for the compilation, which tests/packages runs.
+# Stands in for the compilation, which tests/suites/packages runs.
 CARGO = """#!/bin/sh
 case "$*" in
 "run -- "*) shift 2 && CARGO_PKG_NAME=vesta-server exec "$BINARY" "$@" ;;

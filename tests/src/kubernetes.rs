@@ -1,5 +1,5 @@
-//! A release of the Helm chart on the cluster of `tests/kubernetes/lab`. The test itself runs in that cluster's
-//! network.
+//! A release of the Helm chart on the cluster of `tests/support/services/kubernetes/lab`. The test itself runs in that
+//! cluster's network.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -38,7 +38,7 @@ async fn run_shell(line: &str) -> Result<String, String> {
 /// # Panics
 /// PostgreSQL does not start.
 pub async fn start_postgres() -> String {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/postgres");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/support/services/postgres");
     let start = format!(
         "export VESTA_POSTGRES_DIR=$VESTA_LAB/postgres VESTA_POSTGRES_ADDRESS=10.252.0.1; url=$({script} start)
          echo 'host all all 10.251.0.0/16 trust' >>$VESTA_POSTGRES_DIR/data/pg_hba.conf

@@ -29,16 +29,16 @@ async fn create_database_on(server: &str, name: &str) -> String {
     format!("{base}/{name}")
 }
 
-/// Calls the script `tests/postgres`.
+/// Calls the script `tests/support/services/postgres`.
 async fn run_script(arguments: &[&str], server: &Server) -> String {
     let mut command = script_command(server);
-    let output = command.args(arguments).output().await.expect("tests/postgres runs");
+    let output = command.args(arguments).output().await.expect("tests/support/services/postgres runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
 fn script_command(server: &Server) -> Command {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/postgres");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/support/services/postgres");
     let mut command = match &server.host {
         Some(host) => {
             let mut command = Command::from(host.command(script));

@@ -157,7 +157,7 @@ fn metrics_reference_is_current() {
 #[test]
 fn released_metrics_keep_their_names() {
     for release in ["00025e8", "9ea2409", "0e77ce3", "70077d00"] {
-        let file = format!("{}/../../tests/released/{release}/metrics.txt", env!("CARGO_MANIFEST_DIR"));
+        let file = format!("{}/../../tests/data/released/{release}/metrics.txt", env!("CARGO_MANIFEST_DIR"));
         let released = std::fs::read_to_string(file).expect("the list of released metrics");
         let page = metrics_page();
         let missing: Vec<_> = released.lines().filter(|name| !page.contains(&format!("| `{name}` |"))).collect();

@@ -3,7 +3,8 @@
 //!
 //! ```text
 //! cargo bench -p vesta-storage --bench message_store -- append sqlite 200000 512 1000
-//! cargo bench -p vesta-storage --bench message_store -- append $(tests/postgres start) 200000 512 1000
+//! url=$(tests/support/services/postgres start)
+//! cargo bench -p vesta-storage --bench message_store -- append $url 200000 512 1000
 //! cargo bench -p vesta-storage --bench message_store -- pages sqlite 1000000
 //! ```
 //!

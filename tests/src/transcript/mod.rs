@@ -1,5 +1,5 @@
-//! Transcript tests, which script the XML that each client sends and receives. The files in `tests/transcripts` run
-//! against every kind of deployment.
+//! Transcript tests, which script the XML that each client sends and receives. The files in `tests/data/transcripts`
+//! run against every kind of deployment.
 //!
 //! ```text
 //! # RFC 6121 §8.5.3.1: a message to a full JID goes to that resource alone
@@ -61,7 +61,7 @@ pub use runner::{run_transcript, run_with_bindings};
 /// # Panics
 /// A transcript cannot be parsed. The message gives the location and the reason.
 pub fn load_all() -> Vec<Transcript> {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("transcripts");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("data/transcripts");
     let entries = std::fs::read_dir(&directory).expect("the directory of transcripts");
     let mut paths: Vec<_> = entries.map(|entry| entry.expect("an entry").path()).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "xmpp"));

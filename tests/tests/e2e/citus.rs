@@ -32,8 +32,8 @@ enum Change {
 }
 
 async fn create_database() -> String {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/citus");
-    let output = Command::new(script).arg("create").output().await.expect("tests/citus runs");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/support/services/citus");
+    let output = Command::new(script).arg("create").output().await.expect("tests/support/services/citus runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }

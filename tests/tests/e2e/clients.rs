@@ -15,7 +15,7 @@ const SASLPREP_SENSITIVE_PASSWORD: &str = "5\u{b5}m-\u{fb01}ve \u{bd}";
 async fn run_to_success(command: &mut Command) {
     let output = with_timeout("the program to end", command.kill_on_drop(true).output())
         .await
-        .expect("tests/install has installed it");
+        .expect("tests/support/install has installed it");
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
@@ -62,7 +62,10 @@ async fn libstrophe_logs_in_and_sends() {
     let single = SingleServer::start().await;
     let program = single.directory().join("send");
     let mut compiler = Command::new("cc");
-    compiler.args(["-Wall", "-Wextra", "-Werror"]).arg(test_source_path("libstrophe/send.c")).args(["-lstrophe", "-o"]);
+    compiler
+        .args(["-Wall", "-Wextra", "-Werror"])
+        .arg(test_source_path("support/clients/libstrophe/send.c"))
+        .args(["-lstrophe", "-o"]);
     run_to_success(compiler.arg(&program)).await;
     let client = |is_direct: bool, port: u16, sender: &str, password: &str, body: &str| {
         let mut command = Command::new(&program);
@@ -94,7 +97,7 @@ async fn slixmpp_logs_in_with_every_password_that_is_accepted() {
         single.endpoints.run_ctl_with_retry(&["user", "add", &account], &format!("{password}\n")).await;
         let mut command = Command::new(&python);
         command
-            .arg(test_source_path("slixmpp/login.py"))
+            .arg(test_source_path("support/clients/slixmpp/login.py"))
             .arg(single.endpoints.starttls_addresses[0].port().to_string());
         run_to_success(command.arg(&single.endpoints.certificate.certificate_path).args([&account, password])).await;
     }

@@ -42,7 +42,7 @@ impl FsyncFaultInjector {
         let syncs = Self(tempfile::Builder::new().prefix("vesta-disk").tempdir().expect("a directory"));
         // PostgreSQL may run as another user.
         fs::set_permissions(syncs.0.path(), Permissions::from_mode(0o777)).expect("the directory is ours");
-        let source = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/failing_disk.c"));
+        let source = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/support/preload/failing_disk.c"));
         run_shell("cc -shared -fPIC -o \"$1\" \"$2\"", &[&syncs.file_path("disk.so"), source]).await;
         syncs
     }

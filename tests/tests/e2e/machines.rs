@@ -47,7 +47,8 @@ async fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
     let (database, url) = postgres::Server::start().await;
     let mut cluster = Cluster::start_on_database(&Options::default(), &url).await;
     let library = cluster.directory().join("clock.so");
-    run_shell("cc -shared -fPIC -o \"$1\" \"$2\"", &[&library, &test_source_path("wrong_clock.c")]).await;
+    run_shell("cc -shared -fPIC -o \"$1\" \"$2\"", &[&library, &test_source_path("support/preload/wrong_clock.c")])
+        .await;
     let mut clocks = Vec::new();
     for node in cluster.routers.iter_mut().chain(&mut cluster.managers) {
         clocks.push(restart_with_fake_clock(node, &library).await);

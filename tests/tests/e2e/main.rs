@@ -1,5 +1,5 @@
 //! The end-to-end tests, in one binary. Plain `cargo test` runs those of a single process. The others are marked with
-//! what they need and the command that runs them, as `tests/tiers.sh` describes.
+//! what they need and the command that runs them, as `tests/support/tiers.sh` describes.
 
 mod administration;
 mod apps;

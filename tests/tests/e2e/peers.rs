@@ -1,7 +1,7 @@
 //! Tests the client library against an independent server, because Vesta's server and client could share the same
 //! mistake.
 //!
-//! The server is Prosody, which `tests/install` installs and `loadtest/peers` runs on loopback.
+//! The server is Prosody, which `tests/support/install` installs and `loadtest/peers` runs on loopback.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

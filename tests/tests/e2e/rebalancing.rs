@@ -136,7 +136,7 @@ async fn moves_wait_for_a_missing_router_and_stop_when_clients_do_not_resume() {
 #[tokio::test]
 #[ignore = "needs PostgreSQL, Java: tests/run --full smack"]
 async fn smack_resumes_after_a_move_and_reconnects_after_a_drain() {
-    let classpath = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/interop/classpath"), &[]).await;
+    let classpath = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/suites/interop/classpath"), &[]).await;
     let mut scenario = Scenario::start().await;
     let port = scenario.balancer.address.port().to_string();
     let log = scenario.cluster.directory().join("smack.log");

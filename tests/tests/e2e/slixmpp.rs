@@ -10,9 +10,9 @@ use vesta_tests::with_timeout;
 
 use crate::fixtures::{add_users, assert_stops_cleanly};
 
-/// The Python interpreter that has slixmpp. `tests/slixmpp/install` installs it if necessary.
+/// The Python interpreter that has slixmpp. `tests/support/clients/slixmpp/install` installs it if necessary.
 pub async fn python_path() -> PathBuf {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("slixmpp");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("support/clients/slixmpp");
     let output = Command::new(directory.join("install")).output().await.expect("the script runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).trim().into()
@@ -21,7 +21,7 @@ pub async fn python_path() -> PathBuf {
 /// Runs a slixmpp script. Calls `drop_connection` when the script asks for Juliet's connection to be dropped.
 async fn run_script(script: &str, access: &Endpoints, mut drop_connection: impl AsyncFnMut()) {
     add_users(access, &["romeo", "juliet"]).await;
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("slixmpp").join(script);
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("support/clients/slixmpp").join(script);
     let first = access.starttls_addresses[0];
     let last = access.starttls_addresses[access.starttls_addresses.len() - 1];
     let mut child = Command::new(python_path().await)

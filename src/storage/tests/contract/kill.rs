@@ -11,7 +11,7 @@ use vesta_storage::{PostgresOptions, SqlStore};
 
 use crate::support::{LEADER_FENCE, create_account};
 
-/// A PostgreSQL server for this test alone, run by the script `tests/postgres`.
+/// A PostgreSQL server for this test alone, run by the script `tests/support/services/postgres`.
 struct PostgresServer {
     directory: PathBuf,
 }
@@ -31,9 +31,9 @@ impl PostgresServer {
     }
 
     fn run_script(&self, action: &str) -> String {
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/postgres");
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/support/services/postgres");
         let output = Command::new(script).arg(action).env("VESTA_POSTGRES_DIR", &self.directory).output();
-        let output = output.expect("tests/postgres runs");
+        let output = output.expect("tests/support/services/postgres runs");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8(output.stdout).expect("text").trim().to_owned()
     }

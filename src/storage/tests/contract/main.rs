@@ -1,7 +1,7 @@
 //! Contract tests for the store. Each test is a function that runs on both SQLite and PostgreSQL.
 //!
-//! `VESTA_TEST_POSTGRES` holds the URL of the PostgreSQL server (`tests/postgres start` starts one), and each test gets
-//! its own schema there.
+//! `VESTA_TEST_POSTGRES` holds the URL of the PostgreSQL server (`tests/support/services/postgres start` starts one),
+//! and each test gets its own schema there.
 
 mod access;
 mod account_lists;

@@ -34,9 +34,9 @@ impl OwnServer {
         server
     }
 
-    /// Runs `tests/postgres`.
+    /// Runs `tests/support/services/postgres`.
     pub fn run_script(&self, arguments: &[&str]) {
-        let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/postgres"));
+        let mut script = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/support/services/postgres"));
         let output =
             script.args(arguments).env("VESTA_POSTGRES_DIR", self.directory()).output().expect("the script runs");
         assert!(output.status.success(), "{output:?}");

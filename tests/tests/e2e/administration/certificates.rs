@@ -1,4 +1,5 @@
-//! Tests uploaded certificates with real TLS handshakes. `tests/browser` tests the file formats that OpenSSL writes.
+//! Tests uploaded certificates with real TLS handshakes. `tests/suites/browser` tests the file formats that OpenSSL
+//! writes.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

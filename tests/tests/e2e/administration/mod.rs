@@ -1,5 +1,5 @@
 //! Tests the administration commands through the REST API, `vesta ctl` and XMPP. The console's pages and Openfire's API
-//! are tested in `tests/browser`.
+//! are tested in `tests/suites/browser`.
 
 mod access;
 mod archive;

@@ -28,7 +28,8 @@ impl Synapse {
     /// Apart from `settings`, only the port differs from the generated configuration, and that Synapse contacts no
     /// other server.
     pub(super) async fn configure(address: SocketAddr, registration: &str, mut settings: Value) -> Self {
-        let python = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/plugins/install"), &["synapse"]).await;
+        let python =
+            run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/support/clients/plugins/install"), &["synapse"]).await;
         let directory = world_writable_directory();
         let python = python.trim();
         let path = directory.path();

@@ -245,7 +245,7 @@ async fn a_slixmpp_component_echoes_and_uses_its_privileges() {
     let listen = free_address(None);
     let single = SingleServer::start_with(&server_options(listen, "privileges.roster = 'both'")).await;
     single.endpoints.add_user(&account_jid("romeo")).await;
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/slixmpp/component.py");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/support/clients/slixmpp/component.py");
     let port = listen.port().to_string();
     let log = single.directory().join("slixmpp.log");
     let _slixmpp = start_program(

@@ -59,7 +59,7 @@ async fn resumed_client_gets_no_status_of_an_erased_account() {
 
 #[tokio::test]
 async fn retracted_message_is_kept_only_for_audits_and_only_where_the_site_keeps_it() {
-    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("released/0e77ce3/sqlite.tar.gz");
+    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("data/released/0e77ce3/sqlite.tar.gz");
     for (policy, is_upgraded, kept) in
         [("auto", false, [0, 0]), ("keep", false, [2, 1]), ("auto", true, [2, 0]), ("delete", true, [0, 0])]
     {

@@ -46,7 +46,7 @@ async fn check_file_round_trip(program: &Path, arguments: &[&str]) {
 async fn files_are_exchanged_with_slixmpp() {
     check_file_round_trip(
         &crate::slixmpp::python_path().await,
-        &[concat!(env!("CARGO_MANIFEST_DIR"), "/slixmpp/files.py")],
+        &[concat!(env!("CARGO_MANIFEST_DIR"), "/support/clients/slixmpp/files.py")],
     )
     .await
 }
@@ -54,6 +54,6 @@ async fn files_are_exchanged_with_slixmpp() {
 #[tokio::test]
 #[ignore = "needs Java: tests/run --full library"]
 async fn files_are_exchanged_with_smack() {
-    let classpath = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/interop/classpath"), &[]).await;
+    let classpath = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/suites/interop/classpath"), &[]).await;
     check_file_round_trip("java".as_ref(), &["-classpath", classpath.trim(), "interop.FileEcho"]).await;
 }

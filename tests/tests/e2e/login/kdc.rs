@@ -95,12 +95,12 @@ impl Kdc {
         Options::with_overrides(&adapted_code_block(PAGE, "keytab_file", &[("/etc/vesta/vesta.keytab", &keytab)]))
     }
 
-    /// Logs in with `tests/kerberos/login.py`. Returns the account's user name, or the error condition.
+    /// Logs in with `tests/support/clients/kerberos/login.py`. Returns the account's user name, or the error condition.
     pub async fn log_in(&self, access: &Endpoints, user: &str, flags: &str) -> String {
         let address = access.direct_tls_addresses[0];
         let ca = &access.certificate.certificate_path;
-        let command =
-            format!("/usr/bin/python3 '{TESTS_DIRECTORY}/kerberos/login.py' {address} {ca:?} {DOMAIN} {flags}");
+        let script = format!("{TESTS_DIRECTORY}/support/clients/kerberos/login.py");
+        let command = format!("/usr/bin/python3 '{script}' {address} {ca:?} {DOMAIN} {flags}");
         self.run_as(user, &command).await.replace(&format!("@{DOMAIN}"), "")
     }
 }

@@ -221,7 +221,7 @@ async fn directory_decides_who_gets_in_and_no_manager_accepts_a_replay() {
 #[tokio::test]
 #[ignore = "slow; needs Kerberos, Java: tests/run --full directory"]
 async fn smack_logs_in_with_javas_kerberos() {
-    let classpath = run_program(format!("{TESTS_DIRECTORY}/interop/classpath"), &[]).await;
+    let classpath = run_program(format!("{TESTS_DIRECTORY}/suites/interop/classpath"), &[]).await;
     let kdc = Kdc::start_mit(&["ann"]).await;
     let server = SingleServer::start_with(&kdc.options()).await;
     let address = server.endpoints.starttls_addresses[0];
@@ -238,7 +238,8 @@ fn active_directory_user_in_a_thousand_groups_logs_in() {
         let kdc = Kdc::start_samba().await;
         kdc.run(&format!("samba-tool user create Ann {KERBEROS_PASSWORD}")).await;
         let ann = "CN=Ann,CN=Users,DC=example,DC=com";
-        kdc.run(&format!("/usr/bin/python3 '{TESTS_DIRECTORY}/kerberos/add_groups.py' {ann} 1000")).await;
+        kdc.run(&format!("/usr/bin/python3 '{TESTS_DIRECTORY}/support/clients/kerberos/add_groups.py' {ann} 1000"))
+            .await;
         kdc.kinit("Ann").await;
         let server = SingleServer::start_with(&kdc.options()).await;
         assert_eq!(kdc.log_in(&server.endpoints, "Ann", "--ticket-bytes-min 8000").await, "ann");

@@ -1,5 +1,5 @@
 //! Tests OAUTHBEARER logins with the npm package `oidc-provider`. The console's login and other providers are tested in
-//! `tests/browser`.
+//! `tests/suites/browser`.
 
 use std::path::Path;
 

@@ -55,7 +55,8 @@ async fn events_are_queued_until_the_plug_in_connects() {
     let listen = free_address(None).to_string();
     run_ctl(&single.endpoints, &format!("plugin add probe http://{listen} --events login")).await;
     let [mut early] = online_users(&single.endpoints, ["early"]).await;
-    let _probe = start_python("tests/plugins/probe.py", &[&listen], &single.directory().join("probe.log")).await;
+    let _probe =
+        start_python("tests/support/clients/plugins/probe.py", &[&listen], &single.directory().join("probe.log")).await;
     early.expect_stanza(&[">saw login<"]).await;
 }
 
@@ -64,7 +65,8 @@ async fn events_are_queued_until_the_plug_in_connects() {
 async fn plugin_can_filter_stanzas_answer_requests_authenticate_and_send() {
     let directory = tempfile::tempdir().unwrap();
     let listen = free_address(None).to_string();
-    let mut probe = start_python("tests/plugins/probe.py", &[&listen], &directory.path().join("probe.log")).await;
+    let mut probe =
+        start_python("tests/support/clients/plugins/probe.py", &[&listen], &directory.path().join("probe.log")).await;
     let single = start_server("authentication.providers = ['plugin', 'internal']").await;
     let access = &single.endpoints;
     let juliet_address = account_jid("juliet");

@@ -16,7 +16,7 @@ use crate::fixtures::{account_jid, start_program, start_server};
 /// Starts a script with the Python interpreter that has gRPC installed. `script` is relative to the repository.
 async fn start_python(script: &str, arguments: &[&str], log: &Path) -> Process {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let python = run_program(root.join("tests/plugins/install"), &[]).await;
+    let python = run_program(root.join("tests/support/clients/plugins/install"), &[]).await;
     let path = root.join(script).display().to_string();
     std::fs::write(log, "").expect("a writable directory");
     let mut process = start_program(script, Path::new(python.trim()), &[&[path.as_str()], arguments].concat(), log);

@@ -30,9 +30,12 @@ async fn assert_events_survive_a_crash_and_are_signed(storage: &str) {
     .await;
     single.process.kill().await;
 
-    let receiver =
-        start_python("tests/plugins/receiver.py", &[&port, secret.trim()], &single.directory().join("receiver.log"))
-            .await;
+    let receiver = start_python(
+        "tests/support/clients/plugins/receiver.py",
+        &[&port, secret.trim()],
+        &single.directory().join("receiver.log"),
+    )
+    .await;
     single.restart().await;
     run_ctl(&single.endpoints, "webhook retry crm").await;
     wait_for_deliveries(&single, "deliveries", |it| it["status"] == "delivered").await;

@@ -1,8 +1,8 @@
 //! Tests compatibility with past releases: their stored data and their default configurations.
 //!
-//! `tests/released/COMMIT` holds files that a release's binary wrote while it performed the `write*.xmpp` transcripts
-//! there. The tests start the current server on those files and perform the `read*.xmpp` transcripts. Recorded files
-//! never change.
+//! `tests/data/released/COMMIT` holds files that a release's binary wrote while it performed the `write*.xmpp`
+//! transcripts there. The tests start the current server on those files and perform the `read*.xmpp` transcripts.
+//! Recorded files never change.
 
 mod administration;
 mod apps;
@@ -43,7 +43,7 @@ impl Release {
     }
 
     fn file_path(self, name: &str) -> PathBuf {
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(self.0).join(name)
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("data/released").join(self.0).join(name)
     }
 
     fn read_file(self, name: &str) -> String {

@@ -41,7 +41,7 @@ fn every_cited_threat_and_fault_id_is_documented() {
 #[test]
 fn every_ignored_test_names_the_command_that_runs_it() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let script = include_str!("../../../full");
+    let script = include_str!("../../../support/full");
     let runs_marked_tests = |part: &str| {
         let body = script.split_once(&format!("part_{part}() {{")).and_then(|(_, rest)| rest.split_once("\n}"));
         body.is_some_and(|(body, _)| body.contains("marked_tests") || body.contains(&format!("--full {part}'")))
@@ -52,7 +52,7 @@ fn every_ignored_test_names_the_command_that_runs_it() {
             let command = mark.trim_end_matches("\"]").rsplit(": ").next().unwrap_or_default();
             let is_known = ["tests/run", "tests/run --ci", "by hand", "by other tests"].contains(&command)
                 || command.strip_prefix("tests/run --full ").is_some_and(runs_marked_tests);
-            assert!(is_known, "{file}: {mark} must end with a command; see tests/tiers.sh");
+            assert!(is_known, "{file}: {mark} must end with a command; see tests/support/tiers.sh");
         }
     }
 }

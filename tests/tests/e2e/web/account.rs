@@ -1,5 +1,5 @@
-//! Tests the account pages in a cluster without a console, and their limits. `tests/browser/test_account*.py` test the
-//! pages themselves.
+//! Tests the account pages in a cluster without a console, and their limits. `tests/suites/browser/test_account*.py`
+//! test the pages themselves.
 
 use std::cell::Cell;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! Tests the web listener. The tests that use a browser are in `tests/browser`.
+//! Tests the web listener. The tests that use a browser are in `tests/suites/browser`.
 
 pub(crate) mod account;
 mod acme;
