@@ -113,3 +113,10 @@ spec:
 - {{ include "vesta.throwawayName" . }}
 {{- end }}
 {{- end -}}
+
+{{- /* The values of a short-lived pod, as JSON. It runs on the nodes that the routers may use. */ -}}
+{{- define "vesta.taskValues" -}}
+{{- $scheduling := ternary .Values.trial.scheduling .Values.routers.scheduling (empty .Values.postgresql.existingSecret) -}}
+{{- $resources := dict "requests" (dict "cpu" "50m" "memory" "64Mi") "limits" (dict "memory" "256Mi") -}}
+{{ dict "resources" $resources "scheduling" (pick $scheduling "nodeSelector" "tolerations") | toJson }}
+{{- end -}}

@@ -45,6 +45,7 @@ shared account never gets their rights. Takes a dict with `root` and `objects`, 
     {{- $weight := sub (dig "annotations" "helm.sh/hook-weight" 0 $.workload.metadata) 1 -}}
     {{- $_ := set $account.metadata "annotations" (include "vesta.hookAnnotations" (list . $weight) | fromJson) -}}
   {{- end -}}
+  {{- $_ := set $account "vesta/part" (get .workload "vesta/part") -}}
   {{- $_ := set .release "objects" (append .release.objects $account) -}}
 {{- end -}}
 {{- $_ := merge $account.metadata (dict "annotations" .annotations) -}}

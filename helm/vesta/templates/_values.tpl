@@ -1,5 +1,5 @@
 {{- /*
-Completes the values and corrects their types, in place. Every rendered file calls it first.
+Completes the values and corrects their types, in place. vesta.buildObjects and NOTES.txt call it first.
 
 `helm upgrade --reuse-values` replaces this chart's defaults with the old chart's, so newer values are missing. A value that the user
 set to null is missing too. `valuesVersion` tells the two apart, because it is reused with the other defaults.

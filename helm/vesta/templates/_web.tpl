@@ -1,17 +1,3 @@
-{{- /* The Service of the web listener, and its Ingress and Gateway API route. They terminate TLS. */ -}}
-{{- define "vesta.web" -}}
-{{- $name := printf "%s-web" (include "vesta.fullname" .) -}}
-{{- $web := .Values.web -}}
-apiVersion: v1
-kind: Service
-metadata: {name: {{ $name }}}
-spec:
-  selector: {{ include "vesta.selector" (list . (include "vesta.frontend" .)) }}
-  ports: [{name: web, port: 7070, targetPort: web, appProtocol: kubernetes.io/ws}]
----
-{{ include "vesta.httpRoutes" (dict "name" $name "port" 7070 "values" $web) }}
-{{- end -}}
-
 {{- /* Takes a Service's `name` and `port`, and `values` with `host`, `ingress` and `parentRefs`. */ -}}
 {{- define "vesta.httpRoutes" -}}
 {{- $host := .values.host -}}

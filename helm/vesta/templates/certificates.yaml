@@ -1,4 +1,6 @@
-{{- /* The certificates that cert-manager issues, for clients and between pods. _secrets.tpl has those that the chart creates. */ -}}
+{{- include "vesta.render" (list . "certificates") -}}
+
+{{- /* The certificates that cert-manager issues, for clients and between pods. secrets.yaml has those that the chart creates. */ -}}
 {{- define "vesta.certificates" -}}
 {{- range include "vesta.domains" . | fromJsonArray }}
 {{- if eq $.Values.tls.mode "certManager" }}

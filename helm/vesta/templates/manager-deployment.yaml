@@ -1,5 +1,7 @@
+{{- include "vesta.render" (list . "managerDeployment") -}}
+
 {{- /* The connection managers. They need no preStop hook: SIGTERM starts the drain, which begins with a delay. */ -}}
-{{- define "vesta.managers" -}}
+{{- define "vesta.managerDeployment" -}}
 {{- $managers := .Values.managers -}}
 {{- $pod := dict "root" . "component" "manager" "values" $managers "args" (list "connection-manager") -}}
 {{- $_ := set $pod "ports" (dict "starttls" 5222 "direct-tls" 5223 "web" 7070) -}}
@@ -11,7 +13,6 @@
 {{- $_ := set $pod "env" (list $request (dict "name" "AUTOSCALER_TARGETS_DIR" "value" "/etc/vesta/config")) -}}
 {{- /* Kerberos needs a writable directory for its replay cache. */ -}}
 {{- if .Values.authentication.kerberosSecret }}{{ $_ := set $pod "data" "emptyDir" }}{{ end -}}
-{{- $rule := dict "apiGroups" (list "") "resources" (list "pods") "verbs" (list "patch") -}}
 {{- $keptReplicas := include "vesta.keptReplicas" . -}}
 apiVersion: apps/v1
 kind: Deployment
@@ -30,10 +31,4 @@ spec:
   revisionHistoryLimit: {{ int .Values.pods.revisionHistoryLimit }}
   selector: {matchLabels: {{ include "vesta.selector" (list . "manager") }}}
   template: {{- include "vesta.pod" $pod | nindent 4 }}
----
-{{ include "vesta.configMap" (list . "manager") }}
----
-{{ include "vesta.disruptionBudget" (list . "manager") }}
----
-{{ include "vesta.serviceAccount" (dict "root" . "component" "manager" "rules" (ternary (list $rule) (list) $managers.podDeletionCost)) }}
 {{- end -}}

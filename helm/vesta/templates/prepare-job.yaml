@@ -1,3 +1,5 @@
+{{- include "vesta.render" (list . "prepare") -}}
+
 {{- /*
 The last hook before an upgrade or rollback. It releases the ownership of replica counts, expands claims, and replaces the immutable
 claim templates. Takes a dict with `root`, and the `own` objects after `overrides`.

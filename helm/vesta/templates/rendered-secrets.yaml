@@ -1,3 +1,5 @@
+{{- include "vesta.render" (list . "renderedSecrets") -}}
+
 {{- /*
 The two cases in which certificates are part of the release, as in chart 0.1.1:
   - The previous image cannot create them inside the cluster.

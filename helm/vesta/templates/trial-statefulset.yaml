@@ -1,5 +1,7 @@
+{{- include "vesta.render" (list . "trialStatefulSet") -}}
+
 {{- /* One pod with all roles, on SQLite. */ -}}
-{{- define "vesta.trial" -}}
+{{- define "vesta.trialStatefulSet" -}}
 {{- $trial := .Values.trial -}}
 {{- $pod := dict "root" . "component" "trial" "values" $trial "args" (list "serve") -}}
 {{- $_ := set $pod "ports" (dict "starttls" 5222 "direct-tls" 5223 "web" 7070 "grpc" 5280 "console" 9090) -}}
@@ -21,8 +23,4 @@ spec:
   selector: {matchLabels: {{ include "vesta.selector" (list . "trial") }}}
   template: {{ toJson $template }}
   {{- include "vesta.volumeClaim" (list . $trial.persistence) | nindent 2 }}
----
-{{ include "vesta.configMap" (list . "trial") }}
----
-{{ include "vesta.serviceAccount" (dict "root" . "component" "trial") }}
 {{- end -}}

@@ -1,3 +1,5 @@
+{{- include "vesta.render" (list . "migration") -}}
+
 {{- /* Migrates the database before new routers start. As a hook, it cannot use the release's ConfigMaps or service accounts. */ -}}
 {{- define "vesta.migration" -}}
 {{- $db := .Values.postgresql -}}
@@ -15,11 +17,4 @@
 {{- $_ := set $pod "secrets" (include "vesta.databaseSecrets" (list . ($db.migration.existingSecret | default $db.existingSecret)) | fromYamlArray) -}}
 {{ include "vesta.hookJob" $pod }}
 {{- end -}}
-{{- end -}}
-
-{{- /* The values of a short-lived pod, as JSON. It runs on the nodes that the routers may use. */ -}}
-{{- define "vesta.taskValues" -}}
-{{- $scheduling := ternary .Values.trial.scheduling .Values.routers.scheduling (empty .Values.postgresql.existingSecret) -}}
-{{- $resources := dict "requests" (dict "cpu" "50m" "memory" "64Mi") "limits" (dict "memory" "256Mi") -}}
-{{ dict "resources" $resources "scheduling" (pick $scheduling "nodeSelector" "tolerations") | toJson }}
 {{- end -}}

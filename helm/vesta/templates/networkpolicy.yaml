@@ -1,3 +1,5 @@
+{{- include "vesta.render" (list . "networkPolicies") -}}
+
 {{- /* One NetworkPolicy per server component. Egress to services outside the release is limited by port. */ -}}
 {{- define "vesta.networkPolicies" -}}
 {{- $v := .Values -}}

@@ -1,5 +1,7 @@
-{{- /* The Service for clients, its Gateway API routes, and the Service that leads to a ready router. */ -}}
-{{- define "vesta.services" -}}
+{{- include "vesta.render" (list . "service") -}}
+
+{{- /* The Service for clients. */ -}}
+{{- define "vesta.service" -}}
 {{- $name := include "vesta.fullname" . -}}
 {{- $service := .Values.service -}}
 apiVersion: v1
@@ -36,33 +38,4 @@ spec:
   {{- end }}
   {{- end }}
   {{- end }}
----
-apiVersion: v1
-kind: Service
-metadata: {name: {{ $name }}-admin}
-spec:
-  selector: {{ include "vesta.selector" (list . (include "vesta.backend" .)) }}
-  ports: [{name: grpc, port: 5280, targetPort: grpc, appProtocol: tcp}]
-{{- with .Values.gateway.starttlsParentRefs }}
----
-apiVersion: gateway.networking.k8s.io/v1alpha2
-kind: TCPRoute
-metadata: {name: {{ $name }}}
-spec:
-  parentRefs: {{ toJson . }}
-  rules: [{backendRefs: [{name: {{ $name }}, port: {{ int $service.starttls.port }}}]}]
-{{- end }}
-{{- with .Values.gateway.directTlsParentRefs }}
----
-apiVersion: gateway.networking.k8s.io/v1alpha2
-kind: TLSRoute
-metadata: {name: {{ $name }}}
-spec:
-  parentRefs: {{ toJson . }}
-  hostnames:
-    {{- range include "vesta.domains" $ | fromJsonArray }}
-    - {{ quote .domain }}
-    {{- end }}
-  rules: [{backendRefs: [{name: {{ $name }}, port: {{ int $service.directTls.port }}}]}]
-{{- end }}
 {{- end -}}

@@ -1,5 +1,7 @@
-{{- /* Objects for the Prometheus Operator and Grafana. Both kinds of monitor also scrape pods that are not ready. */ -}}
-{{- define "vesta.monitoring" -}}
+{{- include "vesta.render" (list . "prometheusMonitor") -}}
+
+{{- /* A PodMonitor or a ServiceMonitor for the Prometheus Operator. Both also scrape pods that are not ready. */ -}}
+{{- define "vesta.prometheusMonitor" -}}
 {{- $prometheus := .Values.telemetry.prometheus -}}
 {{- $name := include "vesta.fullname" . -}}
 {{- $endpoints := list (dict "port" "http" "interval" $prometheus.interval) | toJson -}}
@@ -27,22 +29,4 @@ spec:
   selector: {matchLabels: {{ include "vesta.selector" (list . "metrics") }}}
   endpoints: {{ $endpoints }}
 {{- end }}
-{{- include "vesta.checkAlertNames" . }}
-{{- if $prometheus.rules.enabled }}
----
-apiVersion: monitoring.coreos.com/v1
-kind: PrometheusRule
-metadata: {name: {{ $name }}, labels: {{ toJson $prometheus.labels }}}
-spec: {{ include "vesta.alertRules" . }}
-{{- end }}
-{{- if .Values.telemetry.dashboards.enabled }}
----
-apiVersion: v1
-kind: ConfigMap
-metadata: {name: {{ $name }}-dashboards, labels: {{ toJson .Values.telemetry.dashboards.labels }}}
-data:
-  {{- range $path, $content := .Files.Glob "files/dashboards/*.json" }}
-  vesta-{{ base $path }}: {{ toString $content | toJson }}
-  {{- end }}
-{{- end -}}
 {{- end -}}

@@ -1,3 +1,5 @@
+{{- include "vesta.render" (list . "test") -}}
+
 {{- /* `helm test`: two temporary accounts log in through the Service, chat, and resume a session. */ -}}
 {{- define "vesta.test" -}}
 {{- $name := include "vesta.fullname" . -}}

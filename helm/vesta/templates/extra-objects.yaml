@@ -1,0 +1,2 @@
+{{- /* The objects of the value `extraObjects`. */ -}}
+{{- include "vesta.render" (list . "extraObjects") -}}

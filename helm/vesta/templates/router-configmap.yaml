@@ -1,0 +1,5 @@
+{{- include "vesta.render" (list . "routerConfigMap") -}}
+
+{{- define "vesta.routerConfigMap" -}}
+{{ include "vesta.configMap" (list . "router") }}
+{{- end -}}

@@ -1,0 +1,5 @@
+{{- include "vesta.render" (list . "trialServiceAccount") -}}
+
+{{- define "vesta.trialServiceAccount" -}}
+{{ include "vesta.serviceAccount" (dict "root" . "component" "trial") }}
+{{- end -}}
