@@ -14,9 +14,11 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Jid, StanzaError};
 
 use crate::entity::mediated_sender;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "privacy", "access-lists", 1)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "privacy", section: "access-lists", rank: 1 }])
+        .with_granting_keys(&["allowed"]);
 
 /// Key `access_lists`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -13,9 +13,10 @@ use vesta_xmpp::BareJid;
 
 use crate::account::Account;
 use crate::groups::GroupCache;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "privacy", "account-limits", 1)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "privacy", section: "account-limits", rank: 1 }]);
 
 const SESSIONS_CEILING: u32 = 1_000;
 const ROOMS_CEILING: u32 = DIRECTED_PRESENCE_RECIPIENTS_CEILING as u32;

@@ -12,10 +12,11 @@ use vesta_engine::store::Change;
 use vesta_xmpp::{Element, Envelope, Flags, MessageType, StanzaType, ns};
 
 use crate::entity::hash_name;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::xep0012_last_activity;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "messages", "announcements", 1)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "messages", section: "announcements", rank: 1 }]);
 
 /// The store key for the hash of the last message of the day that the account received. If it exists, the account has
 /// been welcomed.

@@ -91,8 +91,8 @@ use vesta_engine::hooks::Hooks;
 use vesta_engine::module::{Module, Spec};
 
 pub use account::Account;
-pub use manifest::Manifest;
 use manifest::modules;
+pub use manifest::{ConsolePage, Manifest, SettingsPlace};
 pub use switch::Switch;
 
 /// The modules that `config` enables, in run order. `started_at` is when this process started serving, for uptime

@@ -18,10 +18,12 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
 use crate::entity::{hash_name, jid_attribute};
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::strangers::{has_conversation, has_directed_presence};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "privacy", "spam", 4)]).with_events(&["refused"]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "privacy", section: "spam", rank: 4 }])
+        .with_events(&["refused"]);
 
 /// Has a line for each contacted stranger, with the hash of the address and the time.
 const CONTACTED_KEY: &str = "contacted-strangers";

@@ -17,10 +17,11 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope};
 
 use crate::entity::{read_xml, service_address};
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::refusal::respond;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "system", "cluster", 21)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "system", section: "cluster", rank: 21 }]);
 
 const SUBDOMAIN: &str = "shared-state";
 const VALUE_KEY: &str = "value";

@@ -18,9 +18,11 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, Jid, StanzaError, ns};
 
 use crate::entity::mediated_sender;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "privacy", "spam", 1)]).with_events(&["refused"]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "privacy", section: "spam", rank: 1 }])
+        .with_events(&["refused"]);
 
 /// How many of the newest messages are searched for one that is no invitation.
 const MESSAGES_EXAMINED: u32 = 4;

@@ -23,9 +23,10 @@ use vesta_xmpp::payload::last_activity;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaError, ns};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "contacts", "profiles", 3)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "contacts", section: "profiles", rank: 3 }]);
 
 /// This module's entry in the table of supported XEPs.
 pub const SPEC: Spec = Spec {

@@ -15,11 +15,12 @@ use vesta_xmpp::payload::disco;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{StanzaError, ns};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
 pub use crate::switch::Switch as Config;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "information", "discovery", 1)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "information", section: "discovery", rank: 1 }]);
 
 /// This module's entry in the table of supported XEPs.
 pub const SPEC: Spec = Spec {

@@ -18,9 +18,10 @@ use vesta_xmpp::payload::private::PrivateXmlQuery;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, StanzaError, ns};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "contacts", "profiles", 4)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "contacts", section: "profiles", rank: 4 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

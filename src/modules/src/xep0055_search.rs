@@ -25,13 +25,15 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, StanzaError, StanzaType, ns};
 
 use crate::entity::{field, parse_boolean, parse_stored_xml, payload_of, service_address};
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::paging;
 use crate::probe_name;
 use crate::refusal::{Refusal, respond};
 use crate::xep0054_vcard::{self, SavedCard, VCardExtension};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "contacts", "rosters", 12)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "contacts", section: "rosters", rank: 12 }])
+        .with_ranges(&[("results_max", 1..=u32::MAX as i128)]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -19,12 +19,21 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Secret, StanzaError, jid, ns};
 
 pub use self::approval::awaits_approval;
-use crate::manifest::Manifest;
+use crate::manifest::{ConsolePage, Manifest, SettingsPlace};
 
-pub(crate) const MANIFEST: Manifest =
-    Manifest::new(&[("", "registration", "sign-up", 1), ("password_change", "registration", "passwords", 1)])
-        .with_events(&["queued"])
-        .with_declarations(approval::declare);
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[
+    SettingsPlace { prefix: "", topic: "registration", section: "sign-up", rank: 1 },
+    SettingsPlace { prefix: "password_change", topic: "registration", section: "passwords", rank: 1 },
+])
+.with_events(&["queued"])
+.with_declarations(approval::declare)
+.with_pages(&[ConsolePage {
+    name: "registrations",
+    section: "users",
+    rank: 12,
+    command: "registration.list",
+    detail_pages: &[],
+}]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

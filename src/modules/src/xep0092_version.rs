@@ -17,9 +17,10 @@ use vesta_management::request::{Request, Respond, register_json};
 use vesta_xmpp::payload::version::Version;
 use vesta_xmpp::{Element, IqType, StanzaError, ns};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "information", "discovery", 3)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "information", section: "discovery", rank: 3 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec =

@@ -10,10 +10,11 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::{Element, Envelope, Jid, MessageType, StanzaType};
 
 pub use crate::compat::greeting;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::xep0356_privilege::Privileges;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "integrations", "components", 1)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "integrations", section: "components", rank: 1 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

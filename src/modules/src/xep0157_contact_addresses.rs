@@ -12,9 +12,11 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::ns;
 use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "information", "contact-addresses", 1)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "information", section: "contact-addresses", rank: 1 }])
+        .with_granting_keys(&["abuse", "admin", "feedback", "sales", "security", "status", "support"]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -37,10 +37,11 @@ use self::list::{EXCEPTION_PREFIX, HAS_EXCEPTIONS_KEY};
 use self::privacy::PrivacyLists;
 use self::privacy::filter::PrivacyRules;
 use crate::entity::mediated_sender;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::xep0377_spam_reports::SpamReports;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "privacy", "spam", 2)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "privacy", section: "spam", rank: 2 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

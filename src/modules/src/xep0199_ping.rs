@@ -11,11 +11,12 @@ use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope}
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::ns;
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
 pub use crate::switch::Switch as Config;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "information", "discovery", 2)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "information", section: "discovery", rank: 2 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec =

@@ -11,11 +11,12 @@ use vesta_xmpp::ns;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::time::EntityTime;
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
 pub use crate::switch::Switch as Config;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "information", "discovery", 4)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "information", section: "discovery", rank: 4 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec =

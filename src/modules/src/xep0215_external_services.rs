@@ -17,9 +17,10 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Secret, StanzaError};
 
 use crate::entity::hash_name;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "calls", "calls", 1)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "calls", section: "calls", rank: 1 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -35,11 +35,12 @@ use vesta_xmpp::payload::forwarded::Forwarded;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
 pub use crate::switch::Switch as Config;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "messages", "devices", 1)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "messages", section: "devices", rank: 1 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -16,14 +16,15 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::Element;
 
 pub(crate) use self::link::VCardTempLink;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::refusal::Refusal;
 use crate::xep0054_vcard::vcard4::{NAMESPACE, NODE};
 use crate::xep0163_pep::{Conversions, Pep, Publication};
 
 pub use crate::switch::Switch as Config;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "contacts", "profiles", 1)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "contacts", section: "profiles", rank: 1 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

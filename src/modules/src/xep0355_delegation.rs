@@ -16,10 +16,11 @@ use vesta_xmpp::sasl::{Hash, encode_base64, scram};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, Secret, StanzaError, StanzaType, ns};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::xep0114_components::{Component, inner_stanza, wrap_forwarded};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "integrations", "components", 2)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "integrations", section: "components", rank: 2 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -15,7 +15,7 @@ use vesta_xmpp::sasl::{Hash, decode_base64, encode_base64};
 use vesta_xmpp::{Element, Flags, Jid, StanzaError, ns};
 
 use crate::entity::take_child;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::refusal::Refusal;
 use crate::xep0054_vcard::{self, SavedCard, VCardExtension};
 use crate::xep0060_pubsub::{Preset, Transaction};
@@ -23,7 +23,8 @@ use crate::xep0163_pep::{Conversions, LegacyImport, Pep, Publication};
 
 pub use crate::switch::Switch as Config;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "contacts", "profiles", 2)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "contacts", section: "profiles", rank: 2 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

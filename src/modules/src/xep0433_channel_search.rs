@@ -14,14 +14,15 @@ use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{Element, StanzaError, ns};
 
 use crate::entity::{field, parse_boolean, service_address};
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::paging::{CatalogPaging, escaped_size};
 use crate::refusal::{Refusal, respond};
 use crate::xep0045_muc::{PUBLIC_ROOMS, ROOMS, RoomSummary};
 
 pub use crate::switch::Switch as Config;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "rooms", "rooms", 2)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "rooms", section: "rooms", rank: 2 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

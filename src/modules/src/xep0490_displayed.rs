@@ -11,10 +11,11 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::Flags;
 
 use crate::entity::take_child;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::xep0163_pep::{Conversions, Pep, Publication};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "messages", "devices", 2)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "messages", section: "devices", rank: 2 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

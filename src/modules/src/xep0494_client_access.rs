@@ -13,9 +13,10 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, ns};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "login", "login", 21)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "login", section: "login", rank: 21 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -1,5 +1,7 @@
 //! Finds and replaces an account in the lists of settings and filter rules.
 
+use std::sync::LazyLock;
+
 use serde_json::Value;
 use vesta_plugins::config::{Action, Rule};
 use vesta_xmpp::BareJid;
@@ -14,23 +16,13 @@ pub(crate) const BLOCKED_KEY: &str = "modules.access_lists.blocked";
 const NOBODY: &str = "nobody.invalid";
 
 /// The settings that grant or send something to the accounts that they list.
-pub(crate) const GRANTING_KEYS: &[&str] = &[
-    "administration.admins",
-    ALLOWED_KEY,
-    "modules.broadcast.senders",
-    "modules.contact_addresses.abuse",
-    "modules.contact_addresses.admin",
-    "modules.contact_addresses.feedback",
-    "modules.contact_addresses.sales",
-    "modules.contact_addresses.security",
-    "modules.contact_addresses.status",
-    "modules.contact_addresses.support",
-    "modules.invitations.administrators",
-    "modules.muc.administrators",
-    "modules.muc.creators",
-    "modules.pubsub.administrators",
-    "modules.spam_reports.notify",
-];
+pub(crate) static GRANTING_KEYS: LazyLock<Vec<String>> = LazyLock::new(|| {
+    let mut keys = vec!["administration.admins".to_owned()];
+    for (module, manifest) in vesta_modules::MANIFESTS {
+        keys.extend(manifest.granting_keys.iter().map(|key| format!("modules.{module}.{key}")));
+    }
+    keys
+});
 
 /// The address in a list's item, which may be an `xmpp:` URI.
 fn address_of(item: &str) -> &str {
@@ -83,7 +75,7 @@ pub(crate) fn rewrite(entry: &Entry, old: &BareJid, new: Option<&BareJid>) -> Re
         });
     }
     let moves_block = entry.key == BLOCKED_KEY && new.is_some();
-    if !moves_block && !GRANTING_KEYS.contains(&entry.key.as_str()) {
+    if !moves_block && !GRANTING_KEYS.contains(&entry.key) {
         return Ok(None);
     }
     let list = stored_items(&entry.value);

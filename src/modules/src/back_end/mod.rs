@@ -34,7 +34,7 @@ use vesta_engine::hooks::Hooks;
 use vesta_engine::module::{Module, Spec};
 use vesta_management::request::register_json;
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
 fn declare(declarations: &mut vesta_management::Declarations) {
     for declare in [commands::declare, history::declare, changes::declare, presence::declare] {
@@ -42,9 +42,10 @@ fn declare(declarations: &mut vesta_management::Declarations) {
     }
 }
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "apps", "back-end", 1)])
-    .with_events(&["failed", "refused", "replayed", "sent"])
-    .with_declarations(declare);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "apps", section: "back-end", rank: 1 }])
+        .with_events(&["failed", "refused", "replayed", "sent"])
+        .with_declarations(declare);
 
 const NAME: &str = "back_end";
 

@@ -22,11 +22,19 @@ use vesta_engine::module::{Module, Spec};
 
 pub(crate) use self::filter::{BlockLists, REFUSAL_TEXT};
 pub use self::stored::Source;
-use crate::manifest::Manifest;
+use crate::manifest::{ConsolePage, Manifest, SettingsPlace};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "privacy", "spam", 3)])
-    .with_events(&["fetch_failed", "fetched", "refused"])
-    .with_declarations(commands::declare);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "privacy", section: "spam", rank: 3 }])
+        .with_events(&["fetch_failed", "fetched", "refused"])
+        .with_declarations(commands::declare)
+        .with_pages(&[ConsolePage {
+            name: "block-lists",
+            section: "moderation",
+            rank: 11,
+            command: "blocklist.list",
+            detail_pages: &[],
+        }]);
 
 /// The largest response from a list's service. Prosody ignores paging, and sends the whole list in one stanza. The
 /// stanza must fit into a message between nodes.

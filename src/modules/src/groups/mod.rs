@@ -35,7 +35,7 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{Hooks, Order, Scope};
 use vesta_engine::module::{Module, Spec};
 
-use crate::manifest::Manifest;
+use crate::manifest::{ConsolePage, Manifest, SettingsPlace};
 
 pub(crate) use self::cache::GroupCache;
 pub(crate) use self::publish::{REFERENCE_KEY_PREFIX, reference_key, upgrade_pending_error};
@@ -44,9 +44,20 @@ pub(crate) use self::requests::{
 };
 pub use self::stored::{SUBDOMAIN, Sharing, group_address, shared_group_changes};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "contacts", "rosters", 11)])
-    .with_events(&["loaded", "published"])
-    .with_declarations(commands::declare);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "contacts", section: "rosters", rank: 11 }])
+        .with_events(&["loaded", "published"])
+        .with_declarations(commands::declare)
+        .with_pages(&[
+            ConsolePage { name: "groups", section: "groups", rank: 1, command: "group.list", detail_pages: &["group"] },
+            ConsolePage {
+                name: "bookmarks",
+                section: "groups",
+                rank: 2,
+                command: "bookmark.list",
+                detail_pages: &["bookmark"],
+            },
+        ]);
 
 /// The most members of a group that is shared with nobody, unless `members_max` is higher.
 pub const UNSHARED_MEMBERS_MAX: usize = 100_000;

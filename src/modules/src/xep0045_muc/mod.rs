@@ -45,9 +45,23 @@ pub(crate) use service::inbox;
 pub use service::module::{MucService, SPEC};
 pub use settings::{Config, Creation, Limits};
 
-use crate::manifest::Manifest;
+use crate::manifest::{ConsolePage, Manifest, SettingsPlace};
 
-pub(crate) const MANIFEST: Manifest =
-    Manifest::new(&[("", "rooms", "rooms", 1), ("limits.", "rooms", "room-limits", 1)])
-        .with_events(&["catch_up_truncated", "caught_up"])
-        .with_declarations(administration::declare);
+pub(crate) const MANIFEST: Manifest = Manifest::new(&[
+    SettingsPlace { prefix: "", topic: "rooms", section: "rooms", rank: 1 },
+    SettingsPlace { prefix: "limits.", topic: "rooms", section: "room-limits", rank: 1 },
+])
+.with_events(&["catch_up_truncated", "caught_up"])
+.with_declarations(administration::declare)
+.with_granting_keys(&["administrators", "creators"])
+.with_ranges(&[("limits.occupant_list_max", 0..=8_000)])
+.with_pages(&[
+    ConsolePage { name: "rooms", section: "rooms", rank: 1, command: "room.list", detail_pages: &["room"] },
+    ConsolePage {
+        name: "room-services",
+        section: "rooms",
+        rank: 2,
+        command: "room.list",
+        detail_pages: &["room-service"],
+    },
+]);

@@ -22,10 +22,11 @@ use vesta_xmpp::payload::vcard::VCard;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, StanzaError, ns};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
 pub(crate) const MANIFEST: Manifest =
-    Manifest::new(&[("", "contacts", "profiles", 1)]).with_declarations(commands::declare_commands);
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "contacts", section: "profiles", rank: 1 }])
+        .with_declarations(commands::declare_commands);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec =

@@ -51,7 +51,7 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::{BareJid, Jid};
 
 use crate::entity;
-use crate::manifest::Manifest;
+use crate::manifest::{ConsolePage, Manifest, SettingsPlace};
 
 pub(crate) use discovery::FEATURES;
 pub(crate) use errors::presence_subscription_required;
@@ -64,9 +64,18 @@ pub(crate) use owner_view::answer_from_items;
 pub use settings::{Config, Creation, Limits};
 pub(crate) use transaction::{ServiceProfile, Transaction, action_element, pubsub_payload};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "pubsub", "pubsub", 1)])
-    .with_events(&["last_item_hit", "last_item_miss", "notified", "published"])
-    .with_declarations(commands::declare_commands);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "pubsub", section: "pubsub", rank: 1 }])
+        .with_events(&["last_item_hit", "last_item_miss", "notified", "published"])
+        .with_declarations(commands::declare_commands)
+        .with_granting_keys(&["administrators"])
+        .with_pages(&[ConsolePage {
+            name: "nodes",
+            section: "rooms",
+            rank: 3,
+            command: "pubsub.list",
+            detail_pages: &["node"],
+        }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -20,14 +20,15 @@ use vesta_xmpp::payload::disco::Info;
 use vesta_xmpp::{Element, IqType, StanzaType, ns};
 
 use crate::entity::hash_name;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::xep0030_disco;
 use hashes::AdvertisedCaps;
 
 pub use crate::switch::Switch as Config;
 
 pub(crate) const MANIFEST: Manifest =
-    Manifest::new(&[("", "pubsub", "pep", 2)]).with_events(&["queried", "unverified"]);
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "pubsub", section: "pep", rank: 2 }])
+        .with_events(&["queried", "unverified"]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

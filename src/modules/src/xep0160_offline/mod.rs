@@ -31,9 +31,10 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Flags, StanzaError, ns};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "messages", "offline", 1)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "messages", section: "offline", rank: 1 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -36,7 +36,7 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::refusal::{Refusal, respond};
 use crate::xep0060_pubsub::{
     FEATURES, Limits, Notification, ServiceProfile, Transaction, action_element, authorization_form,
@@ -47,9 +47,10 @@ use crate::xep0115_caps::{Capabilities, InterestListener, Interests, remote};
 pub(crate) use conversion::{Conversions, LegacyImport, NodeMirror, Publication, PublishObserver};
 pub(crate) use overlay::NodeOverlay;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "pubsub", "pep", 1)])
-    .with_events(&["last_item_hit", "last_item_miss", "notified", "published"])
-    .with_declarations(commands::declare_commands);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "pubsub", section: "pep", rank: 1 }])
+        .with_events(&["last_item_hit", "last_item_miss", "notified", "published"])
+        .with_declarations(commands::declare_commands);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

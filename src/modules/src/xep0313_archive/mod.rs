@@ -29,10 +29,13 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::payload::archive::Policy;
 use vesta_xmpp::{Envelope, Jid, ns};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 pub use crate::retraction::RetractedMessages;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "archive", "archive", 1)]).with_declarations(declare);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "archive", section: "archive", rank: 1 }])
+        .with_declarations(declare)
+        .with_ranges(&[("page_default", 1..=500), ("page_max", 1..=500)]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -55,17 +55,19 @@ use vesta_engine::push::SharedGateway;
 use self::app_server::AppServer;
 use self::notifier::Notifier;
 use self::requests::Requests;
-use crate::manifest::Manifest;
+use crate::manifest::{ConsolePage, Manifest, SettingsPlace};
 
 pub(crate) use self::badge::unread_total_changed;
 pub(crate) use self::stored::STORAGE_KEY;
 
 pub(crate) const MANIFEST: Manifest = Manifest::new(&[
-    ("", "messages", "push", 1),
-    ("subdomain", "apps", "native-push", 21),
-    ("share_tokens", "apps", "native-push", 22),
+    SettingsPlace { prefix: "", topic: "messages", section: "push", rank: 1 },
+    SettingsPlace { prefix: "subdomain", topic: "apps", section: "native-push", rank: 21 },
+    SettingsPlace { prefix: "share_tokens", topic: "apps", section: "native-push", rank: 22 },
 ])
 .with_events(&["deferred", "dropped", "failed", "muted", "queued", "registered", "sent", "unregistered"])
+.with_ranges(&[("registrations_max", 1..=u32::MAX as i128)])
+.with_pages(&[ConsolePage { name: "apps", section: "integrations", rank: 31, command: "push.apps", detail_pages: &[] }])
 .with_declarations(|it| {
     user_devices::declare(it);
     commands::declare(it);

@@ -25,10 +25,17 @@ use vesta_engine::hooks::{DiscoItem, Hooks};
 use vesta_engine::module::{Module, Spec, Status};
 
 use crate::entity::service_address;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
 pub(crate) const MANIFEST: Manifest =
-    Manifest::new(&[("", "upload", "upload", 1)]).with_events(&["slot"]).with_declarations(commands::declare_commands);
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "upload", section: "upload", rank: 1 }])
+        .with_events(&["slot"])
+        .with_declarations(commands::declare_commands)
+        .with_ranges(&[
+            // Durations are computed in milliseconds.
+            ("keep_seconds", 0..=i64::MAX as i128 / 1000),
+            ("slot_seconds", 1..=u32::MAX as i128),
+        ]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

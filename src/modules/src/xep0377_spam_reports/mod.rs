@@ -25,11 +25,20 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType
 use self::requests::{ADMIN_NAMESPACE, Report, ReportList, Request};
 use crate::account::Account;
 use crate::entity::{decode_stored, jid_attribute};
-use crate::manifest::Manifest;
+use crate::manifest::{ConsolePage, Manifest, SettingsPlace};
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "privacy", "spam", 3)])
-    .with_events(&["reported"])
-    .with_declarations(commands::declare_commands);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "privacy", section: "spam", rank: 3 }])
+        .with_events(&["reported"])
+        .with_declarations(commands::declare_commands)
+        .with_granting_keys(&["notify"])
+        .with_pages(&[ConsolePage {
+            name: "abuse",
+            section: "moderation",
+            rank: 1,
+            command: "report.list",
+            detail_pages: &[],
+        }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

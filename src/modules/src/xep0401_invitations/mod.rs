@@ -30,15 +30,25 @@ use vesta_xmpp::{Element, Jid, PresenceType, StanzaError, StanzaType, jid, ns};
 
 use crate::account::Account;
 use crate::entity::{field, hash_name, parse_boolean};
-use crate::manifest::Manifest;
+use crate::manifest::{ConsolePage, Manifest, SettingsPlace};
 use crate::xep0077_registration::{self, NewAccountHandler};
 
 use requests::{Accept, Check, Claim, Create, Issued, Release, Revoke, Terms};
 pub use tokens::token_store_address;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "registration", "invitations", 1)])
-    .with_events(&["created", "registered"])
-    .with_declarations(commands::declare_commands);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "registration", section: "invitations", rank: 1 }])
+        .with_events(&["created", "registered"])
+        .with_declarations(commands::declare_commands)
+        .with_granting_keys(&["administrators"])
+        .with_ranges(&[("valid_days", 1..=u32::MAX as i128)])
+        .with_pages(&[ConsolePage {
+            name: "invitations",
+            section: "users",
+            rank: 11,
+            command: "invite.list",
+            detail_pages: &[],
+        }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -26,7 +26,7 @@ use self::formats::{LEGACY_ITEM_ID, legacy_storage_element, to_legacy, to_native
 use self::overlay::MergedView;
 use crate::groups::GroupCache;
 use crate::groups::bookmarks::CHANGE_SIGNAL;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::refusal::Refusal;
 use crate::xep0049_private::{self, ElementProvider};
 use crate::xep0060_pubsub::Item;
@@ -36,7 +36,8 @@ pub(crate) use self::formats::{LEGACY_NODE, NATIVE_NODE, room_of_item};
 pub(crate) use self::overlay::SharedOverlay;
 pub use crate::switch::Switch as Config;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "rooms", "rooms", 3)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "rooms", section: "rooms", rank: 3 }]);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

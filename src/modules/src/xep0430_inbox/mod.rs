@@ -41,14 +41,15 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::store::Change;
 use vesta_xmpp::{MessageType, StanzaType};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::xep0163_pep::{Conversions, Pep};
 pub(crate) use badge::{TotalObserver, unread_total};
 pub use commands::forget_conversation;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "apps", "inbox", 1)])
-    .with_events(&["evicted", "failed", "marked_read", "queried", "updated"])
-    .with_declarations(commands::declare);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "apps", section: "inbox", rank: 1 }])
+        .with_events(&["evicted", "failed", "marked_read", "queried", "updated"])
+        .with_declarations(commands::declare);
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {

@@ -19,7 +19,7 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::{Account, StoreError};
 use vesta_xmpp::{BareJid, Element};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::xep0060_pubsub::Item;
 use crate::xep0060_pubsub::stored::load_items;
 use crate::xep0163_pep::{Conversions, Pep};
@@ -27,7 +27,8 @@ use crate::xep0402_bookmarks::NATIVE_NODE as BOOKMARKS_NODE;
 
 pub(crate) use self::mentions::is_mentioned;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "messages", "push", 2)]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "messages", section: "push", rank: 2 }]);
 
 /// The XEP whose settings this module reads. It gives a server no part, so the manual lists it among the XEPs between
 /// clients.

@@ -20,13 +20,15 @@ use super::commands::names_in_any_case;
 use super::stored::{group_address, member_key};
 use crate::account::Account;
 use crate::entity::service_address;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 use crate::new_accounts::NewAccounts;
 use crate::refusal::respond;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "messages", "announcements", 2)])
-    .with_events(&["refused", "sent"])
-    .with_declarations(delivery::declare);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "messages", section: "announcements", rank: 2 }])
+        .with_events(&["refused", "sent"])
+        .with_declarations(delivery::declare)
+        .with_granting_keys(&["senders"]);
 
 /// Stands for everybody who is online, unless a group has this name.
 const ALL: &str = "all";

@@ -31,16 +31,17 @@ use std::sync::Arc;
 use vesta_engine::hooks::Hooks;
 use vesta_engine::module::{Module, Spec};
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, SettingsPlace};
 
 pub use super::subscription::*;
 
-pub(crate) const MANIFEST: Manifest = Manifest::new(&[("", "apps", "mucsub", 1)]).with_events(&[
-    "catch_up_truncated",
-    "caught_up",
-    "subscribed",
-    "unsubscribed",
-]);
+pub(crate) const MANIFEST: Manifest =
+    Manifest::new(&[SettingsPlace { prefix: "", topic: "apps", section: "mucsub", rank: 1 }]).with_events(&[
+        "catch_up_truncated",
+        "caught_up",
+        "subscribed",
+        "unsubscribed",
+    ]);
 
 /// The disco feature of an account whose archive queries include its subscribed rooms.
 const USER_ARCHIVE_FEATURE: &str = "urn:vesta:mucsub:user-archive:0";

@@ -5,23 +5,24 @@ use std::ops::RangeInclusive;
 
 use tracing::level_filters::LevelFilter;
 use vesta_admin::settings::Setting;
+use vesta_modules::Manifest;
 use vesta_notice::{Notice, notice};
 
-const RANGES: [(&str, RangeInclusive<i128>); 11] = [
+/// The ranges of the server's own keys. Modules have theirs in their manifests.
+const RANGES: &[(&str, RangeInclusive<i128>)] = &[
     ("authentication.password_length_min", 0..=1_024),
     ("authentication.web_password_length_min", 0..=1_024),
     // An export with more iterations could not be imported.
     ("authentication.scram_iterations", 10_000..=1_000_000),
-    ("modules.archive.page_default", 1..=500),
-    ("modules.archive.page_max", 1..=500),
-    ("modules.invitations.valid_days", 1..=u32::MAX as i128),
-    ("modules.muc.limits.occupant_list_max", 0..=8_000),
-    ("modules.push.registrations_max", 1..=u32::MAX as i128),
-    ("modules.search.results_max", 1..=u32::MAX as i128),
-    // Durations are computed in milliseconds.
-    ("modules.upload.keep_seconds", 0..=i64::MAX as i128 / 1000),
-    ("modules.upload.slot_seconds", 1..=u32::MAX as i128),
 ];
+
+fn range_of(key: &str) -> Option<&'static RangeInclusive<i128>> {
+    let (ranges, key) = match Manifest::of_key(key) {
+        Some((manifest, own_key)) => (manifest.ranges, own_key),
+        None => (RANGES, key),
+    };
+    ranges.iter().find(|(name, _)| *name == key).map(|(_, range)| range)
+}
 
 /// Logs each setting whose value the console would refuse.
 pub(crate) fn warn_of_bad_values(settings: &[Setting]) {
@@ -34,8 +35,8 @@ pub(crate) fn warn_of_bad_values(settings: &[Setting]) {
 
 /// Checks a value in its stored form. The configuration's parser reports a wrong type.
 pub(crate) fn check_value(key: &str, text: &str) -> Result<(), Notice> {
-    match (RANGES.iter().find(|(name, _)| *name == key), text.trim().parse::<i128>()) {
-        (Some((_, range)), Ok(number)) if !range.contains(&number) => {
+    match (range_of(key), text.trim().parse::<i128>()) {
+        (Some(range), Ok(number)) if !range.contains(&number) => {
             let min = range.start();
             let max = range.end();
             Err(notice!("setting-out-of-range", "the value must be between {min} and {max}", min, max))

@@ -1,5 +1,7 @@
 //! Sorts the configuration keys into topics and sections.
 
+use vesta_modules::{Manifest, SettingsPlace};
+
 /// Each section's topic, name and key prefixes, in the order in which they are shown. A key belongs to its longest
 /// prefix. Modules add their keys, and further sections, through their manifests.
 const SECTIONS: &[(&str, &str, &[&str])] = &[
@@ -74,16 +76,23 @@ impl Place {
     pub(super) const OTHER: Self = Self { row: usize::MAX, rank: 0, topic: "system", section: "other" };
 
     pub(super) fn of(key: &str) -> Self {
-        let own = SECTIONS.iter().flat_map(|&(topic, section, prefixes)| {
-            prefixes.iter().zip(1..).map(move |(prefix, at)| (*prefix, topic, section, 10 * at))
-        });
-        let of_module = key.strip_prefix("modules.").and_then(|key| key.split_once('.')).and_then(|(module, key)| {
-            Some((vesta_modules::MANIFESTS.iter().find(|(name, _)| *name == module)?.1.settings.to_vec(), key))
-        });
-        let (places, key) = of_module.unwrap_or_else(|| (own.collect(), key));
-        let longest = places.into_iter().filter(|(prefix, ..)| key.starts_with(prefix)).max_by_key(|it| it.0.len());
-        let Some((_, topic, section, rank)) = longest else { return Self::OTHER };
+        let (places, key) = match Manifest::of_key(key) {
+            Some((manifest, own_key)) => (manifest.settings.to_vec(), own_key),
+            None => (places_of_own_keys(), key),
+        };
+        let longest = places.into_iter().filter(|it| key.starts_with(it.prefix)).max_by_key(|it| it.prefix.len());
+        let Some(SettingsPlace { topic, section, rank, .. }) = longest else { return Self::OTHER };
         let row = SECTIONS.iter().position(|it| it.1 == section).or(SECTIONS.iter().rposition(|it| it.0 == topic));
         Self { row: row.unwrap_or(SECTIONS.len()), topic, section, rank }
     }
+}
+
+fn places_of_own_keys() -> Vec<SettingsPlace> {
+    let mut places = Vec::new();
+    for &(topic, section, prefixes) in SECTIONS {
+        for (index, prefix) in prefixes.iter().enumerate() {
+            places.push(SettingsPlace { prefix, topic, section, rank: 10 * (index + 1) });
+        }
+    }
+    places
 }
