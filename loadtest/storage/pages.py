@@ -29,5 +29,5 @@ def console_pages() -> list[str]:
         "user": [f"account={user(60)}"],
         "users": ["", f"search={rare}"],
     }
-    names = {it.stem for it in (ROOT / "src/admin/web/templates/pages").iterdir()} - SKIPPED
+    names = {it.stem for it in ROOT.glob("src/**/web/templates/pages/*.html")} - SKIPPED
     return [f"/{name.replace('overview', '')}?{query}" for name in sorted(names) for query in queries.get(name, [""])]

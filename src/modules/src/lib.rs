@@ -95,6 +95,10 @@ use manifest::modules;
 pub use manifest::{ConsolePage, Manifest, SettingsPlace};
 pub use switch::Switch;
 
+/// The modules' texts and templates for the console, each with its path below `src`: `MODULE/web/LANGUAGE.ftl` or
+/// `MODULE/web/templates/…`.
+pub static WEB_FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/web_files.rs"));
+
 /// The modules that `config` enables, in run order. `started_at` is when this process started serving, for uptime
 /// queries.
 pub fn enabled_modules(config: &Config, started_at: Timestamp) -> Vec<Arc<dyn Module>> {

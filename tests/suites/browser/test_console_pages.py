@@ -9,7 +9,7 @@ import pytest
 from console import assert_accessible
 from crawl import MARKUP, ROOM, USER, add_objects, crawl, kind_of
 
-FORMS = Path("src/admin/web/templates/forms")
+FORMS = {path.stem for path in Path("src").glob("**/web/templates/forms/*.html")}
 ARCHIVE = f"/archive?show0=1&reason=test&room={ROOM}"
 STATE = [
     *(f"/users/{USER}/{part}" for part in ["profile", "roster", "properties", "groups"]),
@@ -48,7 +48,7 @@ def test_every_link_works_and_no_form_is_generated(pages):
     assert failures(pages) == []
     assert len(pages) > 120
     linked = {name for it in pages.values() for name in commands(it.text)}
-    assert [name for name in linked if not (FORMS / f"{name}.html").exists()] == []
+    assert [name for name in linked if name not in FORMS] == []
 
 
 @pytest.mark.parametrize(

@@ -58,13 +58,27 @@ fn mismatches(source: &str, fluent: &str) -> BTreeSet<String> {
     problems.into_iter().chain(unused.keys().map(|id| format!("{id} is unused"))).collect()
 }
 
+/// The notices of one language. A module has them in the last section of its file.
+fn read_notices(root: &Path, language: &str) -> String {
+    let mut notices = read_files(&root.join("admin/web/locales").join(language).join("notices"), "ftl");
+    for path in crate::tidy::tracked_files(root).iter().filter(|it| it.ends_with(&format!("/web/{language}.ftl"))) {
+        let text = std::fs::read_to_string(root.join(path)).expect("a file");
+        notices.extend(text.split_once("## Notices\n").map(|(_, section)| section));
+    }
+    notices
+}
+
 #[test]
-fn every_notice_is_translated_with_its_arguments() {
+fn every_notice_has_an_english_message_and_each_translation_fits_its_arguments() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../src");
     let source = read_files(&root, "rs");
-    for language in std::fs::read_dir(root.join("admin/web/locales")).unwrap().map(|entry| entry.unwrap().path()) {
-        let problems = mismatches(&source, &read_files(&language.join("notices"), "ftl"));
-        assert!(problems.is_empty(), "{}: {problems:#?}", language.display());
+    for entry in std::fs::read_dir(root.join("admin/web/locales")).unwrap() {
+        let language = entry.unwrap().file_name().into_string().unwrap();
+        let mut problems = mismatches(&source, &read_notices(&root, &language));
+        if language != "en" {
+            problems.retain(|problem| !problem.ends_with("has no message"));
+        }
+        assert!(problems.is_empty(), "{language}: {problems:#?}");
     }
 }
 

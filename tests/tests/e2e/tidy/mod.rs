@@ -6,10 +6,10 @@ mod style;
 
 use std::path::Path;
 
-/// The tracked sources and Markdown files, relative to `root`.
-fn tracked_files(root: &Path) -> Vec<String> {
+/// The tracked sources, Markdown files and translations, relative to `root`.
+pub(crate) fn tracked_files(root: &Path) -> Vec<String> {
     let output = std::process::Command::new("git")
-        .args(["ls-files", "-z", "*.rs", "*.proto", "*.md"])
+        .args(["ls-files", "-z", "*.rs", "*.proto", "*.md", "*.ftl"])
         .current_dir(root)
         .output()
         .expect("git runs");

@@ -175,7 +175,7 @@ mod tests {
     #[test]
     fn every_audited_command_has_a_sentence() {
         crate::commands::all::load();
-        let sentences = include_str!("../../../web/locales/en/audit-sentences.ftl");
+        let sentences = String::from_iter(crate::support::pages::files::below("locales/en/").map(|(_, text)| text));
         let missing = super::audited_names()
             .filter(|name| !sentences.contains(&format!("\naudited-{} =", name.replace('.', "-"))));
         assert_eq!(Vec::from_iter(missing), [""; 0]);

@@ -1,4 +1,4 @@
-//! The templates, translations and assets.
+//! The templates, translations and assets: those in this crate's folder `web`, and those of the modules.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,21 +8,44 @@ use include_dir::{Dir, include_dir};
 
 static EMBEDDED: Dir = include_dir!("$CARGO_MANIFEST_DIR/web");
 
-/// A debug build reads the files from the folder in this variable, so that a change needs only a restart.
+/// A debug build reads the files from the folder in this variable and from the modules' source beside it, so that a
+/// change needs only a restart.
 const SOURCE_VARIABLE: &str = "WEB_SOURCE_DIRECTORY";
 
 type Files = BTreeMap<String, &'static str>;
 
 static FILES: LazyLock<Files> = LazyLock::new(|| {
     let mut files = Files::new();
-    let source_directory = if cfg!(debug_assertions) { std::env::var_os(SOURCE_VARIABLE) } else { None };
-    match source_directory {
-        Some(directory) => add_from_disk(Path::new(&directory), "", &mut files)
-            .unwrap_or_else(|error| tracing::error!(%error, "cannot read the folder in {SOURCE_VARIABLE}")),
-        None => add_embedded(&EMBEDDED, &mut files),
+    let mut module_files = Files::new();
+    if cfg!(debug_assertions)
+        && let Some(directory) = std::env::var_os(SOURCE_VARIABLE)
+    {
+        let directory = Path::new(&directory);
+        let outcome = add_from_disk(directory, "", &mut files)
+            .and_then(|()| add_from_disk(&directory.join("../../modules/src"), "", &mut module_files));
+        if let Err(error) = outcome {
+            tracing::error!(%error, "cannot read the folder in {SOURCE_VARIABLE}");
+        }
+    } else {
+        add_embedded(&EMBEDDED, &mut files);
+        module_files.extend(vesta_modules::WEB_FILES.iter().map(|(path, text)| ((*path).to_owned(), *text)));
+    }
+    for (path, text) in module_files {
+        if let Some(path) = place_among_own_files(&path) {
+            files.insert(path, text);
+        }
     }
     files
 });
+
+/// The path that a module's file would have in this crate's `web`. `None` if it is no text or template.
+fn place_among_own_files(path: &str) -> Option<String> {
+    let (module, file) = path.split_once("/web/")?;
+    match file.strip_suffix(".ftl") {
+        Some(language) => Some(format!("locales/{language}/modules/{module}.ftl")),
+        None => Some(file.to_owned()),
+    }
+}
 
 fn add_embedded(directory: &'static Dir, files: &mut Files) {
     files.extend(directory.files().filter_map(|it| Some((it.path().to_str()?.to_owned(), it.contents_utf8()?))));
@@ -49,4 +72,20 @@ pub(crate) fn read(path: &str) -> Option<&'static str> {
 /// The files whose path starts with `prefix`, in alphabetical order, each with the rest of its path.
 pub(crate) fn below(prefix: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
     FILES.iter().filter_map(move |(path, text)| Some((path.strip_prefix(prefix)?, *text)))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn no_module_replaces_another_file() {
+        let mut seen = BTreeSet::new();
+        for (path, _) in vesta_modules::WEB_FILES {
+            let place = place_among_own_files(path).unwrap();
+            assert!(!EMBEDDED.contains(&place) && seen.insert(place), "{path}");
+        }
+    }
 }

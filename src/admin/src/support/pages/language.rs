@@ -61,7 +61,10 @@ impl Language {
                 1 => |value, _| Self(1).format_argument(value),
                 _ => |value, _| Self(2).format_argument(value),
             }));
-            self.resources().iter().for_each(|resource| bundle.add_resource_overriding(resource));
+            // A translation may refer to a message that exists only in English.
+            for resource in Self::ENGLISH.resources().iter().chain(self.resources()) {
+                bundle.add_resource_overriding(resource);
+            }
             bundle
         })
     }
@@ -139,15 +142,15 @@ mod tests {
     }
 
     #[test]
-    fn every_language_has_each_message_once() {
+    fn each_message_is_defined_once_and_in_english() {
         for (file, text) in files::below("locales/") {
             assert_eq!(FluentResource::try_new(text.into()).err().map(|(_, errors)| errors), None, "{file}");
         }
         let english = ids(Language::ENGLISH);
         assert_eq!(Vec::from_iter(english.windows(2).filter(|it| it[0] == it[1]).map(|it| &*it[0])), [""; 0]);
         for translated in (1..TAGS.len()).map(|index| ids(Language(index))) {
-            assert_eq!(english.iter().zip(&translated).find(|(a, b)| a != b), None);
-            assert_eq!(english.len(), translated.len());
+            assert_eq!(translated.windows(2).find(|it| it[0] == it[1]), None);
+            assert_eq!(translated.iter().find(|id| english.binary_search(id).is_err()), None);
         }
     }
 

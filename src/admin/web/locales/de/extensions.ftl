@@ -71,7 +71,7 @@ extension-events =
     .user-offline = Benutzer geht offline
     .user-resumed = Benutzer setzt eine Sitzung fort
 
-rules = { menu-page.rules }
+rules = { menu-page-rules }
     .name = { extension-name }
     .conditions = Bedingungen
     .action = { rule-field-action }
@@ -95,7 +95,7 @@ rule-field-recipients = Empfänger
 rule-field-kinds = Gilt für
     .help = Ohne Auswahl: alle Nachrichten, oder Kontaktanfragen, wenn die Regel sie annimmt.
 
-plugins = { menu-page.plugins }
+plugins = { menu-page-plugins }
     .name = { extension-name }
     .status = { extension-state }
     .receives = Erhält
@@ -113,7 +113,7 @@ plugin-field-on_failure = Wenn das Plug-in ausfällt
 plugin-field-namespaces = Beantwortete IQ-Namensräume
 plugin-field-authenticates = Prüft Passwörter
 
-webhooks = { menu-page.webhooks }
+webhooks = { menu-page-webhooks }
     .name = { extension-name }
     .events = { webhook-field-events }
     .enabled = { extension-state }
@@ -139,7 +139,7 @@ webhook-deliveries = Zustellungen
     .next_attempt = Nächster Versuch
     .empty = Es gibt keine aktuellen Ereignisse.
 
-bridges = { menu-page.bridges }
+bridges = { menu-page-bridges }
     .bridge = Brücke
     .status = { extension-state }
     .received = Empfangen

@@ -49,7 +49,7 @@ mail-test-email = { $name } kann über diesen Mailserver E-Mails senden.
 ## Single sign-on
 
 account-redirect-uri = Für die Kontoseite der Benutzer zusätzlich diese:
-registrations = { menu-page.registrations }
+registrations = { menu-page-registrations }
     .empty = Keine Registrierung wartet auf Freigabe. Sie können die Freigabe in den Einstellungen verlangen.
     .account = { user-field-account }
     .requested = Angefragt

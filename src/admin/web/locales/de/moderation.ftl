@@ -1,6 +1,6 @@
 ### Machine-translated from English.
 
-abuse = { menu-page.abuse }
+abuse = { menu-page-abuse }
     .time = { audit.time }
     .reported = Gemeldeter Benutzer
     .reason = { archive-form.reason }
@@ -11,7 +11,7 @@ abuse = { menu-page.abuse }
 abuse-reason =
     .spam = Spam
     .abuse = Missbrauch
-bans = { menu-page.bans }
+bans = { menu-page-bans }
     .network = { ban-field-network }
     .until = Bis
     .source = Ursache
@@ -31,7 +31,7 @@ period-days = { $count } { $count ->
         [one] Tag
        *[other] Tage
     }
-block-lists = { menu-page.block-lists }
+block-lists = { menu-page-block-lists }
     .empty = Abonnieren Sie eine gemeinsame Sperrliste, um bekannte Spammer von Räumen und Benutzern fernzuhalten.
     .choose = Listen wählen
     .source = Liste

@@ -1,6 +1,6 @@
 ### Machine-translated from English.
 
-pubsub-nodes = { menu-page.nodes }
+pubsub-nodes = { menu-page-nodes }
     .node = { pubsub-field-node }
     .title = { pubsub-field-title }
     .empty = Es gibt keine Knoten. Ein Knoten sendet veröffentlichte Einträge an seine Abonnenten.
@@ -8,7 +8,7 @@ pubsub-tab =
     .affiliations = { pubsub-affiliations }
     .subscriptions = { pubsub-subscriptions }
     .items = Einträge
-    .settings = { menu-page.settings }
+    .settings = { menu-page-settings }
 pubsub-affiliations = Berechtigungen
     .name = { user-field-name }
     .member = { pubsub-field-member }

@@ -34,7 +34,7 @@ role-field-domain = Gilt für
 
 ## API tokens
 
-tokens = { menu-page.tokens }
+tokens = { menu-page-tokens }
     .empty = Skripte brauchen ein Token für Vestas API oder Openfires REST-API.
     .name = Name
     .role = { role }

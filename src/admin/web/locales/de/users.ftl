@@ -1,6 +1,6 @@
 ### Machine-translated from English.
 
-users = { menu-page.users }
+users = { menu-page-users }
     .empty = Diese Domain hat noch keine Benutzer.
     .account = Benutzername
     .name = { user-field-name }
@@ -75,10 +75,10 @@ user-set-provider = Anmeldeanbieter ändern
 user-field-provider = Anmeldeanbieter
     .internal = Passwort auf diesem Server
     .ldap = LDAP-Verzeichnis
-    .oidc = { menu-page.oidc }
+    .oidc = { menu-page-oidc }
     .plugin = Plug-in
     .kerberos = Kerberos
-    .jwt = { menu-page.jwt }
+    .jwt = { menu-page-jwt }
 
 ## Rename
 

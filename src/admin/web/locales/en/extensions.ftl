@@ -69,7 +69,7 @@ extension-events =
     .user-offline = User goes offline
     .user-resumed = User resumes a session
 
-rules = { menu-page.rules }
+rules = { menu-page-rules }
     .name = { extension-name }
     .conditions = Conditions
     .action = { rule-field-action }
@@ -93,7 +93,7 @@ rule-field-recipients = Recipients
 rule-field-kinds = Applies to
     .help = Without a choice: all messages, or contact requests if the rule accepts them.
 
-plugins = { menu-page.plugins }
+plugins = { menu-page-plugins }
     .name = { extension-name }
     .status = { extension-state }
     .receives = Receives
@@ -111,7 +111,7 @@ plugin-field-on_failure = If the plug-in fails
 plugin-field-namespaces = IQ namespaces that it answers
 plugin-field-authenticates = Checks passwords
 
-webhooks = { menu-page.webhooks }
+webhooks = { menu-page-webhooks }
     .name = { extension-name }
     .events = { webhook-field-events }
     .enabled = { extension-state }
@@ -137,7 +137,7 @@ webhook-deliveries = Deliveries
     .next_attempt = Next attempt
     .empty = There are no recent events.
 
-bridges = { menu-page.bridges }
+bridges = { menu-page-bridges }
     .bridge = Bridge
     .status = { extension-state }
     .received = Received

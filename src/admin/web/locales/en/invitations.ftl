@@ -47,7 +47,7 @@ mail-test-email = { $name } can send email through this mail server.
 ## Single sign-on
 
 account-redirect-uri = For the users' account page, also add this one:
-registrations = { menu-page.registrations }
+registrations = { menu-page-registrations }
     .empty = No registration waits for approval. You can require approval in the settings.
     .account = { user-field-account }
     .requested = Requested

@@ -1,4 +1,4 @@
-abuse = { menu-page.abuse }
+abuse = { menu-page-abuse }
     .time = { audit.time }
     .reported = Reported user
     .reason = { archive-form.reason }
@@ -9,7 +9,7 @@ abuse = { menu-page.abuse }
 abuse-reason =
     .spam = Spam
     .abuse = Abuse
-bans = { menu-page.bans }
+bans = { menu-page-bans }
     .network = { ban-field-network }
     .until = Until
     .source = Cause
@@ -29,7 +29,7 @@ period-days = { $count } { $count ->
         [one] day
        *[other] days
     }
-block-lists = { menu-page.block-lists }
+block-lists = { menu-page-block-lists }
     .empty = Subscribe to a shared block list to keep known spammers out of rooms and away from your users.
     .choose = Choose lists
     .source = List

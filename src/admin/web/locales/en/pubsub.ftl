@@ -1,4 +1,4 @@
-pubsub-nodes = { menu-page.nodes }
+pubsub-nodes = { menu-page-nodes }
     .node = { pubsub-field-node }
     .title = { pubsub-field-title }
     .empty = There are no nodes. A node sends the items published to it to its subscribers.
@@ -6,7 +6,7 @@ pubsub-tab =
     .affiliations = { pubsub-affiliations }
     .subscriptions = { pubsub-subscriptions }
     .items = Items
-    .settings = { menu-page.settings }
+    .settings = { menu-page-settings }
 pubsub-affiliations = Permissions
     .name = { user-field-name }
     .member = { pubsub-field-member }

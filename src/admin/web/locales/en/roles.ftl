@@ -32,7 +32,7 @@ role-field-domain = Applies to
 
 ## API tokens
 
-tokens = { menu-page.tokens }
+tokens = { menu-page-tokens }
     .empty = Scripts need a token for Vesta's API or Openfire's REST API.
     .name = Name
     .role = { role }

@@ -1,4 +1,4 @@
-users = { menu-page.users }
+users = { menu-page-users }
     .empty = This domain has no users yet.
     .account = User name
     .name = { user-field-name }
@@ -73,10 +73,10 @@ user-set-provider = Change login provider
 user-field-provider = Login provider
     .internal = Password on this server
     .ldap = LDAP directory
-    .oidc = { menu-page.oidc }
+    .oidc = { menu-page-oidc }
     .plugin = Plug-in
     .kerberos = Kerberos
-    .jwt = { menu-page.jwt }
+    .jwt = { menu-page-jwt }
 
 ## Rename
 

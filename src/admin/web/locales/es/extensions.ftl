@@ -71,7 +71,7 @@ extension-events =
     .user-offline = Un usuario se desconecta
     .user-resumed = Un usuario reanuda una sesión
 
-rules = { menu-page.rules }
+rules = { menu-page-rules }
     .name = { extension-name }
     .conditions = Condiciones
     .action = { rule-field-action }
@@ -95,7 +95,7 @@ rule-field-recipients = Destinatarios
 rule-field-kinds = Se aplica a
     .help = Sin selección: todos los mensajes, o las solicitudes de contacto si la regla las acepta.
 
-plugins = { menu-page.plugins }
+plugins = { menu-page-plugins }
     .name = { extension-name }
     .status = { extension-state }
     .receives = Recibe
@@ -113,7 +113,7 @@ plugin-field-on_failure = Si el complemento falla
 plugin-field-namespaces = Espacios de nombres IQ que responde
 plugin-field-authenticates = Comprueba contraseñas
 
-webhooks = { menu-page.webhooks }
+webhooks = { menu-page-webhooks }
     .name = { extension-name }
     .events = { webhook-field-events }
     .enabled = { extension-state }
@@ -139,7 +139,7 @@ webhook-deliveries = Entregas
     .next_attempt = Próximo intento
     .empty = No hay eventos recientes.
 
-bridges = { menu-page.bridges }
+bridges = { menu-page-bridges }
     .bridge = Puente
     .status = { extension-state }
     .received = Recibidos

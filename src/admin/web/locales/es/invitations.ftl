@@ -49,7 +49,7 @@ mail-test-email = { $name } puede enviar correo a través de este servidor.
 ## Single sign-on
 
 account-redirect-uri = Para la página de cuenta de los usuarios, añada también esta:
-registrations = { menu-page.registrations }
+registrations = { menu-page-registrations }
     .empty = Ningún registro espera aprobación. Puede exigirla en los ajustes.
     .account = { user-field-account }
     .requested = Solicitado

@@ -1,6 +1,6 @@
 ### Machine-translated from English.
 
-abuse = { menu-page.abuse }
+abuse = { menu-page-abuse }
     .time = { audit.time }
     .reported = Usuario denunciado
     .reason = { archive-form.reason }
@@ -11,7 +11,7 @@ abuse = { menu-page.abuse }
 abuse-reason =
     .spam = Spam
     .abuse = Abuso
-bans = { menu-page.bans }
+bans = { menu-page-bans }
     .network = { ban-field-network }
     .until = Hasta
     .source = Causa
@@ -31,7 +31,7 @@ period-days = { $count } { $count ->
         [one] día
        *[other] días
     }
-block-lists = { menu-page.block-lists }
+block-lists = { menu-page-block-lists }
     .empty = Suscríbase a una lista de bloqueo compartida para alejar de las salas y de sus usuarios a los emisores de spam conocidos.
     .choose = Elegir listas
     .source = Lista

@@ -1,6 +1,6 @@
 ### Machine-translated from English.
 
-pubsub-nodes = { menu-page.nodes }
+pubsub-nodes = { menu-page-nodes }
     .node = { pubsub-field-node }
     .title = { pubsub-field-title }
     .empty = No hay nodos. Un nodo envía los elementos publicados a sus suscriptores.
@@ -8,7 +8,7 @@ pubsub-tab =
     .affiliations = { pubsub-affiliations }
     .subscriptions = { pubsub-subscriptions }
     .items = Elementos
-    .settings = { menu-page.settings }
+    .settings = { menu-page-settings }
 pubsub-affiliations = Permisos
     .name = { user-field-name }
     .member = { pubsub-field-member }

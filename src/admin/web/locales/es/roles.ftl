@@ -34,7 +34,7 @@ role-field-domain = Se aplica a
 
 ## API tokens
 
-tokens = { menu-page.tokens }
+tokens = { menu-page-tokens }
     .empty = Los scripts necesitan un token para la API de Vesta o la API REST de Openfire.
     .name = Nombre
     .role = { role }

@@ -1,6 +1,6 @@
 ### Machine-translated from English.
 
-users = { menu-page.users }
+users = { menu-page-users }
     .empty = Este dominio aún no tiene usuarios.
     .account = Nombre de usuario
     .name = { user-field-name }
@@ -75,10 +75,10 @@ user-set-provider = Cambiar proveedor de acceso
 user-field-provider = Proveedor de acceso
     .internal = Contraseña en este servidor
     .ldap = Directorio LDAP
-    .oidc = { menu-page.oidc }
+    .oidc = { menu-page-oidc }
     .plugin = Complemento
     .kerberos = Kerberos
-    .jwt = { menu-page.jwt }
+    .jwt = { menu-page-jwt }
 
 ## Rename
 

@@ -202,8 +202,10 @@ mod tests {
     fn every_key_has_a_topic_a_label_and_an_explanation() {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../admin/web/locales/en");
         let read = |name| std::fs::read_to_string(format!("{folder}/{name}.ftl")).unwrap();
-        let labels = read("setting-keys");
-        let page = read("settings");
+        let of_modules = vesta_modules::WEB_FILES.iter().filter(|(path, _)| path.ends_with("/en.ftl"));
+        let of_modules = String::from_iter(of_modules.map(|(_, text)| *text));
+        let labels = read("setting-keys") + &of_modules;
+        let page = read("settings") + &of_modules;
         let is_complete = |key: &&Key| {
             let message = labels.split_once(&format!("\nkey-{} = ", key.name.replace('.', "-")));
             key.place != Place::OTHER
