@@ -35,7 +35,3 @@ conversation = Unterhaltung
     .no-text = Kein Text, etwa eine Bestätigung oder eine verschlüsselte oder zurückgezogene Nachricht
 archive-reindex = Alte Nachrichten indizieren
     .intro = Nimmt im Hintergrund die Nachrichten auf, die älter als der Suchindex sind.
-archive-remove-message = Nachricht entfernen
-    .intro = Entfernt die Nachricht aus den Archiven beider Teilnehmer. Kopien auf ihren Geräten bleiben.
-room-remove-message = { archive-remove-message }
-    .intro = Entfernt die Nachricht aus dem Raum und bittet die Clients, sie auszublenden. Die Anwesenden sehen den Grund.

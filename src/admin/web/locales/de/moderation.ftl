@@ -1,16 +1,5 @@
 ### Machine-translated from English.
 
-abuse = { menu-page-abuse }
-    .time = { audit.time }
-    .reported = Gemeldeter Benutzer
-    .reason = { archive-form.reason }
-    .by = Gemeldet von
-    .text = Kommentar
-    .block = Blockieren
-    .empty = Es gibt keine Meldungen. Benutzer melden Spam und Missbrauch in ihren Chat-Clients.
-abuse-reason =
-    .spam = Spam
-    .abuse = Missbrauch
 bans = { menu-page-bans }
     .network = { ban-field-network }
     .until = Bis
@@ -31,12 +20,3 @@ period-days = { $count } { $count ->
         [one] Tag
        *[other] Tage
     }
-block-lists = { menu-page-block-lists }
-    .empty = Abonnieren Sie eine gemeinsame Sperrliste, um bekannte Spammer von Räumen und Benutzern fernzuhalten.
-    .choose = Listen wählen
-    .source = Liste
-    .entries = Einträge
-    .fetched = Zuletzt vollständig gelesen
-    .problem = Problem
-blocklist-fetch = Jetzt abrufen
-    .intro = Der Server abonniert erneut und liest alle Einträge.

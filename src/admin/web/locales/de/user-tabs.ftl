@@ -2,19 +2,6 @@
 
 ## Groups and sessions
 
-user-groups = { user-tab.groups }
-    .empty = Dieser Benutzer ist in keiner Gruppe.
-    .name = Gruppe
-    .add = Zu Gruppe hinzufügen
-    .remove = Aus Gruppe entfernen
-user-rooms = { rooms }
-    .empty = Diese Person ist in keinem Raum.
-    .title = { room-field-title }
-    .room = { room-field-room }
-    .affiliation = { group-rooms.affiliation }
-    .group = Über die Gruppe
-    .nick = Anwesend als
-    .subscribed = Abonniert
 user-sessions = { user-tab.sessions }
     .empty = Dieser Benutzer ist offline.
     .session = Ressource
@@ -39,13 +26,6 @@ user-clients = Angemeldete Geräte
     .last_seen = { users.last_seen }
 user-revoke = Gerät abmelden
     .intro = Das Gerät wird abgemeldet, kann sich aber mit dem Passwort wieder anmelden. Legen Sie bei Verlust auch ein neues Passwort fest.
-user-devices = Verschlüsselung und Push-Benachrichtigungen
-    .empty = Kein Gerät hat einen Schlüssel veröffentlicht oder sich für Push-Benachrichtigungen registriert.
-    .kind = Art
-    .label = { user-clients.device }
-    .id = Geräte-ID oder Push-Dienst
-    .omemo = OMEMO-Schlüssel
-    .push = Push-Registrierung
 
 ## Contacts
 
@@ -73,25 +53,11 @@ user-remove-contact = Kontakt entfernen
 
 ## Files, properties and personal nodes
 
-user-files = Hochgeladene Dateien
-    .note = Jeder Aufruf dieser Liste wird protokolliert.
-    .empty = Dieser Benutzer hat keine hochgeladenen Dateien.
-    .name = Datei
-    .size = Größe
-    .expires = Läuft ab
 user-set-properties = Eigenschaften bearbeiten
 user-field-properties = Eigenschaften
     .note = Notizen für Administratoren und Skripte. Sie wirken sich nicht auf das Konto aus.
     .empty = Dieser Benutzer hat keine Eigenschaften.
     .help = Leeren Sie eine Zeile, um sie zu entfernen.
-user-nodes = Persönliche Knoten
-    .note = Daten, die die Clients des Benutzers auf dem Server ablegen, etwa Avatare, Lesezeichen und öffentliche Schlüssel.
-    .empty = Die Clients des Benutzers haben nichts abgelegt.
-    .node = Knoten
-    .published = Einträge
-    .size = { user-files.size }
-user-remove-node = Knoten löschen
-    .intro = Der Knoten wird mit allen Einträgen gelöscht.
 
 ## Trace
 
@@ -111,5 +77,3 @@ stanzas-minutes = { $count } { $count ->
         [one] Minute
        *[other] Minuten
     }
-
-## Refused changes to contacts

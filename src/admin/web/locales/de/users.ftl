@@ -42,10 +42,6 @@ user-add = Benutzer erstellen
 user-add-account = { users.account }
 user-add-password = Passwort
 user-update = Benutzer bearbeiten
-user-profile = Profil
-user-set-profile = Profil bearbeiten
-    .directory = Das LDAP-Verzeichnis kann Ihre Änderungen überschreiben.
-user-set-vcard = vCard bearbeiten
 user-field-vcard = vCard als XML
 user-field-account = Benutzer
 user-field-name = Vollständiger Name
@@ -99,5 +95,3 @@ user-erase = Alle personenbezogenen Daten löschen
 user-field-keep_conversations = Andere behalten ihre Unterhaltungen
 user-erased = Die Daten von { $account } wurden gelöscht.
 user-erased-counts = Dateien: { $files }. Einträge in Kontaktlisten: { $entries }. Nachrichten bei anderen: { $messages }.
-
-## Passwords that a provider manages

@@ -33,7 +33,3 @@ conversation = Conversation
     .no-text = No text, such as a receipt or an encrypted or retracted message
 archive-reindex = Index old messages
     .intro = Adds the messages from before the search index was turned on, in the background.
-archive-remove-message = Remove message
-    .intro = Removes the message from the archives of both participants. Copies on their devices stay.
-room-remove-message = { archive-remove-message }
-    .intro = Removes the message from the room, and asks the occupants’ clients to hide it. They see the reason.

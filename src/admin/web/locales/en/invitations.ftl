@@ -1,35 +1,3 @@
-invitations = Open invitations
-    .empty = There are no open invitations.
-    .user_name = User name
-    .creator = Invited by
-    .expires = Expires
-    .any-name = Not fixed
-    .by-script = Command line or API
-invitations-off = Allow invitations
-    .accounts = Invitations cannot create accounts at this domain until an administrator allows that.
-    .enabled = Invitations are turned off at this domain.
-invite-create = Create invitation
-    .intro = You get a link with which one person can create an account, in the browser or in a chat app.
-invite-create-user_name = User name
-    .help = Leave it empty to let the person choose.
-invite-created = The invitation is ready
-    .intro = Send this link to the person, or let them scan the code. It is shown only now.
-    .for-apps = Direct link for chat apps
-invite-revoke = Revoke
-    .title = Revoke invitation
-    .intro = The link stops working.
-    .choose = Choose an invitation in the list first.
-
-## The account page
-
-account-site = Account page
-    .note = Here users edit their profile, revoke devices and export their data.
-    .url = Address
-    .password_change = Password change
-    .reset_by_email = Password reset by email
-    .account_deletion = Account deletion
-    .no-url = Links to the users' web pages need the settings `web.public_url` and `account_pages.enabled`.
-
 ## Password reset
 
 user-reset-link = Create reset link
@@ -52,10 +20,6 @@ registrations = { menu-page-registrations }
     .account = { user-field-account }
     .requested = Requested
     .waiting = Registrations that wait for approval: { $count }
-registration-approve = Approve
-    .intro = The user can then log in with the password that they have chosen.
-registration-reject = Reject
-    .intro = The name becomes free again.
 logo-upload = Upload logo
     .intro = The account pages show it beside the service's name.
 logo-upload-image = { key-account_pages-logo }

@@ -1,18 +1,5 @@
 ## Groups and sessions
 
-user-groups = { user-tab.groups }
-    .empty = This user is in no group.
-    .name = Group
-    .add = Add to group
-    .remove = Remove from group
-user-rooms = { rooms }
-    .empty = This user is in no room.
-    .title = { room-field-title }
-    .room = { room-field-room }
-    .affiliation = { group-rooms.affiliation }
-    .group = Through group
-    .nick = Present as
-    .subscribed = Subscribed
 user-sessions = { user-tab.sessions }
     .empty = This user is offline.
     .session = Resource
@@ -37,13 +24,6 @@ user-clients = Logged-in devices
     .last_seen = { users.last_seen }
 user-revoke = Revoke device
     .intro = The device is logged out, but can log in again if it knows the password. For a lost device, also set a new password.
-user-devices = Encryption and push notifications
-    .empty = No device has published an encryption key or registered for push notifications.
-    .kind = Kind
-    .label = { user-clients.device }
-    .id = Device ID or push service
-    .omemo = OMEMO key
-    .push = Push registration
 
 ## Contacts
 
@@ -71,25 +51,11 @@ user-remove-contact = Remove contact
 
 ## Files, properties and personal nodes
 
-user-files = Uploaded files
-    .note = The audit log records each view of this list.
-    .empty = This user has no uploaded files.
-    .name = File
-    .size = Size
-    .expires = Expires
 user-set-properties = Edit properties
 user-field-properties = Properties
     .note = Notes for administrators and scripts. They have no effect on the account.
     .empty = This user has no properties.
     .help = Empty a row to remove it.
-user-nodes = Personal nodes
-    .note = Data that the user's clients store on the server, such as avatars, bookmarks and public keys.
-    .empty = The user's clients have stored nothing.
-    .node = Node
-    .published = Items
-    .size = { user-files.size }
-user-remove-node = Delete node
-    .intro = The node is deleted with all its items.
 
 ## Trace
 
@@ -109,5 +75,3 @@ stanzas-minutes = { $count } { $count ->
         [one] minute
        *[other] minutes
     }
-
-## Refused changes to contacts

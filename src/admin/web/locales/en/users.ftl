@@ -40,10 +40,6 @@ user-add = Create user
 user-add-account = { users.account }
 user-add-password = Password
 user-update = Edit user
-user-profile = Profile
-user-set-profile = Edit profile
-    .directory = The LDAP directory may overwrite your changes.
-user-set-vcard = Edit vCard
 user-field-vcard = vCard as XML
 user-field-account = User
 user-field-name = Full name
@@ -97,5 +93,3 @@ user-erase = Erase all personal data
 user-field-keep_conversations = Let others keep their conversations
 user-erased = Erased { $account }.
 user-erased-counts = Files: { $files }. Entries in contact lists: { $entries }. Messages elsewhere: { $messages }.
-
-## Passwords that a provider manages

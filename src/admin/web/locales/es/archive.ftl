@@ -35,7 +35,3 @@ conversation = Conversación
     .no-text = Sin texto, como un acuse o un mensaje cifrado o retirado
 archive-reindex = Indexar mensajes antiguos
     .intro = Añade en segundo plano los mensajes anteriores a la activación del índice.
-archive-remove-message = Quitar mensaje
-    .intro = Quita el mensaje de los archivos de ambos participantes. Las copias en sus dispositivos permanecen.
-room-remove-message = { archive-remove-message }
-    .intro = Quita el mensaje de la sala y pide a los clientes que lo oculten. Los ocupantes ven el motivo.

@@ -1,16 +1,5 @@
 ### Machine-translated from English.
 
-abuse = { menu-page-abuse }
-    .time = { audit.time }
-    .reported = Usuario denunciado
-    .reason = { archive-form.reason }
-    .by = Denunciado por
-    .text = Comentario
-    .block = Bloquear
-    .empty = No hay denuncias. Los usuarios denuncian el spam y el abuso desde sus clientes.
-abuse-reason =
-    .spam = Spam
-    .abuse = Abuso
 bans = { menu-page-bans }
     .network = { ban-field-network }
     .until = Hasta
@@ -31,12 +20,3 @@ period-days = { $count } { $count ->
         [one] día
        *[other] días
     }
-block-lists = { menu-page-block-lists }
-    .empty = Suscríbase a una lista de bloqueo compartida para alejar de las salas y de sus usuarios a los emisores de spam conocidos.
-    .choose = Elegir listas
-    .source = Lista
-    .entries = Entradas
-    .fetched = Última lectura completa
-    .problem = Problema
-blocklist-fetch = Obtener ahora
-    .intro = El servidor se suscribe de nuevo y lee todas las entradas.

@@ -2,19 +2,6 @@
 
 ## Groups and sessions
 
-user-groups = { user-tab.groups }
-    .empty = Este usuario no está en ningún grupo.
-    .name = Grupo
-    .add = Añadir a un grupo
-    .remove = Quitar del grupo
-user-rooms = { rooms }
-    .empty = Esta persona no está en ninguna sala.
-    .title = { room-field-title }
-    .room = { room-field-room }
-    .affiliation = { group-rooms.affiliation }
-    .group = Mediante el grupo
-    .nick = Presente como
-    .subscribed = Con suscripción
 user-sessions = { user-tab.sessions }
     .empty = Este usuario está desconectado.
     .session = Recurso
@@ -39,13 +26,6 @@ user-clients = Dispositivos con acceso
     .last_seen = { users.last_seen }
 user-revoke = Revocar dispositivo
     .intro = El dispositivo se desconecta, pero puede volver si conoce la contraseña. Si se ha perdido, cambie también la contraseña.
-user-devices = Cifrado y notificaciones push
-    .empty = Ningún dispositivo ha publicado una clave ni se ha registrado para notificaciones push.
-    .kind = Tipo
-    .label = { user-clients.device }
-    .id = ID del dispositivo o servicio push
-    .omemo = Clave OMEMO
-    .push = Registro push
 
 ## Contacts
 
@@ -73,25 +53,11 @@ user-remove-contact = Quitar contacto
 
 ## Files, properties and personal nodes
 
-user-files = Archivos subidos
-    .note = Cada consulta de esta lista queda registrada.
-    .empty = Este usuario no tiene archivos subidos.
-    .name = Archivo
-    .size = Tamaño
-    .expires = Caduca
 user-set-properties = Editar propiedades
 user-field-properties = Propiedades
     .note = Notas para administradores y scripts. No afectan a la cuenta.
     .empty = Este usuario no tiene propiedades.
     .help = Vacíe una fila para quitarla.
-user-nodes = Nodos personales
-    .note = Datos que los clientes del usuario guardan en el servidor, como avatares, marcadores y claves públicas.
-    .empty = Los clientes del usuario no han guardado nada.
-    .node = Nodo
-    .published = Elementos
-    .size = { user-files.size }
-user-remove-node = Eliminar nodo
-    .intro = El nodo se elimina con todos sus elementos.
 
 ## Trace
 
@@ -111,5 +77,3 @@ stanzas-minutes = { $count } { $count ->
         [one] minuto
        *[other] minutos
     }
-
-## Refused changes to contacts

@@ -42,10 +42,6 @@ user-add = Crear usuario
 user-add-account = { users.account }
 user-add-password = Contraseña
 user-update = Editar usuario
-user-profile = Perfil
-user-set-profile = Editar perfil
-    .directory = El directorio LDAP puede sobrescribir sus cambios.
-user-set-vcard = Editar vCard
 user-field-vcard = vCard en XML
 user-field-account = Usuario
 user-field-name = Nombre completo
@@ -99,5 +95,3 @@ user-erase = Borrar todos los datos personales
 user-field-keep_conversations = Los demás conservan sus conversaciones
 user-erased = Se han borrado los datos de { $account }.
 user-erased-counts = Archivos: { $files }. Entradas en listas de contactos: { $entries }. Mensajes en otros lugares: { $messages }.
-
-## Passwords that a provider manages

@@ -1,0 +1,15 @@
+## Pages and forms
+
+archive-remove-message = Quitar mensaje
+    .intro = Quita el mensaje de los archivos de ambos participantes. Las copias en sus dispositivos permanecen.
+
+## Audit log
+
+audited-archive-remove-message = { $actor } quitó un mensaje del archivo de { $account }
+
+## Notices
+
+chat-message-removed = Se quitó el mensaje.
+chat-message-removed-here = Se quitó el mensaje solo de este archivo.
+message-not-found = El mensaje ya no existe.
+removal-reason-missing = Para quitarlo hace falta un motivo.

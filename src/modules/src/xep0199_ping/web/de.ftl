@@ -1,0 +1,4 @@
+## Settings
+
+key-modules-ping-enabled = Pings beantworten
+    .help = Clients prüfen damit ihre Verbindung.

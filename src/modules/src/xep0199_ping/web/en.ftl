@@ -1,0 +1,4 @@
+## Settings
+
+key-modules-ping-enabled = Answer pings
+    .help = Clients check their connection with them.

@@ -1,0 +1,4 @@
+## Settings
+
+key-modules-time-enabled = Uhrzeit nennen
+    .help = Clients können die Serverzeit abfragen.

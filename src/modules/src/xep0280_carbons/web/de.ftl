@@ -1,0 +1,4 @@
+## Settings
+
+key-modules-carbons-enabled = Nachrichten auf alle Geräte kopieren
+    .help = Jedes Gerät eines Benutzers sieht die ganze Unterhaltung.

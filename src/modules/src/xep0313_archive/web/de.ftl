@@ -1,0 +1,29 @@
+## Settings
+
+key-modules-archive-enabled = Nachrichten archivieren
+    .help = Wenn aus, wird nichts archiviert, und Clients können ihren Verlauf nicht laden.
+    .words = MAM, monitoring, message audit policy, conversation.messageArchiving
+key-modules-archive-default = Was archiviert wird
+    .help = Für Benutzer, die im Client nichts gewählt haben.
+    .always = Alle Unterhaltungen
+    .roster = Unterhaltungen mit Kontakten
+    .never = Nichts
+key-modules-archive-retracted_messages = Zurückgezogene Nachrichten
+    .help = Benutzer sehen sie nie wieder.
+    .auto = Löschen, aber Chats nach einem Upgrade behalten
+    .keep = Für Archivsuchen behalten
+    .delete = Löschen
+key-modules-archive-temporary_rooms = Nachrichten eines temporären Raums, der endet
+    .help = Ein späterer Raum gleichen Namens zeigt sie nie.
+    .auto = Behalten, aber nach einem Upgrade des Servers löschen
+    .keep = { key-modules-archive-retracted_messages.keep }
+    .delete = { key-modules-archive-retracted_messages.delete }
+key-modules-archive-retention_days = Archivierte Nachrichten löschen nach
+    .help = Nach dieser Aufbewahrungsfrist wird endgültig gelöscht, auch in Räumen. 0 bewahrt sie unbegrenzt auf.
+    .words = max message age, history, conversation.maxAge
+key-modules-archive-page_default = Nachrichten pro Verlaufsabruf
+    .help = Für Clients, die keine Anzahl angeben.
+key-modules-archive-page_max = Höchstzahl pro Verlaufsabruf
+    .help = Höchstens 500. Größere Anfragen erhalten so viele.
+key-modules-archive-preferences_max = Archivausnahmen pro Benutzer
+    .help = Höchstzahl der Adressen, die immer oder nie archiviert werden.

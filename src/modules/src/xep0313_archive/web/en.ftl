@@ -1,0 +1,29 @@
+## Settings
+
+key-modules-archive-enabled = Archive messages
+    .help = While this is off, nothing is archived and clients cannot load their history.
+    .words = MAM, monitoring, message audit policy, conversation.messageArchiving
+key-modules-archive-default = What is archived
+    .help = For users who have made no choice in their client.
+    .always = All conversations
+    .roster = Conversations with contacts
+    .never = Nothing
+key-modules-archive-retracted_messages = Retracted messages
+    .help = Users never see them again.
+    .auto = Delete, but keep chats if the server was upgraded
+    .keep = Keep for archive searches
+    .delete = Delete
+key-modules-archive-temporary_rooms = Messages of a temporary room that ends
+    .help = A later room of the same name never shows them.
+    .auto = Keep, but delete if the server was upgraded
+    .keep = { key-modules-archive-retracted_messages.keep }
+    .delete = { key-modules-archive-retracted_messages.delete }
+key-modules-archive-retention_days = Delete archived messages after
+    .help = Older messages are deleted permanently, also in rooms. 0 keeps them forever.
+    .words = max message age, history, conversation.maxAge
+key-modules-archive-page_default = Messages per history request
+    .help = For clients that request no number.
+key-modules-archive-page_max = Most messages per history request
+    .help = At most 500. Larger requests get this many.
+key-modules-archive-preferences_max = Archiving exceptions per user
+    .help = The most addresses that a user can always or never archive.

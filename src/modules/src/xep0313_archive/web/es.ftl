@@ -1,0 +1,29 @@
+## Settings
+
+key-modules-archive-enabled = Archivar mensajes
+    .help = Si se desactiva, no se archiva nada y los clientes no pueden cargar su historial.
+    .words = MAM, monitoring, message audit policy, conversation.messageArchiving
+key-modules-archive-default = Qué se archiva
+    .help = Para usuarios que no han elegido nada en su cliente.
+    .always = Todas las conversaciones
+    .roster = Conversaciones con contactos
+    .never = Nada
+key-modules-archive-retracted_messages = Mensajes retirados
+    .help = Los usuarios no vuelven a verlos.
+    .auto = Borrar, pero conservar los chats tras una actualización
+    .keep = Conservar para las búsquedas
+    .delete = Borrar
+key-modules-archive-temporary_rooms = Mensajes de una sala temporal que termina
+    .help = Una sala posterior con el mismo nombre nunca los muestra.
+    .auto = Conservar, pero eliminar si el servidor se actualizó
+    .keep = { key-modules-archive-retracted_messages.keep }
+    .delete = { key-modules-archive-retracted_messages.delete }
+key-modules-archive-retention_days = Borrar mensajes archivados tras
+    .help = Pasada esta retención se borran definitivamente, también en salas. 0 los conserva siempre.
+    .words = max message age, history, conversation.maxAge
+key-modules-archive-page_default = Mensajes por consulta del historial
+    .help = Para clientes que no piden una cantidad.
+key-modules-archive-page_max = Máximo por consulta del historial
+    .help = Como mucho 500. Las consultas mayores reciben esta cantidad.
+key-modules-archive-preferences_max = Excepciones de archivado por usuario
+    .help = Máximo de direcciones que se archivan siempre o nunca.

@@ -1,0 +1,4 @@
+## Settings
+
+key-modules-privilege-enabled = Permitir componentes privilegiados
+    .help = Un componente actúa por los usuarios, según sus derechos.

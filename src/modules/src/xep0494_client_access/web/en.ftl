@@ -1,0 +1,4 @@
+## Settings
+
+key-modules-client_access-enabled = Users can manage their devices
+    .help = They can list and revoke them in their chat client.
