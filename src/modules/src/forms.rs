@@ -135,17 +135,17 @@ macro_rules! typed_form {
     ($name:ident { $($(#[$meta:meta])* $field:ident: $type:ty = $variable:literal,)* }) => {
         #[derive(Clone, Default, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
         #[schemars(transform = vesta_management::types::mark_fields_unchanged_if_omitted)]
-        pub(super) struct $name {
-            $($(#[$meta])* pub(super) $field: Option<$type>,)*
+        pub(crate) struct $name {
+            $($(#[$meta])* pub(crate) $field: Option<$type>,)*
         }
 
         impl $name {
-            pub(super) fn read(form: &vesta_xmpp::payload::data_form::Form) -> Self {
+            pub(crate) fn read(form: &vesta_xmpp::payload::data_form::Form) -> Self {
                 Self { $($field: form.field($variable).map(|it| $crate::forms::FormValue::read(&it.values)),)* }
             }
 
             /// The form fields for the settings that are `Some`.
-            pub(super) fn fields(&self) -> Vec<vesta_xmpp::payload::data_form::Field> {
+            pub(crate) fn fields(&self) -> Vec<vesta_xmpp::payload::data_form::Field> {
                 let values = [$(($variable, self.$field.as_ref().map($crate::forms::FormValue::write)),)*].into_iter();
                 values.filter_map(|(name, values)| Some(vesta_xmpp::payload::data_form::Field::new(name, values?))).collect()
             }

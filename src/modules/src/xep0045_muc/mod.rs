@@ -65,3 +65,8 @@ pub(crate) const MANIFEST: Manifest = Manifest::new(&[
         detail_pages: &["room-service"],
     },
 ]);
+
+/// The name and the built-in default of each field in a room's configuration form.
+pub fn default_form_values() -> Vec<(&'static str, Vec<String>)> {
+    room::RoomConfig::default_values()
+}

@@ -1,70 +1,9 @@
-//! A room's configuration as typed fields.
+//! Presets and implied values for a room's configuration in commands.
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::forms::typed_form;
-
-typed_form!(Configuration {
-    /// The room's title.
-    title: String = "muc#roomconfig_roomname",
-    /// What the room is about.
-    description: String = "muc#roomconfig_roomdesc",
-    /// The language of its conversations.
-    language: String = "muc#roomconfig_lang",
-    /// Whether it is listed publicly.
-    public: bool = "muc#roomconfig_publicroom",
-    /// Whether it stays when it is empty.
-    persistent: bool = "muc#roomconfig_persistentroom",
-    /// Whether only members can join.
-    members_only: bool = "muc#roomconfig_membersonly",
-    /// Whether only occupants with voice can speak.
-    moderated: bool = "muc#roomconfig_moderatedroom",
-    /// Whether joining needs the password.
-    password_protected: bool = "muc#roomconfig_passwordprotectedroom",
-    /// Who sees the occupants' real addresses.
-    #[schemars(extend("enum" = ["moderators", "anyone", null]))]
-    real_addresses_for: String = "muc#roomconfig_whois",
-    /// Whether messages are archived.
-    archived: bool = "muc#roomconfig_enablearchiving",
-    /// Whether occupants are told that the room is logged.
-    logging_notice: bool = "muc#roomconfig_enablelogging",
-    /// The maximum number of history messages for a joining user.
-    history_max: u32 = "muc#maxhistoryfetch",
-    /// The maximum number of occupants. 0 means the service's limit.
-    occupants_max: u32 = "muc#roomconfig_maxusers",
-    /// Seconds between two messages of one user.
-    slow_mode_seconds: u32 = "muc#roomconfig_slow_mode_duration",
-    /// Whether participants can change the subject.
-    participants_change_subject: bool = "muc#roomconfig_changesubject",
-    /// Whether members can invite others to a members-only room.
-    members_invite: bool = "muc#roomconfig_allowinvites",
-    /// Who can send private messages.
-    #[schemars(extend("enum" = ["anyone", "participants", "moderators", "none", null]))]
-    private_messages_from: String = "muc#roomconfig_allowpm",
-    /// The roles whose presence is broadcast: moderator, participant or visitor.
-    presence_of: Vec<String> = "muc#roomconfig_presencebroadcast",
-    /// The roles that can read the member list.
-    member_list_for: Vec<String> = "muc#roomconfig_getmemberlist",
-    /// The URI of a pubsub node that belongs to the room.
-    pubsub_node: String = "muc#roomconfig_pubsub",
-    /// Whether users can register with the room.
-    registration: bool = "x-muc#roomconfig_registration",
-    /// Whether occupants can change their nicknames.
-    nickname_changes: bool = "x-muc#roomconfig_canchangenick",
-    /// Whether a user who has a reserved nickname must use it.
-    reserved_nickname_only: bool = "x-muc#roomconfig_reservednick",
-    /// Whether only owners and administrators can speak.
-    #[schemars(extend("x-column" = false))]
-    announcements: bool = "x-muc#roomconfig_announcements",
-    /// Days after which messages are deleted, including existing ones. The domain's retention applies if it is shorter,
-    /// or with 0.
-    #[schemars(extend("x-column" = false))]
-    retention_days: u32 = "x-muc#roomconfig_retention_days",
-    /// Whether users can subscribe, if modules.mucsub is enabled. Switching it off ends all subscriptions.
-    #[schemars(extend("x-column" = false))]
-    subscriptions: bool = "allow_subscription",
-});
+pub(super) use crate::xep0045_muc::room::config::Configuration;
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]

@@ -11,16 +11,14 @@ use vesta_wire::grpc::AdministrationClient;
 use super::request::{call_command, call_with_notices, format_setting, list_all_pages, parse_address, print_rows};
 use crate::command::common::{Failure, output, parse_account};
 
-/// The defaults of the settings that release 0.1.1 lacks. Piped output omits these lines, so that it stays the same for
-/// scripts.
-const NEWER_DEFAULTS: [&str; 6] = [
-    "x-muc#roomconfig_registration=1",
-    "x-muc#roomconfig_canchangenick=1",
-    "x-muc#roomconfig_reservednick=0",
-    "x-muc#roomconfig_announcements=0",
-    "x-muc#roomconfig_retention_days=0",
-    "allow_subscription=1",
-];
+/// The number of fields in a room's form in release 0.1.1. Later ones follow them.
+const FIELDS_OF_RELEASE_0_1_1: usize = 21;
+
+/// The lines for the defaults of the later settings. Piped output omits them, so that it stays the same for scripts.
+fn newer_default_lines() -> Vec<String> {
+    let newer = vesta_modules::xep0045_muc::default_form_values().into_iter().skip(FIELDS_OF_RELEASE_0_1_1);
+    newer.map(|(name, values)| format!("{}={}", name.trim_start_matches("muc#roomconfig_"), values.join(","))).collect()
+}
 
 /// The subcommands of `vesta ctl room`.
 #[derive(Debug, Subcommand)]
@@ -165,7 +163,8 @@ async fn show_room(server: &AdministrationClient, room: &str) -> Result<(), Fail
         }
         settings => settings?,
     };
-    let is_shown = |line: &String| std::io::stdout().is_terminal() || !NEWER_DEFAULTS.contains(&line.as_str());
+    let newer_defaults = newer_default_lines();
+    let is_shown = |line: &String| std::io::stdout().is_terminal() || !newer_defaults.contains(line);
     settings.iter().map(format_setting).filter(is_shown).for_each(output::print_line);
     for (heading, command, [rank, first, second], ranks) in [
         ("occupants", "room.occupants", ["role", "nick", "address"], &["moderator", "participant", "visitor"][..]),
