@@ -1,11 +1,14 @@
-//! The XEP modules, one per file, built on the engine's hooks.
+//! The modules, one per file or folder, built on the engine's hooks.
 //!
-//! Each file is self-contained: it states which parts of its specification are implemented and omitted, and holds its
-//! configuration and limits, its [`Manifest`], its handlers and its transcript tests. A module does all its I/O through
-//! [`vesta_engine::hooks::Context`].
+//! A module's home has its specification's status, its configuration and limits, its [`Manifest`], its handlers,
+//! commands and tests, and in `web` its texts and templates for the console. Handlers do all their I/O through
+//! [`vesta_engine::hooks::Context`], and commands through [`vesta_management::CommandContext`].
 //!
-//! To add a module, add a file or folder named like `xepNNNN_name.rs`, and an entry in the list at the end of this
-//! file. Then run `VESTA_UPDATE=1 tests/run tidy` to update the manual's XEP table and `doap.xml`.
+//! Modules that work together, such as PEP and its conversions, import each other. The list at the end of this file
+//! connects their instances.
+//!
+//! To add a module, add a file or folder named like `xepNNNN_name`, and an entry in that list. Then run
+//! `VESTA_UPDATE=1 tests/run tidy` to update the manual's XEP table and `doap.xml`.
 
 #[macro_use]
 extern crate vesta_management;
