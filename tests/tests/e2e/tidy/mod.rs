@@ -2,6 +2,7 @@
 
 mod dependencies;
 mod references;
+mod requests;
 mod style;
 
 use std::path::Path;
