@@ -117,6 +117,13 @@ pub fn disabled_modules(config: &Config) -> Arc<dyn Module> {
     Arc::new(DisabledModules(modules.filter_map(|(enabled, module)| (!enabled).then_some(module)).collect()))
 }
 
+/// Finds the module of a key such as `modules.muc.creators`. Also returns the key's name within the module.
+pub fn manifest_of_key(key: &str) -> Option<(&'static Manifest, &str)> {
+    let (module, own_key) = key.strip_prefix("modules.")?.split_once('.')?;
+    let (_, manifest) = MANIFESTS.iter().find(|(name, _)| *name == module)?;
+    Some((manifest, own_key))
+}
+
 /// Declares the modules' admin commands, jobs and personal data.
 pub fn declare(declarations: &mut vesta_management::Declarations) {
     // Export and erasure run in the order of declaration. The modules that are not named here follow.

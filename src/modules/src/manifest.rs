@@ -52,13 +52,6 @@ impl Manifest {
         Self { settings, granting_keys: &[], ranges: &[], pages: &[], events: &[], declare: |_| {} }
     }
 
-    /// Finds the module of a key such as `modules.muc.creators`. Also returns the key's name within the module.
-    pub fn of_key(key: &str) -> Option<(&'static Self, &str)> {
-        let (module, own_key) = key.strip_prefix("modules.")?.split_once('.')?;
-        let (_, manifest) = crate::MANIFESTS.iter().find(|(name, _)| *name == module)?;
-        Some((manifest, own_key))
-    }
-
     pub(crate) const fn with_granting_keys(self, granting_keys: &'static [&'static str]) -> Self {
         Self { granting_keys, ..self }
     }

@@ -16,11 +16,10 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, ns};
 
 use super::Room;
 use super::authors::UnarchivedAuthor;
+use super::config::HISTORY_MESSAGES_MAX;
 use crate::xep0045_muc::messages::sets_subject;
 use crate::xep0045_muc::requests::HistoryItem;
 
-/// The maximum number of messages that a room keeps in memory (P7). Older messages are available from the archive.
-pub(crate) const HISTORY_MESSAGES_MAX: usize = 100;
 /// How long a message may be in flight to the occupants, in milliseconds. It is much longer than the sender waits for
 /// delivery.
 const IN_FLIGHT_WINDOW_MS: u64 = 30_000;

@@ -63,9 +63,9 @@ use super::subscription;
 use super::subscription::Notification;
 use super::subscription::period::Period;
 
+pub(super) use config::HISTORY_MESSAGES_MAX;
 pub(crate) use config::RoomConfig;
 use hats::Hat;
-pub(super) use history::HISTORY_MESSAGES_MAX;
 use history::History;
 pub(super) use messages::AcceptedMessage;
 pub(super) use moderation::{LEGACY_MODERATION_NAMESPACE, Retraction, TOMBSTONE_FEATURE};

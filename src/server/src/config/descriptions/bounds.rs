@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use tracing::level_filters::LevelFilter;
 use vesta_admin::settings::Setting;
-use vesta_modules::Manifest;
+use vesta_modules::manifest_of_key;
 use vesta_notice::{Notice, notice};
 
 /// The ranges of the server's own keys. Modules have theirs in their manifests.
@@ -17,7 +17,7 @@ const RANGES: &[(&str, RangeInclusive<i128>)] = &[
 ];
 
 fn range_of(key: &str) -> Option<&'static RangeInclusive<i128>> {
-    let (ranges, key) = match Manifest::of_key(key) {
+    let (ranges, key) = match manifest_of_key(key) {
         Some((manifest, own_key)) => (manifest.ranges, own_key),
         None => (RANGES, key),
     };

@@ -1,6 +1,6 @@
 //! Sorts the configuration keys into topics and sections.
 
-use vesta_modules::{Manifest, SettingsPlace};
+use vesta_modules::{SettingsPlace, manifest_of_key};
 
 /// Each section's topic, name and key prefixes, in the order in which they are shown. A key belongs to its longest
 /// prefix. Modules add their keys, and further sections, through their manifests.
@@ -76,7 +76,7 @@ impl Place {
     pub(super) const OTHER: Self = Self { row: usize::MAX, rank: 0, topic: "system", section: "other" };
 
     pub(super) fn of(key: &str) -> Self {
-        let (places, key) = match Manifest::of_key(key) {
+        let (places, key) = match manifest_of_key(key) {
             Some((manifest, own_key)) => (manifest.settings.to_vec(), own_key),
             None => (places_of_own_keys(), key),
         };

@@ -15,7 +15,7 @@ use vesta_xmpp::stanza_error::Condition;
 
 use self::field::FieldAccessor::{Count, PrivateText, Roles, Text};
 use self::field::FormField;
-pub(crate) use self::options::{Configuration, RoomConfig};
+pub(crate) use self::options::{Configuration, HISTORY_MESSAGES_MAX, RoomConfig};
 use crate::refusal::Refusal;
 
 const PASSWORD_PROTECTED_FIELD: &str = "muc#roomconfig_passwordprotectedroom";

@@ -11,7 +11,9 @@ use vesta_xmpp::payload::muc::Role;
 
 use super::declaration::room_options;
 use super::field::{FieldAccessor, FormField, ROLES};
-use crate::xep0045_muc::room::history::HISTORY_MESSAGES_MAX;
+
+/// The maximum number of messages that a room keeps in memory (P7). Older messages are available from the archive.
+pub(crate) const HISTORY_MESSAGES_MAX: usize = 100;
 
 room_options! {
     name: String {
@@ -265,8 +267,8 @@ room_options! {
         label: "Days after which messages are deleted, including existing ones (0: the domain's retention)",
         control: Count,
         position: 26,
-        /// Days after which messages are deleted, including existing ones. The domain's retention applies if it is shorter,
-        /// or with 0.
+        /// Days after which messages are deleted, including existing ones. The domain's retention applies if it is
+        /// shorter, or with 0.
         #[schemars(extend("x-column" = false))]
         admin_field: retention_days: u32,
     }
