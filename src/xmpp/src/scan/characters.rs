@@ -30,6 +30,7 @@ pub(super) fn is_plain_value_byte(byte: u8) -> bool {
 /// first.
 pub(super) fn read_name(bytes: &[u8], start: usize) -> Result<Option<usize>, ScanError> {
     let mut at = start;
+    // The bitwise OR of all bytes stays below 0x80 as long as the name is ASCII.
     let mut ored_bytes = 0;
     loop {
         match bytes.get(at) {
@@ -38,6 +39,7 @@ pub(super) fn read_name(bytes: &[u8], start: usize) -> Result<Option<usize>, Sca
                 ored_bytes |= byte;
                 at += 1;
             }
+            // An ASCII name is valid if its first byte may start a name.
             Some(_) if ored_bytes < 0x80 && BYTE_CLASSES[usize::from(bytes[start])] & NAME_START != 0 => {
                 return Ok(Some(at));
             }
@@ -71,34 +73,34 @@ pub(super) fn as_text(bytes: &[u8]) -> Result<&str, ScanError> {
 pub(super) fn check_text(text: &[u8]) -> Result<(), ScanError> {
     // The loop has no early exit, so that the compiler vectorizes it.
     let mut has_special = false;
-    let mut references = false;
-    let mut bracket = false;
+    let mut has_ampersand = false;
+    let mut has_bracket = false;
     for &byte in text {
         has_special |= !(b' '..0x80).contains(&byte);
-        references |= byte == b'&';
-        bracket |= byte == b']';
+        has_ampersand |= byte == b'&';
+        has_bracket |= byte == b']';
     }
     if has_special {
         check_characters(text)?;
     }
-    if bracket && memchr::memmem::find(text, b"]]>").is_some() {
+    if has_bracket && memchr::memmem::find(text, b"]]>").is_some() {
         return Err(ScanError::NotWellFormed("]]> in character data"));
     }
-    if references { reference::check_references(text) } else { Ok(()) }
+    if has_ampersand { reference::check_references(text) } else { Ok(()) }
 }
 
 /// Checks that bytes are UTF-8 and that every character is one that XML can carry (`Char`).
 pub(super) fn check_characters(bytes: &[u8]) -> Result<(), ScanError> {
     as_text(bytes)?;
-    let mut control = false;
+    let mut has_control = false;
     let mut maybe_noncharacter = false;
     for &byte in bytes {
-        control |= byte < b' ' && !is_space(byte);
+        has_control |= byte < b' ' && !is_space(byte);
         maybe_noncharacter |= byte == 0xEF;
     }
     // U+FFFE and U+FFFF. No other UTF-8 sequence contains these bytes.
     let noncharacter = || bytes.windows(3).any(|it| it == [0xEF, 0xBF, 0xBE] || it == [0xEF, 0xBF, 0xBF]);
-    if control || (maybe_noncharacter && noncharacter()) {
+    if has_control || (maybe_noncharacter && noncharacter()) {
         return Err(ScanError::NotWellFormed("a character that is not allowed in XML"));
     }
     Ok(())

@@ -55,7 +55,9 @@ fn content_without_children(
     let mut walk = ElementWalker::default();
     let mut content = Vec::with_capacity(standalone.len());
     let mut removed = 0;
+    // Where the content begins that is kept but not copied yet.
     let mut kept_from = 0;
+    // Where the current child begins, if it is to be removed.
     let mut removed_at = None;
     loop {
         match walk.step(standalone, &stream, &Limits::REPARSE)? {

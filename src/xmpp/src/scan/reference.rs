@@ -56,6 +56,7 @@ fn resolve_reference(text: &[u8]) -> Result<(char, usize), ScanError> {
         b"quot" => '"',
         [b'#', b'x', digits @ ..] => parse_character_code(digits, 16)?,
         [b'#', digits @ ..] => parse_character_code(digits, 10)?,
+        // A well-formed reference to another entity gets a different error from a malformed one.
         _ if name.iter().all(|&byte| is_name_byte(byte) || byte == b':') => {
             name.split(|&byte| byte == b':').try_for_each(check_name)?;
             return Err(ScanError::Restricted("an entity that is not predefined"));

@@ -148,6 +148,7 @@ impl Scanner {
         let buffered_len = bytes.len();
         let limit = state.item_bytes_max();
         bytes.extend_from_slice(&input[..input.len().min(limit - buffered_len)]);
+        // The lengths that `read` returns include the buffered bytes, but the caller advances only the new input.
         let error = match self.read(state, bytes) {
             Ok(ReadOutcome::Skip(length)) => return Ok(ReadOutcome::Skip(length - buffered_len)),
             Ok(ReadOutcome::Item(item, length)) => return Ok(ReadOutcome::Item(item, length - buffered_len)),
@@ -155,6 +156,7 @@ impl Scanner {
             Err(error) => Some(error),
         };
         match error {
+            // Keep only the bytes of earlier calls, so that `abandon_item` can return them to a skipping scanner.
             Some(_) => {
                 bytes.truncate(buffered_len);
                 *state = ItemState::new(state.limits);
@@ -244,6 +246,7 @@ impl ItemState {
     /// Classifies the element by its start tag.
     fn classify_element(&mut self, bytes: &[u8], stream: &Stream) -> Result<(), ScanError> {
         let namespace = self.walker.namespace(bytes, stream);
+        // Only an element in the stream's content namespace can be a stanza. A standalone one may be in any of them.
         let content = ContentNamespace::from_namespace(namespace).filter(|&content| {
             stream.content_namespace == content || stream.content_namespace == ContentNamespace::None
         });

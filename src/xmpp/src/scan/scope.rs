@@ -26,6 +26,7 @@ pub(super) enum NamespaceRef {
     Local(usize),
 }
 
+/// A namespace declaration in the item.
 #[derive(Debug)]
 struct Binding {
     /// Empty for the default namespace.
@@ -50,6 +51,7 @@ impl Namespace {
     }
 }
 
+/// The item's namespace declarations that are in scope, innermost last.
 #[derive(Debug, Default)]
 pub(super) struct Scope {
     bindings: SmallVec<[Binding; 4]>,
@@ -132,7 +134,7 @@ impl Scope {
         match prefix {
             b"" => Some(NamespaceRef::StreamDefault),
             b"xml" => Some(NamespaceRef::Xml),
-            _ => stream.prefixes().position(|declared| declared.0.as_bytes() == prefix).map(NamespaceRef::Stream),
+            _ => stream.prefixes().position(|(declared, _)| declared.as_bytes() == prefix).map(NamespaceRef::Stream),
         }
     }
 
@@ -152,7 +154,9 @@ impl Scope {
             NamespaceRef::None => b"",
             NamespaceRef::Xml => ns::XML.as_bytes(),
             NamespaceRef::StreamDefault => stream.default_namespace().as_bytes(),
-            NamespaceRef::Stream(index) => stream.prefixes().nth(index).map_or(b"", |declared| declared.1.as_bytes()),
+            NamespaceRef::Stream(index) => {
+                stream.prefixes().nth(index).map_or(b"", |(_, namespace)| namespace.as_bytes())
+            }
             NamespaceRef::Local(index) => self.bindings[index].namespace.as_bytes(bytes),
         }
     }

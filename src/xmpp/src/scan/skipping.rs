@@ -98,6 +98,7 @@ impl SkippingScanner {
     /// Skips the part of the failed item that earlier calls have consumed. `input` holds its next bytes.
     fn begin_skipping(&mut self, error: ScanError, input: &[u8]) -> Result<Box<SkippedStanza>, ScanError> {
         let consumed = self.scanner.abandon_item().ok_or(error)?;
+        // The longest stanza name and the byte after it are enough to recognize a stanza.
         let head: Vec<u8> = consumed.iter().chain(input).take("<presence ".len()).copied().collect();
         let has_name = |name: &&str| {
             let after = head.get(1..).and_then(|head| head.strip_prefix(name.as_bytes()));
@@ -106,6 +107,7 @@ impl SkippingScanner {
         let name = STANZA_NAMES.into_iter().find(has_name).ok_or(error)?;
         let mut skipped =
             Box::new(SkippedStanza { name, error, start_tag: Vec::new(), open_elements: 0, position: Position::Text });
+        // The consumed bytes are an incomplete element. If the count of tags says otherwise, skipping is not safe.
         if skipped.advance(&mut &consumed[..])? {
             return Err(error);
         }
@@ -140,6 +142,7 @@ impl SkippedStanza {
         Ok(false)
     }
 
+    /// Returns the position after `byte`, and counts the elements that it opens or closes.
     fn step(&mut self, byte: u8) -> Result<Position, ScanError> {
         Ok(match (self.position, byte) {
             (Position::Text, b'<') => Position::TagOpen,

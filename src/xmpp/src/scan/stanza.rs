@@ -14,6 +14,7 @@ use crate::envelope::{Flags, IqType, Name, PresenceType, StanzaType};
 use crate::stanza_error::{Condition, StanzaError};
 use crate::{Envelope, Jid, escape_into, ns};
 
+/// No namespace that sets a specific flag is longer than this.
 const KNOWN_NAMESPACE_BYTES_MAX: usize = 128;
 
 /// The three kinds of stanza.
@@ -93,6 +94,7 @@ impl StanzaSummary {
         } else {
             extension_child_flags(namespace, name)
         });
+        // The scanner does not know the server's addresses, so it assumes that every address is the server's.
         if self.kind != Kind::Iq && is_server_asserted(namespace, tag, bytes, |_| true) {
             self.flags.set(Flags::SERVER_ASSERTED);
         }

@@ -59,6 +59,7 @@ impl Stream {
 
     /// The prefixes bound on the header, with their namespaces.
     pub(super) fn prefixes(&self) -> impl ExactSizeIterator<Item = (&str, &str)> {
+        // The prefix `stream` is not stored in the list, and comes last.
         let others = self.other_prefixes.len();
         (0..others + usize::from(self.has_stream_prefix)).map(move |number| match self.other_prefixes.get(number) {
             Some((prefix, namespace)) => (&**prefix, &**namespace),
@@ -120,12 +121,10 @@ impl Stream {
             }
         }
         stream.other_prefixes = others.into();
-        let declared: usize =
+        let prefix_bytes: usize =
             stream.other_prefixes.iter().map(|(prefix, namespace)| prefix.len() + namespace.len()).sum();
-        // The scanner tracks the header prefixes that a stanza uses in a 64-bit mask.
-        if stream.prefixes().len() > 64
-            || declared + header.lang.as_ref().map_or(0, String::len) > INHERITED_HEADER_BYTES_MAX
-        {
+        let lang_bytes = header.lang.as_ref().map_or(0, String::len);
+        if stream.prefixes().len() > HEADER_PREFIXES_MAX || prefix_bytes + lang_bytes > INHERITED_HEADER_BYTES_MAX {
             return Err(ScanError::Limit("bytes of the header's prefixes and language"));
         }
         stream.lang = header.lang.as_deref().map(Into::into);
@@ -139,6 +138,7 @@ impl Stream {
 /// `Ok(None)` if it is incomplete. Each call rescans from the start, and [`DECLARATION_BYTES_MAX`] bounds that cost.
 pub(super) fn read_declaration(bytes: &[u8]) -> Result<Option<usize>, ScanError> {
     let length = bytes.len().min(DECLARATION_START.len());
+    // A declaration begins with `<?xml` and white space. Only the bytes that have arrived are compared.
     if bytes[..length] != DECLARATION_START[..length] || bytes.get(length).is_some_and(|&byte| !is_space(byte)) {
         return Err(ScanError::Restricted("a processing instruction"));
     }
@@ -190,5 +190,7 @@ fn pseudo_attribute<'a>(bytes: &'a [u8], name: &[u8]) -> Option<(&'a [u8], &'a [
 
 /// The size limit for the header's language and prefix declarations, because they are copied into stanzas.
 const INHERITED_HEADER_BYTES_MAX: usize = 512;
+/// The scanner tracks the header prefixes that a stanza uses in a 64-bit mask.
+const HEADER_PREFIXES_MAX: usize = 64;
 const DECLARATION_START: &[u8] = b"<?xml";
 const DECLARATION_BYTES_MAX: usize = 256;

@@ -39,6 +39,7 @@ impl QName {
 
     /// The prefix, or an empty slice if the name has none.
     pub(super) fn prefix(self, bytes: &[u8]) -> &[u8] {
+        // The prefix ends at the colon, one byte before the local name. Without a prefix, `max` makes the range empty.
         &bytes[self.span.start as usize..(self.local_start.max(self.span.start + 1) - 1) as usize]
     }
 
@@ -85,6 +86,7 @@ impl Attribute {
     }
 }
 
+/// A parsed start tag.
 #[derive(Debug, Default)]
 pub(super) struct Tag {
     pub(super) name: QName,
@@ -111,8 +113,14 @@ impl Tag {
             at += space;
             match bytes[at..] {
                 [] | [b'/'] => return Ok(None),
-                [b'>', ..] => break self.is_self_closing = false,
-                [b'/', b'>', ..] => break self.is_self_closing = true,
+                [b'>', ..] => {
+                    self.is_self_closing = false;
+                    break;
+                }
+                [b'/', b'>', ..] => {
+                    self.is_self_closing = true;
+                    break;
+                }
                 [b'/', ..] => return Err(ScanError::NotWellFormed("/ within a tag")),
                 _ if space == 0 => return Err(ScanError::NotWellFormed("no space before an attribute")),
                 _ if self.attributes.len() == limits.attributes => return Err(ScanError::Limit("attributes")),
@@ -200,6 +208,7 @@ fn read_value(bytes: &[u8], start: usize, quote: u8) -> Result<Option<(Span, boo
                 return Ok(Some((Span::new(start, end), plain)));
             }
             b'<' => return Err(ScanError::NotWellFormed("< in an attribute's value")),
+            // The other kind of quote is an ordinary character here.
             b'\'' | b'"' => {}
             _ => plain = false,
         }

@@ -38,6 +38,7 @@ impl TokenEndSearch {
 
     /// Returns the offset after the `>` of the end tag at the front of `bytes`.
     pub(super) fn find_end_tag_end(&mut self, bytes: &[u8]) -> Result<Option<usize>, ScanError> {
+        // Skip the leading `</`.
         let from = self.searched_bytes.max(2);
         match memchr2(b'<', b'>', &bytes[from..]).map(|at| from + at) {
             Some(at) if bytes[at] == b'<' => Err(MARKUP_IN_TAG),
@@ -47,6 +48,7 @@ impl TokenEndSearch {
 
     /// Returns the offset after the `>` of the start tag at the front of `bytes`.
     pub(super) fn find_start_tag_end(&mut self, bytes: &[u8]) -> Result<Option<usize>, ScanError> {
+        // Skip the leading `<`.
         let mut at = self.searched_bytes.max(1);
         loop {
             let found = match self.quote {
@@ -64,6 +66,8 @@ impl TokenEndSearch {
         }
     }
 
+    /// Passes `found` through. If the end was found, resets the search for the next token. Otherwise remembers
+    /// `searched_bytes`, so that the next call continues there.
     fn record_progress(&mut self, found: Option<usize>, searched_bytes: usize) -> Option<usize> {
         match found {
             Some(_) => *self = Self::default(),

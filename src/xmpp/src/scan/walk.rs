@@ -68,6 +68,7 @@ impl ElementWalker {
     /// Advances to the next step that the caller must see. `bytes` starts at the element's first byte and may extend
     /// past its end. It must include all bytes passed in earlier calls.
     pub(super) fn step(&mut self, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<Step, ScanError> {
+        // The last call has paused after a self-closing tag, which also ends its element.
         if self.tag.is_self_closing {
             self.tag.is_self_closing = false;
             self.token_start = self.offset;
@@ -110,6 +111,7 @@ impl ElementWalker {
 
     /// Takes ownership of the last start tag.
     pub(super) fn take_tag(&mut self) -> Tag {
+        // The walker keeps this flag, because the next `step` needs it to end the element.
         let is_self_closing = self.tag.is_self_closing;
         std::mem::replace(&mut self.tag, Tag { is_self_closing, ..Tag::default() })
     }
@@ -145,6 +147,7 @@ impl ElementWalker {
     }
 
     fn read_start_tag(&mut self, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<TokenOutcome, ScanError> {
+        // Try to parse the tag directly, unless an earlier call has found it incomplete.
         let mut read = Ok(None);
         if self.token_end_search.is_at_token_start() {
             read = self.tag.read(bytes, self.offset, limits);
@@ -170,6 +173,7 @@ impl ElementWalker {
         Ok(match self.open_elements.len() {
             1 => TokenOutcome::Reached(Step::RootStart),
             2 => TokenOutcome::Reached(Step::ChildStart),
+            // Deeper elements are not reported, so a self-closing one ends at once.
             _ if self.tag.is_self_closing => {
                 self.tag.is_self_closing = false;
                 self.close_element().into()
@@ -192,7 +196,7 @@ impl ElementWalker {
         Ok(self.close_element().into())
     }
 
-    /// Leaves the innermost element.
+    /// Leaves the innermost element. Returns the step to report if it was the root or one of its children.
     fn close_element(&mut self) -> Option<Step> {
         if let Some(open) = self.open_elements.pop() {
             self.scope.leave_element(open.outer_declaration_count);
