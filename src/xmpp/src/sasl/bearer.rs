@@ -24,19 +24,21 @@ impl Request {
     /// # Errors
     /// Returns `malformed-request` if the message is not a valid OAUTHBEARER request.
     pub fn parse(message: &[u8]) -> Result<Self, SaslCondition> {
-        let parse = || {
-            let (header, pairs) = std::str::from_utf8(message).ok()?.split_once('\x01')?;
-            let authzid = header.strip_prefix("n,").or_else(|| header.strip_prefix("y,"))?;
-            let authzid = match authzid.strip_suffix(',').unwrap_or(authzid) {
-                "" => None,
-                field => Some(unescape_name(field.strip_prefix("a=")?)?),
-            };
-            let value = pairs.split('\x01').find_map(|pair| pair.strip_prefix("auth="))?.trim();
-            let (scheme, token) = value.split_once(' ').unwrap_or((value, ""));
-            (scheme.is_empty() || scheme.eq_ignore_ascii_case("bearer"))
-                .then(|| Self { authzid, token: token.trim().into() })
+        Self::parse_fields(message).ok_or(SaslCondition::MalformedRequest)
+    }
+
+    /// Reads the GS2 header and the pair `auth=Bearer TOKEN`. The byte 0x01 ends the header and each pair.
+    fn parse_fields(message: &[u8]) -> Option<Self> {
+        let (header, pairs) = std::str::from_utf8(message).ok()?.split_once('\x01')?;
+        let after_binding_flag = header.strip_prefix("n,").or_else(|| header.strip_prefix("y,"))?;
+        let authzid = match after_binding_flag.strip_suffix(',').unwrap_or(after_binding_flag) {
+            "" => None,
+            field => Some(unescape_name(field.strip_prefix("a=")?)?),
         };
-        parse().ok_or(SaslCondition::MalformedRequest)
+        let value = pairs.split('\x01').find_map(|pair| pair.strip_prefix("auth="))?.trim();
+        let (scheme, token) = value.split_once(' ').unwrap_or((value, ""));
+        let is_known_scheme = scheme.is_empty() || scheme.eq_ignore_ascii_case("bearer");
+        is_known_scheme.then(|| Self { authzid, token: token.trim().into() })
     }
 
     /// Serializes the client's initial response.

@@ -78,8 +78,8 @@ pub fn select_mechanism(input: &SelectionInput<'_>) -> Option<MechanismChoice> {
     let usable = |mechanism: &Mechanism| input.allowed.contains(mechanism) && (!mechanism.is_plus() || kind.is_some());
     let mechanism = Mechanism::ALL.iter().copied().filter(usable).find(|&mechanism| offered(mechanism))?;
     let binding_types = input.binding_types.unwrap_or_default().iter().map(String::as_str);
-    let offered = downgrade_hash_input(input.mechanisms.iter().map(String::as_str), binding_types);
-    Some(MechanismChoice { mechanism, binding_flag: flag(mechanism), server_offer: offered })
+    let server_offer = downgrade_hash_input(input.mechanisms.iter().map(String::as_str), binding_types);
+    Some(MechanismChoice { mechanism, binding_flag: flag(mechanism), server_offer })
 }
 
 /// The strongest channel binding type that both sides support.
@@ -184,8 +184,10 @@ impl Exchange {
                 password,
             } => {
                 let first = ServerFirst::parse(challenge, &nonce)?;
-                if first.offer_hash.is_some_and(|it| it != encode_base64(&hash.compute_digest(server_offer.as_bytes())))
-                {
+                let is_offer_altered = first
+                    .offer_hash
+                    .is_some_and(|sent| sent != encode_base64(&hash.compute_digest(server_offer.as_bytes())));
+                if is_offer_altered {
                     return Err(ClientError::Downgrade);
                 }
                 let cached =

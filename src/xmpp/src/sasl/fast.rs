@@ -34,12 +34,16 @@ impl HashedToken {
 
     /// The channel binding data, or `None` if the connection lacks this mechanism's type.
     pub fn binding(self, bindings: &ChannelBindings) -> Option<&[u8]> {
-        self.0.map_or(Some(&[]), |kind| bindings.data(kind))
+        match self.0 {
+            Some(kind) => bindings.data(kind),
+            None => Some(&[]),
+        }
     }
 }
 
 /// The client's proof that it has the token.
 pub fn client_proof(token: &Secret, binding: &[u8]) -> Secret {
+    // A SCRAM server signature is a plain HMAC, so it serves for both proofs.
     Secret::new(scram::server_signature(Hash::Sha256, token, &[b"Initiator", binding].concat()))
 }
 
