@@ -159,7 +159,9 @@ impl Query {
         let mut query = Element::new(ns::ARCHIVE, "query")
             .with_optional("queryid", self.query_id.as_deref())
             .with_optional("node", self.node.as_deref());
-        if form.fields.len() > 1 {
+        // The form always has the field `FORM_TYPE`.
+        let has_filters = form.fields.len() > 1;
+        if has_filters {
             query.push(form.to_element());
         }
         if let Some(page) = &self.page {

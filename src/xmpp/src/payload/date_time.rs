@@ -13,6 +13,10 @@ const DAY_MS: i64 = 24 * HOUR_MS;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
 const MINUTE_MS: i64 = 60 * SECOND_MS;
 const SECOND_MS: i64 = 1000;
+/// An era is 400 years, after which the calendar repeats.
+const DAYS_PER_ERA: i64 = 146_097;
+/// The days from 0000-03-01 to 1970-01-01.
+const DAYS_BEFORE_UNIX_EPOCH: i64 = 719_468;
 /// 9999-12-31T23:59:59.999Z: the last instant with a four-digit year.
 const MAX_UNIX_MS: i64 = 253_402_300_799_999;
 /// 0000-01-01T00:00:00Z.
@@ -101,6 +105,7 @@ fn parse_time_ms(text: &str) -> Option<i64> {
     exists.then_some(hour * HOUR_MS + minute * MINUTE_MS + second * SECOND_MS + fraction)
 }
 
+/// The digits after the decimal point as milliseconds: padded with zeros to three digits, or cut off after them.
 fn parse_fraction_ms(text: &str) -> Option<i64> {
     if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
@@ -111,25 +116,27 @@ fn parse_fraction_ms(text: &str) -> Option<i64> {
 /// Exactly `count` ASCII digits as a number.
 fn parse_digits(text: &str, count: usize) -> Option<i64> {
     let is_valid = text.len() == count && text.bytes().all(|byte| byte.is_ascii_digit());
-    is_valid.then(|| text.parse().ok()).flatten()
+    if is_valid { text.parse().ok() } else { None }
 }
 
-/// Days since 1970-01-01. Years are counted from March, so that the leap day ends them; an era is 400 years, 146,097
-/// days.
+/// Days since 1970-01-01, by Howard Hinnant's algorithm of this name. Years are counted from March, so that the leap
+/// day ends them.
 fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
     let year = if month <= 2 { year - 1 } else { year };
     let era = year.div_euclid(400);
     let year_of_era = year.rem_euclid(400);
+    // From March on, every five months have 153 days.
     let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
     let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-    era * 146_097 + day_of_era - 719_468
+    era * DAYS_PER_ERA + day_of_era - DAYS_BEFORE_UNIX_EPOCH
 }
 
 /// Year, month and day of a day counted from 1970-01-01.
 fn civil_from_days(days: i64) -> (i64, i64, i64) {
-    let days = days + 719_468;
-    let era = days.div_euclid(146_097);
-    let day_of_era = days.rem_euclid(146_097);
+    let days = days + DAYS_BEFORE_UNIX_EPOCH;
+    let era = days.div_euclid(DAYS_PER_ERA);
+    let day_of_era = days.rem_euclid(DAYS_PER_ERA);
+    // Subtract the leap days, so that every year has 365 days.
     let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
     let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
     let month_from_march = (5 * day_of_year + 2) / 153;

@@ -126,11 +126,8 @@ fn parse_groups(item: &Element) -> Result<Vec<String>, PayloadError> {
     let groups: Vec<String> =
         item.children().filter(|child| child.is(ns::ROSTER, "group")).map(|child| child.text()).collect();
     // A hash set keeps the check linear, because an item may have thousands of groups.
-    if groups.iter().collect::<HashSet<_>>().len() == groups.len() {
-        Ok(groups)
-    } else {
-        Err(PayloadError::Repeated("group"))
-    }
+    let are_distinct = groups.iter().collect::<HashSet<_>>().len() == groups.len();
+    if are_distinct { Ok(groups) } else { Err(PayloadError::Repeated("group")) }
 }
 
 #[cfg(test)]
