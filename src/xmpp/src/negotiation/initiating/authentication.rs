@@ -137,18 +137,21 @@ impl Initiating {
             return Ok((LoginKind::NoServerProof, "EXTERNAL", self.config.account.as_str().into()));
         }
         if self.options.anonymous {
-            return offers("ANONYMOUS")
-                .then(|| (LoginKind::NoServerProof, "ANONYMOUS", Vec::new()))
-                .ok_or_else(no_mechanism);
+            if !offers("ANONYMOUS") {
+                return Err(no_mechanism());
+            }
+            return Ok((LoginKind::NoServerProof, "ANONYMOUS", Vec::new()));
         }
         if let Some(token) = self.options.bearer.clone() {
             let request = bearer::Request {
                 authzid: self.config.account.local().map(|_| self.config.account.to_string()),
                 token,
             };
-            return (offers(bearer::NAME) && self.channel_bindings.is_some())
-                .then(|| (LoginKind::Bearer, bearer::NAME, request.to_bytes()))
-                .ok_or_else(no_mechanism);
+            let has_tls = self.channel_bindings.is_some();
+            if !offers(bearer::NAME) || !has_tls {
+                return Err(no_mechanism());
+            }
+            return Ok((LoginKind::Bearer, bearer::NAME, request.to_bytes()));
         }
         let binding_types: Option<Vec<String>> = features
             .child(ns::SASL_CHANNEL_BINDING, "sasl-channel-binding")
@@ -186,10 +189,11 @@ impl Initiating {
         element: &Element,
         random: &mut dyn FnMut(&mut [u8]),
     ) -> StepResult {
+        let namespace = if login.is_sasl2 { ns::SASL2 } else { ns::SASL };
+        if element.namespace() != namespace {
+            return Err(Failure::Protocol("an element out of order"));
+        }
         let reply = match (element.name(), login.is_sasl2) {
-            _ if element.namespace() != if login.is_sasl2 { ns::SASL2 } else { ns::SASL } => {
-                return Err(Failure::Protocol("an element out of order"));
-            }
             ("challenge", is_sasl2) => {
                 let response = match &mut login.kind {
                     LoginKind::Password(exchange) => exchange.handle_challenge(&decode_sasl_data(Some(element))?)?,
@@ -258,7 +262,9 @@ impl Initiating {
     fn on_failure(&mut self, login: &Login, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
         let mut failure = SaslFailure::from_element(element);
         failure.text = failure.text.or_else(|| element.child(ns::SASL2, "text").map(Element::text));
-        if !matches!(login.kind, LoginKind::Token(_)) || failure.condition == SaslCondition::TemporaryAuthFailure {
+        let is_token_refused =
+            matches!(login.kind, LoginKind::Token(_)) && failure.condition != SaslCondition::TemporaryAuthFailure;
+        if !is_token_refused {
             return Err(failure.into());
         }
         self.options.token = None;
@@ -287,8 +293,13 @@ impl Initiating {
             // features arrive.
             _ => is_bound.then_some(Failed { condition: None, handled: None }),
         };
-        let refusal = if refusal.is_some() && self.resumption.take().is_some() { refusal } else { None };
-        let actions = refusal.map(Action::NotResumed).into_iter().collect();
+        let mut actions = Vec::new();
+        // A refusal is reported only if the client has asked to resume.
+        if let Some(refusal) = refusal
+            && self.resumption.take().is_some()
+        {
+            actions.push(Action::NotResumed(refusal));
+        }
         if !is_bound {
             return Ok((State::AwaitingFeatures(Phase::Authenticated), actions));
         }

@@ -318,9 +318,9 @@ impl Initiating {
 
     /// Sends a stream header. It names the account only over TLS (RFC 6120 §4.7.1).
     fn send_header(&self, phase: Phase) -> StepResult {
-        let from =
-            (self.channel_bindings.is_some() && self.config.account.local().is_some() && !self.options.anonymous)
-                .then(|| self.config.account.as_str());
+        let has_tls = self.channel_bindings.is_some();
+        let names_account = has_tls && self.config.account.local().is_some() && !self.options.anonymous;
+        let from = names_account.then(|| self.config.account.as_str());
         let mut out = Vec::with_capacity(256);
         Header { from, to: Some(self.config.account.domain()), id: None }.write(&mut out);
         Ok((State::AwaitingHeader(phase), vec![Action::Send(out.into())]))
@@ -354,7 +354,8 @@ impl Initiating {
             self.unauthenticated_features = Some(features.clone());
             return Ok((State::Authenticating(login), Vec::new()));
         }
-        if self.channel_bindings.is_some() {
+        let has_tls = self.channel_bindings.is_some();
+        if has_tls {
             return self.authenticate(features, random);
         }
         if features.child(ns::TLS, "starttls").is_some() {

@@ -50,11 +50,12 @@ pub(super) fn sasl_data(element: &Element) -> Result<Option<Vec<u8>>, SaslCondit
 impl Receiving {
     /// The mechanisms offered on this connection, except those of FAST.
     pub(super) fn offered_methods(&self) -> Vec<AuthMethod> {
-        if self.channel_bindings.is_none() && (self.offer.require_tls || self.policy().restricts_tls()) {
+        let is_plaintext = self.channel_bindings.is_none();
+        if is_plaintext && (self.offer.require_tls || self.policy().restricts_tls()) {
             return Vec::new();
         }
-        let mut methods =
-            self.policy().offered_methods(self.channel_bindings.as_ref(), self.certificate_accounts().next().is_some());
+        let has_certificate = self.certificate_accounts().next().is_some();
+        let mut methods = self.policy().offered_methods(self.channel_bindings.as_ref(), has_certificate);
         methods.retain(|method| match method {
             AuthMethod::Password(crate::sasl::Mechanism::Scram { hash, .. }) => !self.unusable_hashes.contains(hash),
             _ => true,
@@ -67,7 +68,8 @@ impl Receiving {
     }
 
     pub(super) fn token_mechanisms(&self) -> Vec<HashedToken> {
-        self.channel_bindings.iter().flat_map(|bindings| self.policy().token_mechanisms(bindings)).collect()
+        let Some(bindings) = &self.channel_bindings else { return Vec::new() };
+        self.policy().token_mechanisms(bindings).collect()
     }
 
     /// The accounts of this host that the client's certificate names.
@@ -104,6 +106,7 @@ impl Receiving {
                 let Ok(account) = account_jid(&hex::encode(name), host.domain()) else { return not_authorized() };
                 LoginKind::Anonymous(account)
             }
+            // On a plaintext connection, a known mechanism that is not offered is refused for the lack of TLS.
             None if requested_method.is_some() && self.channel_bindings.is_none() => {
                 return self.fail_authentication(is_sasl2, SaslCondition::EncryptionRequired.into());
             }
@@ -184,10 +187,12 @@ impl Receiving {
                 return self.apply_exchange_step(login, step, None);
             }
             (LoginKind::Anonymous(account), _) => Ok(Attempt::new(account.clone(), Credential::Anonymous)),
+            // The client has sent no initial response, so an empty challenge asks for it.
             (_, None) => return self.send_challenge(login, &[]),
             (LoginKind::Gssapi { has_started }, Some(token)) => {
-                let message =
-                    gssapi::Message { is_first: !std::mem::replace(has_started, true), token: Secret::new(token) };
+                let is_first = !*has_started;
+                *has_started = true;
+                let message = gssapi::Message { is_first, token: Secret::new(token) };
                 self.state = State::AwaitingGssapiStep(login, Some(message));
                 return Vec::new();
             }
@@ -242,6 +247,7 @@ impl Receiving {
         }
     }
 
+    /// Builds the login attempt for a FAST token. The message is the user name, a zero byte and the proof.
     fn token_attempt(&self, login: &Login, mechanism: HashedToken, message: &[u8]) -> Result<Attempt, SaslCondition> {
         let malformed = SaslCondition::MalformedRequest;
         let requests =
@@ -381,6 +387,7 @@ fn parse_account_name(host: &BareJid, name: &str) -> Result<BareJid, SaslConditi
     account.ok().filter(|account| account.domain() == host.domain()).ok_or(SaslCondition::InvalidAuthzid)
 }
 
+/// Builds the login attempt for OAUTHBEARER. If the client names no account, the attempt names only the host.
 fn bearer_attempt(host: &BareJid, request: bearer::Request) -> Result<Attempt, SaslCondition> {
     let account = request.authzid.map_or_else(|| Ok(host.clone()), |name| parse_account_name(host, &name))?;
     Ok(Attempt::new(account, Credential::Bearer(request.token)))

@@ -47,7 +47,8 @@ impl Receiving {
                 Element::new(ns::REGISTER_TOKEN_FEATURE, "register").write(out, ns::CLIENT);
             }
         }
-        limits_feature(self.offer.stanza_bytes.0, None).write(out, ns::CLIENT);
+        let (unauthenticated_stanza_bytes, _) = self.offer.stanza_bytes;
+        limits_feature(unauthenticated_stanza_bytes, None).write(out, ns::CLIENT);
         out.extend_from_slice(b"</stream:features>");
     }
 
@@ -96,7 +97,8 @@ impl Receiving {
                 .with_child(Element::new(ns::SESSION, "optional"))
                 .write(out, ns::CLIENT);
         }
-        limits_feature(self.offer.stanza_bytes.1, self.offer.idle_seconds).write(out, ns::CLIENT);
+        let (_, authenticated_stanza_bytes) = self.offer.stanza_bytes;
+        limits_feature(authenticated_stanza_bytes, self.offer.idle_seconds).write(out, ns::CLIENT);
         if !is_managed {
             stream_management::feature().write(out, ns::CLIENT);
         }

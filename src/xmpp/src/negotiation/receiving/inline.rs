@@ -78,8 +78,11 @@ impl PendingSuccess {
     }
 
     fn take_additional_data(&mut self) -> Option<Element> {
-        (!self.additional_data.is_empty())
-            .then(|| sasl2_element("additional-data", &std::mem::take(&mut self.additional_data)))
+        if self.additional_data.is_empty() {
+            return None;
+        }
+        let data = std::mem::take(&mut self.additional_data);
+        Some(sasl2_element("additional-data", &data))
     }
 
     fn into_success_xml(mut self, identifier: &str) -> Vec<u8> {
@@ -101,6 +104,12 @@ impl Receiving {
         vec![output]
     }
 
+    fn fail_sasl2(&mut self, condition: SaslCondition) -> Vec<Output> {
+        let is_sasl2 = true;
+        self.fail_authentication(is_sasl2, condition.into())
+    }
+
+    /// Offers the next upgrade task. If none is left, continues with resumption and binding.
     pub(super) fn start_next_task(&mut self, mut inline: Box<PendingSuccess>) -> Vec<Output> {
         let Some(task) = inline.grant.upgrades.first() else { return self.resume_inline(inline) };
         let task = Element::new(ns::SASL2, "task").with_text(upgrade_task_name(task.hash));
@@ -116,7 +125,7 @@ impl Receiving {
         };
         match (&inline.stage, element.name()) {
             _ if element.namespace() != ns::SASL2 => not_authorized(),
-            (_, "abort") => self.fail_authentication(true, SaslCondition::Aborted.into()),
+            (_, "abort") => self.fail_sasl2(SaslCondition::Aborted),
             (Stage::TaskSelection, "next") if element.attribute("task") == Some(&upgrade_task_name(task.hash)) => {
                 let salt = Element::new(ns::SCRAM_UPGRADE, "salt").with("iterations", task.iterations.to_string());
                 let data = Element::new(ns::SASL2, "task-data").with_child(salt.with_text(encode_base64(&task.salt)));
@@ -128,9 +137,9 @@ impl Receiving {
                     let attempt = Attempt::new(inline.grant.account.clone(), credential);
                     self.enter_stage(inline, Stage::Upgrade, Output::Verify(Box::new(attempt)))
                 }
-                _ => self.fail_authentication(true, SaslCondition::MalformedRequest.into()),
+                _ => self.fail_sasl2(SaslCondition::MalformedRequest),
             },
-            _ => self.fail_authentication(true, SaslCondition::MalformedRequest.into()),
+            _ => self.fail_sasl2(SaslCondition::MalformedRequest),
         }
     }
 
@@ -140,7 +149,7 @@ impl Receiving {
                 inline.grant.upgrades.remove(0);
                 self.start_next_task(inline)
             }
-            _ => self.fail_authentication(true, SaslCondition::TemporaryAuthFailure.into()),
+            _ => self.fail_sasl2(SaslCondition::TemporaryAuthFailure),
         }
     }
 
@@ -209,7 +218,8 @@ impl Receiving {
                 let is_managed = responses.iter().any(|it| it.is(ns::STREAM_MANAGEMENT, "enabled"));
                 inline.inline_results.push(Element::new(ns::BIND2, "bound").with_children(responses));
                 let mut out = inline.into_success_xml(jid.as_str());
-                self.write_authenticated_features(&mut out, true, is_managed);
+                let is_bound = true;
+                self.write_authenticated_features(&mut out, is_bound, is_managed);
                 vec![send(out), Action::Established(jid).into()]
             }
             Err(error) => {
@@ -226,7 +236,9 @@ impl Receiving {
     fn succeed_without_binding(&mut self, inline: PendingSuccess) -> Vec<Output> {
         let account = inline.grant.account.clone();
         let mut out = inline.into_success_xml(account.as_str());
-        self.write_authenticated_features(&mut out, false, false);
+        let is_bound = false;
+        let is_managed = false;
+        self.write_authenticated_features(&mut out, is_bound, is_managed);
         self.state = State::Authenticated { account };
         vec![send(out)]
     }

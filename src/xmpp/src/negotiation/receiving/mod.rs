@@ -237,19 +237,17 @@ enum State {
 impl Receiving {
     /// Creates the state machine for a new plaintext connection. With direct TLS, pass [`Event::TlsEstablished`] first.
     pub fn new(offer: Arc<Offer>) -> Self {
-        let (host_offers, host, channel_bindings, tls_properties, mechanism, device, resource_suffix) =
-            Default::default();
         Self {
             offer,
-            host_offers,
-            host,
-            channel_bindings,
-            tls_properties,
+            host_offers: None,
+            host: None,
+            channel_bindings: None,
+            tls_properties: TlsProperties::default(),
             allows_sasl2: true,
             unusable_hashes: Vec::new(),
-            mechanism,
-            device,
-            resource_suffix,
+            mechanism: "",
+            device: None,
+            resource_suffix: String::new(),
             failures: Failures::default(),
             state: State::AwaitingHeader { account: None },
         }
@@ -413,10 +411,8 @@ impl Receiving {
         Header { from: Some(host.as_str()), to: peer.as_ref().map(Jid::as_str), id: Some(&random_token(random)) }
             .write(&mut out);
         self.host = Some(host);
-        if let Some(reason) = self
-            .channel_bindings
-            .as_ref()
-            .and_then(|bindings| self.policy().refusal_reason(&self.tls_properties, bindings))
+        if let Some(bindings) = &self.channel_bindings
+            && let Some(reason) = self.policy().refusal_reason(&self.tls_properties, bindings)
         {
             return vec![
                 send(out),
@@ -426,7 +422,9 @@ impl Receiving {
         self.withhold_unusable_bindings();
         self.state = match account {
             Some(account) => {
-                self.write_authenticated_features(&mut out, false, false);
+                let is_bound = false;
+                let is_managed = false;
+                self.write_authenticated_features(&mut out, is_bound, is_managed);
                 State::Authenticated { account }
             }
             None => {
@@ -462,7 +460,8 @@ impl Receiving {
             return Err(StreamError::new(StreamCondition::PolicyViolation)
                 .with_text("A restarted stream must address the same domain."));
         }
-        if self.channel_bindings.is_none() && !self.offer.starttls && self.offer.require_tls {
+        let is_tls_unavailable = self.channel_bindings.is_none() && !self.offer.starttls;
+        if is_tls_unavailable && self.offer.require_tls {
             return Err(StreamError::new(StreamCondition::PolicyViolation).with_text("TLS is required"));
         }
         Ok(host)

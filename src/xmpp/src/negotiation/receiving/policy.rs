@@ -123,18 +123,16 @@ impl LoginPolicy {
 
     /// The reason why the policy rejects a TLS connection, or `None` if it is accepted.
     pub(super) fn refusal_reason(&self, channel: &TlsProperties, bindings: &ChannelBindings) -> Option<&'static str> {
-        let rules = [
-            (self.require_tls13 && !channel.is_tls13, "this domain requires TLS 1.3"),
-            (
-                self.require_post_quantum && !channel.is_post_quantum,
-                "this domain requires the key exchange X25519MLKEM768",
-            ),
-            (
-                self.require_channel_binding && bindings.is_empty(),
-                "this domain requires channel binding, which this connection lacks",
-            ),
-        ];
-        rules.into_iter().find_map(|(is_broken, reason)| is_broken.then_some(reason))
+        if self.require_tls13 && !channel.is_tls13 {
+            return Some("this domain requires TLS 1.3");
+        }
+        if self.require_post_quantum && !channel.is_post_quantum {
+            return Some("this domain requires the key exchange X25519MLKEM768");
+        }
+        if self.require_channel_binding && bindings.is_empty() {
+            return Some("this domain requires channel binding, which this connection lacks");
+        }
+        None
     }
 
     /// The SASL mechanisms to offer on a connection, strongest first, excluding those of FAST. `tls` is `None` for
@@ -146,18 +144,29 @@ impl LoginPolicy {
             Mechanism::Scram { plus: true, .. } => self.scram && tls.is_some_and(|bindings| !bindings.is_empty()),
             Mechanism::Scram { plus: false, .. } => self.scram && allows_unbound,
         };
-        let mut methods = Vec::from_iter((self.certificate && has_certificate).then_some(AuthMethod::External));
-        methods.extend((self.gssapi && tls.is_some() && allows_unbound).then_some(AuthMethod::Gssapi));
+        let mut methods = Vec::new();
+        if self.certificate && has_certificate {
+            methods.push(AuthMethod::External);
+        }
+        if self.gssapi && tls.is_some() && allows_unbound {
+            methods.push(AuthMethod::Gssapi);
+        }
         methods.extend(Mechanism::ALL.iter().filter(is_offered).copied().map(AuthMethod::Password));
-        methods.extend((self.bearer.is_some() && tls.is_some() && allows_unbound).then_some(AuthMethod::Bearer));
-        methods.extend((self.anonymous && allows_unbound).then_some(AuthMethod::Anonymous));
+        if self.bearer.is_some() && tls.is_some() && allows_unbound {
+            methods.push(AuthMethod::Bearer);
+        }
+        if self.anonymous && allows_unbound {
+            methods.push(AuthMethod::Anonymous);
+        }
         methods
     }
 
     /// The FAST token mechanisms to offer on a TLS connection.
     pub(super) fn token_mechanisms(&self, bindings: &ChannelBindings) -> impl Iterator<Item = HashedToken> {
-        let is_usable =
-            |it: &HashedToken| it.binding(bindings).is_some() && (it.0.is_some() || !self.require_channel_binding);
+        let is_usable = |mechanism: &HashedToken| {
+            let uses_channel_binding = mechanism.0.is_some();
+            mechanism.binding(bindings).is_some() && (uses_channel_binding || !self.require_channel_binding)
+        };
         HashedToken::ALL.into_iter().filter(move |mechanism| self.fast && is_usable(mechanism))
     }
 }
