@@ -38,7 +38,9 @@ fn emoji_element_len(text: &str) -> Option<usize> {
     let first = characters.next()?;
     let base = match (first, characters.next()) {
         ('\u{1F000}'..='\u{1FAFF}', _) => first.len_utf8(),
-        ('0'..='9' | '#' | '*', Some(EMOJI_STYLE)) if characters.next() == Some(KEYCAP) => 1 + 3 + 3,
+        ('0'..='9' | '#' | '*', Some(EMOJI_STYLE)) if characters.next() == Some(KEYCAP) => {
+            first.len_utf8() + EMOJI_STYLE.len_utf8() + KEYCAP.len_utf8()
+        }
         (_, Some(EMOJI_STYLE)) if is_symbol(first) => first.len_utf8() + EMOJI_STYLE.len_utf8(),
         _ => return None,
     };

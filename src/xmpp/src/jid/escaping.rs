@@ -13,9 +13,12 @@ const SEQUENCES: [(char, &str); 10] = [
     ('\\', r"\5c"),
 ];
 
+/// A backslash and two hexadecimal digits.
+const SEQUENCE_BYTES: usize = 3;
+
 /// The character whose escape sequence begins `text`. Letter case is ignored, because JID preparation removes it.
 fn leading_escape(text: &str) -> Option<char> {
-    let start = text.get(..3)?;
+    let start = text.get(..SEQUENCE_BYTES)?;
     SEQUENCES.iter().find(|(_, sequence)| sequence.eq_ignore_ascii_case(start)).map(|(character, _)| *character)
 }
 
@@ -42,7 +45,10 @@ pub fn unescape_local(local: &str) -> String {
     let mut name = String::with_capacity(local.len());
     let mut rest = local;
     while let Some(first) = rest.chars().next() {
-        let (character, length) = leading_escape(rest).map_or((first, first.len_utf8()), |escaped| (escaped, 3));
+        let (character, length) = match leading_escape(rest) {
+            Some(escaped) => (escaped, SEQUENCE_BYTES),
+            None => (first, first.len_utf8()),
+        };
         name.push(character);
         rest = &rest[length..];
     }
