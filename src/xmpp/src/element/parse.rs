@@ -51,6 +51,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Element, ElementError> {
     }
 }
 
+/// A namespace declaration.
 struct Binding {
     /// Empty for the default namespace.
     prefix: Box<str>,
@@ -101,7 +102,9 @@ impl Scope {
 
     /// Binds a prefix to a namespace. Rejects the reserved prefixes and namespaces (Namespaces in XML 1.0 §3).
     fn declare(&mut self, prefix: &str, text: &str, depth: usize) -> Result<(), ElementError> {
-        if prefix == "xmlns" || (!prefix.is_empty() && (text == ns::XMLNS || (prefix == "xml") != (text == ns::XML))) {
+        // The prefix `xml` and the XML namespace may be bound only to each other.
+        let is_reserved_binding = !prefix.is_empty() && (text == ns::XMLNS || (prefix == "xml") != (text == ns::XML));
+        if prefix == "xmlns" || is_reserved_binding {
             return Err(malformed_error("a reserved prefix or namespace is declared"));
         }
         let namespace = if text.len() < INTERNED_NAMESPACE_BYTES_MIN {
@@ -113,9 +116,12 @@ impl Scope {
         Ok(())
     }
 
+    /// The namespace of a prefix, or the default namespace for the empty prefix. It is marked as inherited unless the
+    /// element at `depth` declares it as its default, or it is the implicit namespace of `xml`.
     fn resolve_prefix(&self, prefix: &str, depth: usize) -> Result<Namespace, ElementError> {
         match (prefix, self.bindings.iter().rfind(|binding| *binding.prefix == *prefix)) {
             ("", Some(own_binding)) if own_binding.depth == depth => Ok(own_binding.namespace.clone()),
+            // Only the default namespace may be empty. A prefix that is bound to the empty string counts as undeclared.
             (_, Some(binding)) if prefix.is_empty() || !binding.namespace.is_empty() => {
                 Ok(binding.namespace.inherited())
             }

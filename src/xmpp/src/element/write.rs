@@ -15,14 +15,15 @@ const REPEATED_NAMESPACE_BYTES_MAX: usize = 1024;
 
 pub(super) fn write(element: &Element, out: &mut Vec<u8>, outer: &str) {
     let start_offset = out.len();
-    if (Writer { out, start_offset, repeated_namespace_bytes: 0, prefixes: None, next_element_index: 0 })
-        .write_element(element, outer)
-        .is_none()
-    {
+    let mut writer = Writer { out, start_offset, repeated_namespace_bytes: 0, prefixes: None, next_element_index: 0 };
+    let needs_prefixes = writer.write_element(element, outer).is_none();
+    if needs_prefixes {
         out.truncate(start_offset);
         let prefixes = Prefixes::for_tree(element, outer);
-        (Writer { out, start_offset, repeated_namespace_bytes: 0, prefixes: Some(&prefixes), next_element_index: 0 })
-            .write_element(element, outer);
+        let mut writer =
+            Writer { out, start_offset, repeated_namespace_bytes: 0, prefixes: Some(&prefixes), next_element_index: 0 };
+        // With prefixes, no declaration counts as repeated, so this pass cannot fail.
+        writer.write_element(element, outer);
     }
 }
 
@@ -70,6 +71,8 @@ impl<'a> Prefixes<'a> {
         prefixes
     }
 
+    /// Records the prefixes that `element` and its descendants need. `position` is the element's number, and
+    /// `ancestors` holds the numbers of the elements around it.
     fn visit(&mut self, element: &'a Element, default: &str, ancestors: &mut Vec<usize>, position: &mut usize) {
         let form = namespace_form(element, default, *position > 0);
         ancestors.push(*position);
@@ -83,11 +86,13 @@ impl<'a> Prefixes<'a> {
             }
             // Find the innermost common ancestor of all uses. An ancestor that starts at or before the previous scope
             // contains the earlier uses too.
-            let scope = &mut self.scopes[number].1;
+            let (_, scope) = &mut self.scopes[number];
             *scope = ancestors.iter().rev().copied().find(|ancestor| ancestor <= scope).unwrap_or(0);
         }
         let default = if form == NamespaceForm::Declared { &element.namespace } else { default };
-        element.children().for_each(|child| self.visit(child, default, ancestors, position));
+        for child in element.children() {
+            self.visit(child, default, ancestors, position);
+        }
         ancestors.pop();
     }
 
@@ -109,30 +114,30 @@ struct Writer<'a> {
 impl Writer<'_> {
     /// Writes an element and its content. Returns `None` if repeated declarations exceed the limit, so the tree needs
     /// prefixes.
-    fn write_element(&mut self, write_element: &Element, default: &str) -> Option<()> {
-        let form = namespace_form(write_element, default, self.prefixes.is_some() && self.next_element_index > 0);
+    fn write_element(&mut self, element: &Element, default: &str) -> Option<()> {
+        let form = namespace_form(element, default, self.prefixes.is_some() && self.next_element_index > 0);
         let prefixed = match (form, self.prefixes) {
-            (NamespaceForm::Xml, _) => Some(format!("xml:{}", write_element.name)),
+            (NamespaceForm::Xml, _) => Some(format!("xml:{}", element.name)),
             (NamespaceForm::Prefixed, Some(prefixes)) => {
-                Some(prefixes.prefixed_name(&write_element.namespace, &write_element.name))
+                Some(prefixes.prefixed_name(&element.namespace, &element.name))
             }
             _ => None,
         };
-        let name = prefixed.as_deref().unwrap_or(&write_element.name).as_bytes();
+        let name = prefixed.as_deref().unwrap_or(&element.name).as_bytes();
         self.out.push(b'<');
         self.out.extend_from_slice(name);
         if form == NamespaceForm::Declared {
-            self.write_declaration("xmlns", &write_element.namespace)?;
+            self.write_declaration("xmlns", &element.namespace)?;
         }
-        self.write_attributes(write_element)?;
+        self.write_attributes(element)?;
         self.next_element_index += 1;
-        if write_element.children.is_empty() {
+        if element.children.is_empty() {
             self.out.extend_from_slice(b"/>");
             return Some(());
         }
         self.out.push(b'>');
-        let default = if form == NamespaceForm::Declared { &write_element.namespace } else { default };
-        for child in &write_element.children {
+        let default = if form == NamespaceForm::Declared { &element.namespace } else { default };
+        for child in &element.children {
             match child {
                 Node::Element(child) => self.write_element(child, default)?,
                 Node::Text(text) => escape_into(self.out, text),
@@ -165,6 +170,7 @@ impl Writer<'_> {
         Some(())
     }
 
+    /// Writes a namespace declaration. Returns `None` if repeated declarations now exceed the limit.
     fn write_declaration(&mut self, name: &str, namespace: &Namespace) -> Option<()> {
         let before = self.out.len();
         write_attribute(name, namespace, self.out);
@@ -172,7 +178,7 @@ impl Writer<'_> {
         if namespace.is_inherited() && self.prefixes.is_none() && (self.next_element_index > 0 || name != "xmlns") {
             self.repeated_namespace_bytes += self.out.len() - before;
         }
-        (2 * self.repeated_namespace_bytes <= REPEATED_NAMESPACE_BYTES_MAX + self.out.len() - self.start_offset)
-            .then_some(())
+        let other_bytes = self.out.len() - self.start_offset - self.repeated_namespace_bytes;
+        (self.repeated_namespace_bytes <= other_bytes + REPEATED_NAMESPACE_BYTES_MAX).then_some(())
     }
 }
