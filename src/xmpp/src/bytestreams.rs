@@ -18,10 +18,17 @@ pub fn destination_address(sid: &str, requester: &crate::Jid, target: &crate::Ji
 
 /// Returns the address in a CONNECT request and the success reply, or `None` if the request is not valid for XEP-0065.
 pub fn parse_request(request: &[u8; REQUEST_BYTES]) -> Option<(String, [u8; REQUEST_BYTES])> {
-    let digits =
-        request.strip_prefix(&[5, 1, 0, 3, 40])?.get(..40).filter(|it| it.iter().all(u8::is_ascii_hexdigit))?;
+    /// SOCKS version 5, the command CONNECT, a reserved byte, the address type "domain name", and the name's length.
+    const REQUEST_PREFIX: [u8; 5] = [5, 1, 0, 3, 40];
+    const ADDRESS_DIGITS: usize = 40;
+    const SUCCEEDED: u8 = 0;
+    let digits = request.strip_prefix(&REQUEST_PREFIX)?.get(..ADDRESS_DIGITS)?;
+    if !digits.iter().all(u8::is_ascii_hexdigit) {
+        return None;
+    }
+    // The reply repeats the request, with a status in place of the command.
     let mut reply = *request;
-    reply[1] = 0;
+    reply[1] = SUCCEEDED;
     Some((String::from_utf8_lossy(digits).to_ascii_lowercase(), reply))
 }
 

@@ -386,13 +386,14 @@ impl Envelope {
     /// different key from the original.
     pub fn unstored_dedup_key(&self) -> Option<DedupKey> {
         let DedupKey { sender, sequence, origin } = self.postmark;
-        (self.logged == 0 && sequence > 0).then(|| {
-            if self.flags.has(Flags::SESSION_COPY) {
-                DedupKey { sender: !sender, sequence, origin: origin.wrapping_neg() }
-            } else {
-                self.postmark
-            }
-        })
+        if self.logged != 0 || sequence == 0 {
+            return None;
+        }
+        if self.flags.has(Flags::SESSION_COPY) {
+            // Negation keeps an origin of 0, which means that there is no origin id.
+            return Some(DedupKey { sender: !sender, sequence, origin: origin.wrapping_neg() });
+        }
+        Some(self.postmark)
     }
 
     /// Whether a retransmission of the stanza can be deduplicated for a session that already has it.
@@ -530,7 +531,10 @@ impl Envelope {
     /// The defined condition of an error stanza (RFC 6120 §8.3.3). `None` for other stanzas, and if there is no
     /// `<error/>` child.
     pub fn error_condition(&self) -> Option<crate::stanza_error::Condition> {
-        let stanza = self.kind.is_error().then(|| self.to_element())?.ok()?;
+        if !self.kind.is_error() {
+            return None;
+        }
+        let stanza = self.to_element().ok()?;
         Some(StanzaError::from_element(stanza.child(ns::CLIENT, "error")?).condition)
     }
 
@@ -569,9 +573,10 @@ impl Envelope {
 
     /// The stanza's approximate size in bytes, including addresses and overhead, as counted against queue limits.
     pub fn estimated_size(&self) -> usize {
+        const OVERHEAD_BYTES: usize = 256;
         let address = |jid: &Option<Jid>| jid.as_ref().map_or(0, |jid| jid.as_str().len());
         let payload = self.payload.as_ref().map_or(0, |name| name.namespace.len() + name.name.len());
-        self.content_size() + address(&self.from) + address(&self.to) + payload + 256
+        self.content_size() + address(&self.from) + address(&self.to) + payload + OVERHEAD_BYTES
     }
 }
 

@@ -89,6 +89,7 @@ impl Part<'_> {
 pub fn read_message(message: &[u8], stream: &mut Vec<u8>) -> Result<(), StreamError> {
     let message = without_declaration(message.trim_ascii());
     if message.is_empty() {
+        // An empty message becomes a whitespace keepalive.
         stream.push(b' ');
         return Ok(());
     }
@@ -137,8 +138,12 @@ pub fn write_stream_start<'a>(attributes: impl IntoIterator<Item = (&'static str
 
 /// `bytes` without a leading XML declaration.
 pub fn without_declaration(bytes: &[u8]) -> &[u8] {
-    let end = bytes.starts_with(b"<?xml").then(|| memmem::find(bytes, b"?>")).flatten();
-    end.map_or(bytes, |end| bytes[end + 2..].trim_ascii_start())
+    if bytes.starts_with(b"<?xml")
+        && let Some(end) = memmem::find(bytes, b"?>")
+    {
+        return bytes[end + 2..].trim_ascii_start();
+    }
+    bytes
 }
 
 /// The length of the element at the start of `bytes`. `None` if there is none, or if it is incomplete.
@@ -157,7 +162,8 @@ pub fn element_length(bytes: &[u8]) -> Option<usize> {
             }
             [b'<', ..] => {
                 let length = tag_length(rest)?;
-                depth += usize::from(rest[length - 2] != b'/');
+                let is_self_closing = rest[length - 2] == b'/';
+                depth += usize::from(!is_self_closing);
                 at += length;
             }
             _ => return None,
@@ -177,6 +183,7 @@ pub fn tag_length(bytes: &[u8]) -> Option<usize> {
         if bytes[at] == b'>' {
             return Some(at + 1);
         }
+        // Skip the attribute value and both of its quotes.
         at += memchr(bytes[at], &bytes[at + 1..])? + 2;
     }
 }
@@ -199,7 +206,9 @@ fn write_with_namespaces(element: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(rest);
 }
 
+/// Whether a start tag has the attribute `xmlns`. `attributes` begins after the name of the element.
 fn declares_default_namespace(mut attributes: &[u8]) -> bool {
+    // Go from one attribute value's opening quote to the next, until the tag ends.
     while let Some(at) = memchr::memchr3(b'>', b'\'', b'"', attributes).filter(|at| attributes[*at] != b'>') {
         if attributes[..at].trim_ascii().strip_suffix(b"=").is_some_and(|name| name.trim_ascii() == b"xmlns") {
             return true;

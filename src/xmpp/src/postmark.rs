@@ -43,15 +43,19 @@ pub enum Postmark {
 impl Postmark {
     /// The metadata of `stanza`.
     pub fn of(stanza: &Envelope) -> Self {
+        // The three numbers carry no tag, so the class of the stanza and the numbers that are set determine the kind.
+        // `attach_to` shows the layout of each kind.
         let DedupKey { sender, sequence, origin } = stanza.postmark;
         match stanza.kind {
             _ if stanza.flags.has(Flags::FEED) => {
                 Self::ForSubscribers { mark_key: sender, previous_id: sequence, author_hash: origin }
             }
             _ if sequence > 0 => Self::Key(stanza.postmark),
+            // The previous id is at least 1, and below the id of the message itself.
             StanzaType::Message(MessageType::Groupchat) if (1..stanza.stored_id()).contains(&sender) => {
                 Self::ForOccupants { previous_id: sender }
             }
+            // A placeholder is a headline without a sender.
             StanzaType::Message(MessageType::Headline) if stanza.from.is_none() && origin > 0 => {
                 Self::Omitted { source_hash: sender, stored_id: origin }
             }

@@ -216,8 +216,10 @@ impl Counters {
             self.last_acknowledged += newly_acked;
             return Ok(newly_acked > 0);
         }
-        let is_older = acked_count.wrapping_sub(handled) <= u32::MAX / 2
-            && u64::from(acked_count.wrapping_sub(handled)) <= self.last_acknowledged - self.sent_before_enable;
+        // Counts wrap around, so a count is older if it lies less than half the range back, and not before the start.
+        let distance_back = acked_count.wrapping_sub(handled);
+        let is_older = distance_back <= u32::MAX / 2
+            && u64::from(distance_back) <= self.last_acknowledged - self.sent_before_enable;
         if is_older {
             Ok(false)
         } else {
