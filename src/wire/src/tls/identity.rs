@@ -101,12 +101,18 @@ impl NodeIdentity {
             names()
                 .any(|name| matches!(name, GeneralName::DNSName(name) if name.eq_ignore_ascii_case(&role.dns_name())))
         });
-        match ((uris.next(), uris.next()), (roles.next(), roles.next())) {
-            ((Some(uri), None), _) => uri.parse(),
-            ((None, _), (Some(role), None)) => Ok(Self { role, name: None }),
-            ((None, _), (None, _)) => Err(IdentityError::Missing),
-            _ => Err(IdentityError::Ambiguous),
+        // A node's URI takes precedence over the DNS names of roles.
+        if let Some(uri) = uris.next() {
+            if uris.next().is_some() {
+                return Err(IdentityError::Ambiguous);
+            }
+            return uri.parse();
         }
+        let role = roles.next().ok_or(IdentityError::Missing)?;
+        if roles.next().is_some() {
+            return Err(IdentityError::Ambiguous);
+        }
+        Ok(Self { role, name: None })
     }
 
     /// Whether a node with this certificate may call itself `name`.

@@ -145,7 +145,8 @@ impl NodeTls {
     pub(crate) fn keys(&self) -> Arc<NodeKeys> {
         let stamps = file_stamps(&self.files);
         let mut current = self.loaded_keys.lock();
-        if stamps.is_some() && stamps != current.file_stamps {
+        let have_files_changed = stamps.is_some() && stamps != current.file_stamps;
+        if have_files_changed {
             current.file_stamps = stamps;
             match NodeKeys::read(&self.files) {
                 Ok(keys) => {
