@@ -82,7 +82,8 @@ async fn authenticate(
             let stream = BufReader::with_capacity(READ_BUFFER_BYTES, stream);
             let handshake = TlsAcceptor::from(tls.keys().server.clone()).accept(stream);
             let stream = tokio::time::timeout(CONNECT_TIMEOUT, handshake).await??;
-            let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+            let (_, tls_session) = stream.get_ref();
+            let certificate = tls_session.peer_certificates().and_then(<[_]>::first);
             let certificate = certificate.ok_or_else(|| io::Error::other("no certificate was presented"))?;
             let node = NodeIdentity::from_certificate(certificate).map_err(io::Error::other)?;
             Connection::new(stream, Peer::Node(node), permit)

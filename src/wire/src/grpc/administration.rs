@@ -159,9 +159,13 @@ impl From<AdministrationError> for Status {
         if let AdministrationError::NotFound(notice)
         | AdministrationError::Invalid(notice)
         | AdministrationError::Unavailable(notice) = error
-            && let Some(json) = Some(notice.to_json()).filter(|json| json.len() <= NOTICE_BYTES_MAX)
         {
-            status.metadata_mut().insert_bin(NOTICE_KEY, tonic::metadata::MetadataValue::from_bytes(json.as_bytes()));
+            let json = notice.to_json();
+            if json.len() <= NOTICE_BYTES_MAX {
+                status
+                    .metadata_mut()
+                    .insert_bin(NOTICE_KEY, tonic::metadata::MetadataValue::from_bytes(json.as_bytes()));
+            }
         }
         status
     }

@@ -49,6 +49,11 @@ pub(super) trait Batch: Send + 'static {
     }
 }
 
+/// Implements `Batch` for generated types. Each entry is `BATCH of FRAME`, with these optional clauses:
+///
+/// - `with MODULE::VARIANT`: the variant of the frame that carries a stanza and can form runs
+/// - `paced by FUNCTION`: the function that gives a frame's urgency
+/// - `setting FIELD`: the field that tells the peer that this side understands runs. It is set along with credits.
 macro_rules! batches {
     ($($batch:ident of $frame:ident $(with $module:ident::$variant:ident)? $(paced by $urgency:ident)? $(setting $flag:ident)?,)*) => {
         $(impl Batch for proto::$batch {
@@ -135,7 +140,7 @@ fn to_owner_urgency(frame: &to_owner::Frame) -> Urgency {
 pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32, packs_runs: bool) -> B {
     let mut frames = Vec::with_capacity(outbox.len());
     let mut bytes = 0;
-    let mut last = None;
+    let mut last_fan_out = None;
     while bytes < BATCH_BYTES_TARGET {
         let Some(mut frame) = outbox.pop_front() else { break };
         if packs_runs && let Some(packed_bytes) = frames.last_mut().and_then(|last| B::pack(last, &mut frame)) {
@@ -145,10 +150,11 @@ pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32
         if let Some(field) = B::stanza(&mut frame)
             && let Some(stanza) = field.as_ref().filter(|stanza| stanza.is_fan_out())
         {
-            if last.as_ref().is_some_and(|last| stanza.is_same_allocation(last)) {
+            if last_fan_out.as_ref().is_some_and(|last| stanza.is_same_allocation(last)) {
+                // `unpack` restores the omitted stanza.
                 *field = None;
             } else {
-                last = Some(stanza.clone());
+                last_fan_out = Some(stanza.clone());
             }
         }
         bytes += frame.encoded_len();
@@ -162,16 +168,18 @@ pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32
 /// into each of them.
 pub(super) fn unpack<B: Batch>(batch: B) -> (Vec<B::Frame>, u32) {
     let (mut frames, credits) = batch.into_parts();
-    let mut last = None;
+    let mut last_fan_out = None;
     for field in frames.iter_mut().filter_map(B::stanza) {
         match field {
-            None => field.clone_from(&last),
-            Some(stanza) if stanza.is_fan_out() => last = Some(stanza.clone()),
+            None => field.clone_from(&last_fan_out),
+            Some(stanza) if stanza.is_fan_out() => last_fan_out = Some(stanza.clone()),
             Some(_) => {}
         }
     }
     let mut unpacked = Vec::with_capacity(frames.len());
-    frames.into_iter().for_each(|frame| B::unpack_into(frame, &mut unpacked));
+    for frame in frames {
+        B::unpack_into(frame, &mut unpacked);
+    }
     (unpacked, credits)
 }
 

@@ -188,7 +188,10 @@ fn command_result(
 ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
     match reply {
         Ok(outcome) => Ok(outcome.try_into().map_err(AdministrationError::from)),
-        Err(status) => administration_error(&status).map(Err).ok_or_else(|| call_error(address, &status)),
+        Err(status) => match administration_error(&status) {
+            Some(error) => Ok(Err(error)),
+            None => Err(call_error(address, &status)),
+        },
     }
 }
 

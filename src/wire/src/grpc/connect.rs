@@ -132,7 +132,8 @@ async fn tls_handshake(
         .connect(server_name(), BufReader::with_capacity(READ_BUFFER_BYTES, stream))
         .await
         .map_err(|error| if is_tls_error(&error) { ConnectError::Refused(error.to_string()) } else { error.into() })?;
-    let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+    let (_, tls_session) = stream.get_ref();
+    let certificate = tls_session.peer_certificates().and_then(<[_]>::first);
     let certificate = certificate.ok_or_else(|| ConnectError::Refused("it presented no certificate".to_owned()))?;
     let peer = NodeIdentity::from_certificate(certificate).map_err(|error| ConnectError::Refused(error.to_string()))?;
     if peer.role != Role::SessionRouter || name.is_some_and(|name| !peer.allows_name(name)) {

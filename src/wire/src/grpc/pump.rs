@@ -73,6 +73,7 @@ where
 {
     let Link { sender: to_owner, receiver: mut from_owner } = transport_end;
     let mut slots = ReservedSlots::default();
+    // How many more frames the peer allows this side to send.
     let mut credits = 0;
     let mut owner_frames = Vec::new();
     let mut outbox = Outbox::<Out>::default();
@@ -94,6 +95,7 @@ where
                 credits += granted as usize;
                 slots.deliver(frames)?;
             }
+            // Reserve room for more of the peer's frames. This fails once the owner has dropped its receiver.
             permits = to_owner.reserve_many(CREDITS_PER_GRANT), if !is_owner_closed => match permits {
                 Ok(permits) => slots.add(permits),
                 Err(_) => {
@@ -114,7 +116,10 @@ where
                 }
                 credits -= count;
                 let urgency_before = outbox.urgency;
-                owner_frames.drain(..).for_each(|frame| outbox.add(Out::Frame::from(frame)));
+                for frame in owner_frames.drain(..) {
+                    outbox.add(Out::Frame::from(frame));
+                }
+                // The batch's deadline changes only if a new frame is more urgent than all that are already waiting.
                 if let Some(urgency) = outbox.urgency.filter(|it| Some(*it) > urgency_before) {
                     match pacing.deadline(urgency, Instant::now()) {
                         Some(deadline) => flush_timer.as_mut().reset(deadline),
@@ -136,6 +141,7 @@ where
             }
             () = &mut flush_timer, if outbox.is_waiting() => outbox.is_flush_due = true,
             () = &mut close_timer, if is_owner_closed => break,
+            // Send a batch if frames are due, or if there are credits to grant.
             slot = outgoing.reserve(), if outbox.is_flush_due || slots.ungranted_credits > 0 => {
                 let Ok(slot) = slot else { return Ok(()) };
                 pacing.record_batch(Instant::now());
@@ -164,6 +170,7 @@ struct Outbox<B: Batch> {
     /// The highest urgency among the frames.
     urgency: Option<Urgency>,
     is_flush_due: bool,
+    /// Whether the peer has announced that it understands runs.
     packs_runs: bool,
 }
 

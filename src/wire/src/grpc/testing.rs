@@ -55,7 +55,8 @@ impl Traffic {
             *self.frames_by_node.entry(node.clone()).or_default() += frames.len();
         }
         for frame in frames {
-            let field = prost::encoding::decode_key(&mut frame.encode_to_vec().as_slice()).map_or(0, |key| key.0);
+            let field =
+                prost::encoding::decode_key(&mut frame.encode_to_vec().as_slice()).map_or(0, |(number, _)| number);
             *self.frames.entry((message, field)).or_default() += 1;
         }
     }
@@ -65,7 +66,8 @@ impl Traffic {
 fn variant_name(message: &str, field: u32) -> Option<&'static str> {
     let (_, definition) = CONTRACTS.split_once(&format!("\nmessage {message} {{"))?;
     let (_, variants) = definition.split_once("oneof frame {")?;
-    variants.split_once(&format!(" = {field};"))?.0.rsplit(' ').next()
+    let (before_number, _) = variants.split_once(&format!(" = {field};"))?;
+    before_number.rsplit(' ').next()
 }
 
 /// Opens a link with a pump at each end, and returns the ends of `$from` and `$to`.
