@@ -46,7 +46,8 @@ impl From<proto::Leader> for Leader {
     }
 }
 
-/// Generates both conversions from one list of variants, so that neither direction can miss a type.
+/// Generates both conversions from one list of variants, so that neither direction can miss a type. The second rule
+/// takes that list, and passes each type to the first rule twice: as a pattern and as a value.
 macro_rules! stanza_types {
     ($($here:pat = $value:expr => $there:ident,)*) => {
         pub(super) fn stanza_type_to_proto(kind: StanzaType) -> proto::StanzaType {

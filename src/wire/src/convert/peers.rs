@@ -86,6 +86,7 @@ pub(super) fn reply_from_proto(
     proto::PeerReply { request, lease, batch, stanzas, key }: proto::PeerReply,
 ) -> Result<ToManager, MalformedMessage> {
     let queued = |it: peer_reply::Queued| {
+        // A stanza without an id has an empty field, which does not convert to 16 bytes.
         let id = it.id.as_ref().try_into().ok().map(u128::from_be_bytes);
         Ok(QueuedStanza { id, position: it.position, stanza: required_field(it.stanza, "peer_reply.stanza")? })
     };

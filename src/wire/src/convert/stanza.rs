@@ -61,7 +61,11 @@ mod tag {
     pub(super) const NAME: u32 = 2;
 }
 
-/// The envelope's fields to encode. Fields that are not `optional` in protobuf are omitted when empty.
+/// The position of `to` in `EnvelopeFields::text_fields`.
+const TO_FIELD_INDEX: usize = 1;
+
+/// The envelope's fields to encode, with their protobuf field numbers.
+/// Fields that are not `optional` in protobuf are omitted when empty.
 #[derive(PartialEq, Hash)]
 struct EnvelopeFields<'a> {
     kind: i32,
@@ -78,6 +82,8 @@ impl WireEnvelope {
         self.envelope.to.is_none()
     }
 
+    /// How soon the stanza must be sent. A message with a body must not wait, and one with only a chat state, a receipt
+    /// or a marker may wait longest.
     pub(crate) fn urgency(&self) -> Urgency {
         let has = |flag| matches!(self.envelope.kind, StanzaType::Message(_)) && self.envelope.flags.has(flag);
         if has(Flags::BODY) {
@@ -98,17 +104,19 @@ impl WireEnvelope {
         let differs_only_in_to = || {
             let mut own = self.fields();
             let theirs = other.fields();
-            own.text_fields[1] = theirs.text_fields[1];
+            own.text_fields[TO_FIELD_INDEX] = theirs.text_fields[TO_FIELD_INDEX];
             own == theirs
         };
         self.is_same_allocation(other)
             || (self.to().is_some() && self.envelope.from == other.envelope.from && differs_only_in_to())
     }
 
-    /// Copies a decoded stanza, with `to` if that is given.
+    /// Copies a decoded stanza. If `to` is given, it replaces the recipient, and an invalid one makes the copy
+    /// malformed.
     pub(crate) fn copy_to(&self, to: Option<String>) -> Self {
         let mut copy = self.clone();
-        if let Some(to) = to.map(|it| Jid::from_prepared(&it).ok()) {
+        if let Some(text) = to {
+            let to = Jid::from_prepared(&text).ok();
             copy.has_bad_address |= to.is_none();
             Arc::make_mut(&mut copy.envelope).to = to;
             copy.length = None;
@@ -180,7 +188,9 @@ impl EnvelopeFields<'_> {
             encoding::uint32::encode(tag::FLAGS, &self.flags, out);
         }
         write_fields(self.byte_fields, out);
-        self.nonzero_number_fields().for_each(|(tag, number)| encoding::uint64::encode(tag, &number, out));
+        for (tag, number) in self.nonzero_number_fields() {
+            encoding::uint64::encode(tag, &number, out);
+        }
     }
 
     fn nonzero_number_fields(&self) -> impl Iterator<Item = (u32, u64)> {
@@ -260,24 +270,34 @@ impl Message for WireEnvelope {
         self.length = None;
         let envelope = Arc::make_mut(&mut self.envelope);
         match tag {
-            tag::KIND => read_field(encoding::int32::merge, wire_type, buf, ctx).map(|kind| {
-                let kind = proto::StanzaType::try_from(kind).ok().and_then(stanza_type_from_proto);
+            tag::KIND => {
+                let number: i32 = read_field(encoding::int32::merge, wire_type, buf, ctx)?;
+                let kind = proto::StanzaType::try_from(number).ok().and_then(stanza_type_from_proto);
                 self.has_kind = kind.is_some();
                 envelope.kind = kind.unwrap_or(envelope.kind);
-            }),
-            tag::FROM | tag::TO => read_field(encoding::bytes::merge, wire_type, buf, ctx).map(|text: Bytes| {
+                Ok(())
+            }
+            tag::FROM | tag::TO => {
+                let text: Bytes = read_field(encoding::bytes::merge, wire_type, buf, ctx)?;
                 let address = if tag == tag::FROM { &mut envelope.from } else { &mut envelope.to };
                 *address = std::str::from_utf8(&text).ok().and_then(|text| Jid::from_prepared(text).ok());
                 self.has_bad_address |= address.is_none();
-            }),
-            tag::ID => read_field(encoding::string::merge, wire_type, buf, ctx).map(|id| envelope.id = Some(id.into())),
+                Ok(())
+            }
+            tag::ID => {
+                let id: String = read_field(encoding::string::merge, wire_type, buf, ctx)?;
+                envelope.id = Some(id.into());
+                Ok(())
+            }
             tag::LANG => {
-                read_field(encoding::string::merge, wire_type, buf, ctx).map(|lang| envelope.lang = Some(lang.into()))
+                let lang: String = read_field(encoding::string::merge, wire_type, buf, ctx)?;
+                envelope.lang = Some(lang.into());
+                Ok(())
             }
             tag::PAYLOAD => {
-                read_field(encoding::message::merge, wire_type, buf, ctx).map(|payload: proto::ElementName| {
-                    envelope.payload = Some(Name { namespace: payload.namespace.into(), name: payload.name.into() });
-                })
+                let payload: proto::ElementName = read_field(encoding::message::merge, wire_type, buf, ctx)?;
+                envelope.payload = Some(Name { namespace: payload.namespace.into(), name: payload.name.into() });
+                Ok(())
             }
             tag::FLAGS => encoding::uint32::merge(wire_type, &mut envelope.flags.0, buf, ctx),
             tag::ATTRIBUTES => encoding::bytes::merge(wire_type, &mut envelope.attributes, buf, ctx),

@@ -210,6 +210,7 @@ impl TryFrom<proto::ToRouter> for ToRouter {
                 session: required_field(inbound.session, "inbound.session")?,
                 epoch: Epoch(inbound.epoch),
                 sequence: Sequence(inbound.sequence),
+                // On the wire, a stanza's trace is a field of the frame and not of the event.
                 event: match required_field(inbound.event, "inbound.event")? {
                     InboundEvent::Stanza(stanza, _) => InboundEvent::Stanza(stanza, trace::decode(inbound.trace)),
                     other => other,
