@@ -126,8 +126,14 @@ pub enum AdministrationError {
 /// Decodes the text of an error that came without its notice, as those of release 0.1.2 do. A refusal is `condition` or
 /// `condition: text`.
 pub fn notice_from_text(text: &str) -> Notice {
-    let (name, reason) = text.split_once(": ").map_or((text, None), |(name, reason)| (name, Some(reason.into())));
-    Condition::from_name(name).map_or_else(|| text.into(), |condition| refusal(condition, reason))
+    let (name, reason) = match text.split_once(": ") {
+        Some((name, reason)) => (name, Some(reason.into())),
+        None => (text, None),
+    };
+    match Condition::from_name(name) {
+        Some(condition) => refusal(condition, reason),
+        None => text.into(),
+    }
 }
 
 /// Describes a stanza error with which a shard has refused a request.

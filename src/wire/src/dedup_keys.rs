@@ -44,8 +44,11 @@ impl DedupKeys {
 
     /// Records a message as received.
     pub fn record(&mut self, DedupKey { sender, sequence, origin }: DedupKey) {
-        let known = self.senders.iter().rposition(|it| it.sender == sender).map(|at| self.senders.remove(at));
-        let mut window = known.unwrap_or(SenderWindow { sender, newest_sequence: sequence, ..SenderWindow::default() });
+        // Take the sender's window out, so that it is added again as the most recently active one.
+        let mut window = match self.senders.iter().rposition(|it| it.sender == sender) {
+            Some(index) => self.senders.remove(index),
+            None => SenderWindow { sender, newest_sequence: sequence, ..SenderWindow::default() },
+        };
         window.record(sequence);
         if self.senders.len() >= TRACKED_SENDERS_MAX {
             self.senders.remove(0);
@@ -54,7 +57,7 @@ impl DedupKeys {
         self.record_origin(origin);
     }
 
-    /// Records a message as received by its [origin id](DedupKey::origin) alone.
+    /// Records a message as received by its [origin id](DedupKey::origin) alone. 0 stands for no origin id.
     pub fn record_origin(&mut self, origin: u64) {
         if origin == 0 || self.origin_id_hashes.contains(&origin) {
             return;
@@ -81,19 +84,26 @@ impl DedupKeys {
 
     /// Merges in the messages of `later`, which arrived after those in this set.
     pub fn merge(&mut self, later: Self) {
-        for it in later.senders {
-            let received = (it.newest_sequence.saturating_sub(WINDOW_SIZE)..=it.newest_sequence)
-                .filter(|sequence| it.contains(*sequence));
-            received.for_each(|sequence| self.record(DedupKey { sender: it.sender, sequence, origin: 0 }));
+        for window in later.senders {
+            let oldest_sequence = window.newest_sequence.saturating_sub(WINDOW_SIZE);
+            for sequence in oldest_sequence..=window.newest_sequence {
+                if window.contains(sequence) {
+                    self.record(DedupKey { sender: window.sender, sequence, origin: 0 });
+                }
+            }
         }
-        later.origin_id_hashes.into_iter().for_each(|origin| self.record_origin(origin));
+        for origin in later.origin_id_hashes {
+            self.record_origin(origin);
+        }
     }
 }
 
 impl FromIterator<DedupKey> for DedupKeys {
     fn from_iter<I: IntoIterator<Item = DedupKey>>(received: I) -> Self {
         let mut keys = Self::NONE;
-        received.into_iter().for_each(|key| keys.record(key));
+        for key in received {
+            keys.record(key);
+        }
         keys
     }
 }
@@ -102,7 +112,9 @@ impl SenderWindow {
     fn record(&mut self, sequence: u64) {
         // Clear the bits of the skipped sequence numbers, which went to other recipients. Those bits still describe
         // older stanzas.
-        (self.newest_sequence..sequence).take(WINDOW_SIZE as usize).for_each(|before| self.clear(before + 1));
+        for previous in (self.newest_sequence..sequence).take(WINDOW_SIZE as usize) {
+            self.clear(previous + 1);
+        }
         self.newest_sequence = self.newest_sequence.max(sequence);
         if self.is_in_window(sequence) {
             let (word, bit) = bit_position(sequence);

@@ -31,7 +31,10 @@ impl ErasedStanzas {
     /// The stanza that takes an erased one's place. A presence only loses its status text, so that no contact stays
     /// online by mistake.
     pub fn replacement(&self, stanza: &Envelope) -> Option<Arc<Envelope>> {
-        self.0.contains(&digest(stanza)).then(|| without_status(stanza).map_or(PLACEHOLDER_STANZA.clone(), Arc::new))
+        if !self.0.contains(&digest(stanza)) {
+            return None;
+        }
+        Some(without_status(stanza).map_or(PLACEHOLDER_STANZA.clone(), Arc::new))
     }
 
     /// Replaces the erased stanzas of a queue.
@@ -50,9 +53,12 @@ fn digest(stanza: &Envelope) -> u64 {
     digest128(&[&[is_message.into()], from.as_bytes(), &stanza.content]) as u64
 }
 
-/// `None` unless the stanza is a presence with a status text.
+/// Copies a presence without its status text. Returns `None` unless the stanza is a presence with such a text.
 pub fn without_status(stanza: &Envelope) -> Option<Envelope> {
-    let mut copy = matches!(stanza.kind, StanzaType::Presence(_)).then(|| stanza.clone())?;
+    if !matches!(stanza.kind, StanzaType::Presence(_)) {
+        return None;
+    }
+    let mut copy = stanza.clone();
     let removed = copy.remove_children(|namespace, name| (namespace, name) == (ns::CLIENT, "status")).ok()?;
     (removed > 0).then_some(Envelope { flags: stanza.flags, ..copy })
 }

@@ -56,6 +56,7 @@ fn recorded_files(folder: &str, name: &str) -> Vec<PathBuf> {
     files.filter(|file| file.exists()).collect()
 }
 
+/// Splits a file into its records' bytes and their meanings.
 fn parse_records(text: &str) -> (Vec<Vec<u8>>, Vec<String>) {
     let lines: Vec<&str> = text.lines().collect();
     let record = |lines: &[&str]| {
@@ -68,7 +69,9 @@ fn parse_records(text: &str) -> (Vec<Vec<u8>>, Vec<String>) {
 fn write_records(file: &Path, records: &[Vec<u8>], meanings: &[String]) {
     let mut text = String::new();
     for (bytes, meaning) in records.iter().zip(meanings) {
-        bytes.iter().for_each(|byte| write!(text, "{byte:02x}").expect("writing to a String cannot fail"));
+        for byte in bytes {
+            write!(text, "{byte:02x}").expect("writing to a String cannot fail");
+        }
         writeln!(text, "\n  {meaning}").expect("writing to a String cannot fail");
     }
     fs::create_dir_all(file.parent().expect("the file has a parent folder")).expect("a folder can be made");

@@ -46,14 +46,18 @@ impl ReceivedMessages {
     pub fn new(up_to: u64, newer: impl IntoIterator<Item = u64>) -> Self {
         let mut entries =
             Self((up_to > 0).then(|| Box::new(ReceivedIds { received_up_to: up_to, ..ReceivedIds::default() })));
-        newer.into_iter().for_each(|id| entries.record_id(id));
+        for id in newer {
+            entries.record_id(id);
+        }
         entries
     }
 
     /// Adds the ids of offline messages, in order of arrival.
     #[must_use]
     pub fn with_offline_ids(mut self, offline_ids: impl IntoIterator<Item = u64>) -> Self {
-        offline_ids.into_iter().for_each(|id| self.record_offline_id(id));
+        for id in offline_ids {
+            self.record_offline_id(id);
+        }
         self
     }
 
@@ -116,6 +120,7 @@ impl ReceivedMessages {
             },
             _ => newer_ids.push_back(id),
         }
+        // To bound the list, its oldest id and all ids below it count as received from now on.
         if newer_ids.len() > NEWER_IDS_MAX {
             *received_up_to = newer_ids.pop_front().unwrap_or(*received_up_to);
         }
@@ -161,7 +166,7 @@ impl ReceivedMessages {
 
     /// Returns a copy without the ids in `excluded`, and without the keys of messages that are not stored.
     pub fn without_ids(&self, excluded: &[u64]) -> Self {
-        let up_to_limit = excluded.iter().min().map_or(u64::MAX, |up_to_limit| up_to_limit - 1);
+        let up_to_limit = excluded.iter().min().map_or(u64::MAX, |oldest_excluded| oldest_excluded - 1);
         let is_kept = |id: &u64| !excluded.contains(id);
         Self::new(self.received_up_to().min(up_to_limit), self.newer_ids().filter(is_kept))
             .with_offline_ids(self.offline_ids().filter(is_kept))
@@ -216,6 +221,7 @@ impl HighWaterMarks {
             last.stored_id = last.stored_id.max(entry.stored_id);
             return;
         }
+        // Take the room's mark out, so that it is added again as the most recently active one.
         let previous = self.0.iter().rposition(|it| it.sender_hash == entry.sender_hash).map(|at| self.0.remove(at));
         if self.0.len() == TRACKED_ROOMS_MAX {
             self.0.remove(0);
@@ -227,7 +233,9 @@ impl HighWaterMarks {
     /// Moves a source's mark back, to before a message that the session lacks.
     pub fn rewind_before(&mut self, entry: BroadcastEntry) {
         let marks = self.0.iter_mut().filter(|it| it.sender_hash == entry.sender_hash);
-        marks.for_each(|it| it.stored_id = it.stored_id.min(entry.stored_id - 1));
+        for mark in marks {
+            mark.stored_id = mark.stored_id.min(entry.stored_id - 1);
+        }
     }
 
     /// The id of the newest message from a source.

@@ -67,9 +67,11 @@ impl fmt::Display for ManagerName {
 /// The shard that owns `bare`, a normalized bare JID. The function must never change: 64-bit FNV-1a over the bytes,
 /// folded to 32 bits, modulo the number of shards.
 pub fn shard_of(bare: &str, shards: u32) -> ShardId {
-    let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
+    const FNV_OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+    const FNV_PRIME: u64 = 0x0000_0100_0000_01b3;
+    let mut hash = FNV_OFFSET_BASIS;
     for byte in bare.bytes() {
-        hash = (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
+        hash = (hash ^ u64::from(byte)).wrapping_mul(FNV_PRIME);
     }
     ShardId(((hash >> 32) as u32 ^ hash as u32) % shards.max(1))
 }

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// A link is busy while it exceeds a rate of one batch per interval by this burst.
+/// A quiet link sends at most one batch per interval on average.
 const QUIET_INTERVAL: Duration = Duration::from_millis(50);
+/// A link is busy while it is more than this many batches ahead of the quiet rate.
 const QUIET_BURST: u32 = 12;
 /// The least time between a busy link's batches.
 const ROUTINE_INTERVAL: Duration = Duration::from_millis(4);
@@ -34,7 +35,7 @@ pub enum Urgency {
 #[derive(Debug)]
 pub struct Pacing {
     last_batch_at: Instant,
-    /// The level of a leaky bucket at that time.
+    /// The level of a leaky bucket at `last_batch_at`. Each batch adds `QUIET_INTERVAL`, and it drains in real time.
     backlog: Duration,
 }
 
@@ -54,11 +55,15 @@ impl Pacing {
 
     /// Until when a new frame may wait. `None` if it must be sent now.
     pub fn deadline(&self, urgency: Urgency, now: Instant) -> Option<Instant> {
-        let after = |interval| (self.backlog > QUIET_INTERVAL * QUIET_BURST).then(|| self.last_batch_at + interval);
+        let is_busy = self.backlog > QUIET_INTERVAL * QUIET_BURST;
         match urgency {
-            Urgency::Ack => after(ACK_INTERVAL).max(Some(now + ACK_DELAY)),
-            Urgency::Routine => after(ROUTINE_INTERVAL).filter(|it| *it > now),
-            Urgency::Immediate => None,
+            Urgency::Ack if is_busy => Some((self.last_batch_at + ACK_INTERVAL).max(now + ACK_DELAY)),
+            Urgency::Ack => Some(now + ACK_DELAY),
+            Urgency::Routine if is_busy => {
+                let deadline = self.last_batch_at + ROUTINE_INTERVAL;
+                (deadline > now).then_some(deadline)
+            }
+            Urgency::Routine | Urgency::Immediate => None,
         }
     }
 }
