@@ -36,9 +36,9 @@ impl Reading {
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one((family, labels));
         self.series_hashes.insert(hash);
         let age = self.unix_millis.checked_sub(previous.unix_millis);
-        !previous.series_hashes.contains(&hash)
-            && age.is_some_and(|age| age <= BASELINE_AGE_MAX_MILLIS)
-            && !PERSISTENT_COUNTERS.contains(&family.trim_end_matches("_total"))
+        let is_new = !previous.series_hashes.contains(&hash);
+        let is_previous_recent = age.is_some_and(|age| age <= BASELINE_AGE_MAX_MILLIS);
+        is_new && is_previous_recent && !PERSISTENT_COUNTERS.contains(&family.trim_end_matches("_total"))
     }
 }
 

@@ -69,9 +69,8 @@ impl Span {
 
     /// Ends the span. Exports it if its trace is sampled or has become slow, or if `error` is set.
     pub fn end(self, name: &'static str, error: Option<&'static str>, attributes: &[(&'static str, AttributeValue)]) {
-        if self.start_micros != 0
-            && let Some(tracer) = tracer()
-        {
+        let is_recording = self.start_micros != 0;
+        if is_recording && let Some(tracer) = tracer() {
             tracer.finish_span(self, now_unix_micros(), (name, error), attributes);
         }
     }

@@ -94,7 +94,8 @@ impl Tracer {
         accounts.push((account.to_owned(), until));
         accounts.sort_by_key(|(_, until)| std::cmp::Reverse(*until));
         accounts.truncate(TRACED_ACCOUNTS_MAX);
-        self.latest_expiry.store(accounts[0].1, Ordering::Relaxed);
+        let (_, latest_expiry) = accounts[0];
+        self.latest_expiry.store(latest_expiry, Ordering::Relaxed);
     }
 
     pub(crate) fn is_traced(&self, account: &str, now: u64) -> bool {
@@ -153,9 +154,11 @@ impl Tracer {
 struct RateLimit(AtomicU64);
 
 impl RateLimit {
+    /// The state after one more event, or `None` if the current second has reached the limit.
     fn next_state(state: u64, now: u64, limit: u32) -> Option<u64> {
         let second = (now / MICROS_PER_SECOND) << 32;
-        let count = if state & !u64::from(u32::MAX) == second { state as u32 } else { 0 };
+        let is_same_second = state & !u64::from(u32::MAX) == second;
+        let count = if is_same_second { state as u32 } else { 0 };
         (count < limit).then(|| second | u64::from(count + 1))
     }
 
