@@ -67,7 +67,8 @@ impl<'a> Batch<'a> {
         Ok(applied.map(|(write, _)| (&write.account, &write.operation)).collect())
     }
 
-    /// Renames and revocations of logins are rare, and have their own statements.
+    /// Runs a round's operations on accounts, and records whether each had an effect. Most share their statements.
+    /// Renames, moves and revocations of logins are rare, and run one by one.
     async fn change_accounts(
         &mut self,
         connection: &mut Connection,
@@ -101,17 +102,23 @@ impl<'a> Batch<'a> {
                 Operation::FinishRemoval => changes.finished_removals.push(account),
                 Operation::IncrementGeneration(change) => {
                     let exists = accounts::increment_generation(connection, account, change).await?;
-                    changed_singly.extend(exists.then(|| account.to_string()));
+                    if exists {
+                        changed_singly.push(account.to_string());
+                    }
                     changes.credentials.extend(change.credentials.as_ref().map(|it| (account, it)));
                 }
                 Operation::MoveMessages { new, .. } => {
                     let workers = self.distributed.map(|it| it.workers);
                     let has_moved = accounts::move_messages(connection, account, new, workers).await?;
-                    changed_singly.extend(has_moved.then(|| account.to_string()));
+                    if has_moved {
+                        changed_singly.push(account.to_string());
+                    }
                 }
                 Operation::BeginRename { new, now, .. } => {
                     let has_moved = accounts::move_account(connection, account, new, *now).await?;
-                    changed_singly.extend(has_moved.then(|| account.to_string()));
+                    if has_moved {
+                        changed_singly.push(account.to_string());
+                    }
                 }
                 Operation::Change(_) | Operation::ReadMessageStoreState(_) => {}
             }
@@ -142,7 +149,7 @@ impl<'a> Batch<'a> {
         Ok(())
     }
 
-    /// Skips the changes of refused writes, and of operations that have had no effect.
+    /// Writes a round's data changes. Skips the changes of refused writes, and of operations that have had no effect.
     async fn change_data(
         &mut self,
         connection: &mut Connection,
@@ -152,9 +159,9 @@ impl<'a> Batch<'a> {
         let mut updates = MessageUpdates::default();
         let mut data = DataChanges::default();
         for &Step { write, account, action } in steps.iter().filter(|step| self.outcomes[step.write] == ACCEPTED) {
-            if self.distributed.is_some_and(|it| Home::of(action, it.allows_claims) == Home::Worker)
-                && !self.writes[write].operation.changes_owner()
-            {
+            let is_left_to_lane = self.distributed.is_some_and(|it| Home::of(action, it.allows_claims) == Home::Worker)
+                && !self.writes[write].operation.changes_owner();
+            if is_left_to_lane {
                 continue;
             }
             let name = account.as_str();

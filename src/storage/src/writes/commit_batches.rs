@@ -90,10 +90,9 @@ impl Batches {
 async fn wait_while_deferrable(queue: &mut mpsc::Receiver<QueuedWrite>, batch: &mut Vec<QueuedWrite>) {
     let deadline = Instant::now() + DEFERRAL_MAX;
     while batch.len() < DEFERRED_WRITES_MAX && batch.iter().all(|write| write.is_deferrable) {
-        if matches!(
-            timeout_at(deadline, queue.recv_many(batch, WRITES_PER_BATCH_MAX - DEFERRED_WRITES_MAX)).await,
-            Ok(0) | Err(_)
-        ) {
+        let received = timeout_at(deadline, queue.recv_many(batch, WRITES_PER_BATCH_MAX - DEFERRED_WRITES_MAX)).await;
+        let is_closed_or_timed_out = matches!(received, Ok(0) | Err(_));
+        if is_closed_or_timed_out {
             return;
         }
     }

@@ -62,6 +62,7 @@ pub(super) struct Plan<'a> {
 impl<'a> Plan<'a> {
     /// Schedules a write after the account's earlier ones.
     pub(super) fn add(&mut self, write: usize, account: &'a BareJid, operation: &'a Operation) {
+        // After a rename or a move, the data changes apply to the new name.
         let owner = match operation {
             Operation::BeginRename { new, .. } | Operation::MoveMessages { new, .. } => new,
             _ => account,
@@ -87,10 +88,16 @@ impl<'a> Plan<'a> {
         let (round, phase) = self.progress.entry(account).or_default();
         let fits = match next {
             Phase::Data => true,
+            // A round has at most one operation and one read for each account.
             Phase::Operation | Phase::Read => *phase < next,
             _ => *phase <= next,
         };
-        (*round, *phase) = if fits { (*round, next.max(*phase)) } else { (*round + 1, next) };
+        if fits {
+            *phase = next.max(*phase);
+        } else {
+            *round += 1;
+            *phase = next;
+        }
         if *round == self.rounds.len() {
             self.rounds.push(Round::default());
         }

@@ -90,6 +90,7 @@ impl Writer {
     /// Commits batches of queued writes until the writer is stopped. Notifies `changed` after each batch. Once the
     /// archive is distributed, forwards all writes to `dispatcher` instead.
     pub(crate) async fn run(mut self, changed: Arc<Notify>, dispatcher: mpsc::Sender<QueuedWrite>) {
+        // The writes that were left over when the archive turned out to be distributed.
         let mut unwritten = None;
         while unwritten.is_none()
             && let Some(batch) = self.batches.next().await
@@ -113,6 +114,7 @@ impl Writer {
     /// Answers a batch's writes. If the archive turns out to be distributed, returns the remaining ones in order.
     async fn write_batch(&mut self, batch: Vec<QueuedWrite>) -> Option<Vec<QueuedWrite>> {
         self.is_retry = false;
+        // A stack: the last part is written next.
         let mut parts = vec![batch];
         while self.database.distributed_layout().is_none() {
             let sub_batch = parts.pop()?;
@@ -167,8 +169,9 @@ impl Writer {
 
     async fn try_write_batch(&mut self, sub_batch: &[QueuedWrite]) -> Result<Vec<WriteOutcome>, BatchFailure> {
         let connection = self.connection.take().filter(|connection| !connection.is_retired());
-        if connection.is_none() || sub_batch.iter().any(|it| self.stored_fences.get(&it.fence.shard) != Some(&it.fence))
-        {
+        let has_unknown_fence = |write: &QueuedWrite| self.stored_fences.get(&write.fence.shard) != Some(&write.fence);
+        // The cache of index rows is valid only for the same connection and the same leaders.
+        if connection.is_none() || sub_batch.iter().any(has_unknown_fence) {
             self.holders.clear();
         }
         let connection = match connection {

@@ -31,6 +31,7 @@ pub(super) fn messages(write: &QueuedWrite) -> impl Iterator<Item = (&BareJid, &
     changes.filter_map(|change| if let Change::Log(entry) = change { Some((&write.account, entry)) } else { None })
 }
 
+/// Adds the statements for those changes of `writes` that a worker stores.
 pub(super) fn add_writes<'a>(call: &mut Call<'a>, writes: &[&'a QueuedWrite], locations: &Locations, options: Options) {
     let mut plan = Plan::default();
     for (index, write) in writes.iter().enumerate() {
@@ -49,10 +50,13 @@ pub(super) fn add_writes<'a>(call: &mut Call<'a>, writes: &[&'a QueuedWrite], lo
                 shards.entry(location.citus_shard).or_default().push(location.owner, account, action, options);
             }
         }
-        shards.into_values().for_each(|changes| changes.add_to(call, options));
+        for changes in shards.into_values() {
+            changes.add_to(call, options);
+        }
     }
 }
 
+/// Adds the statements that insert or widen rows of the index `message_holders`.
 pub(super) fn add_holders(call: &mut Call<'_>, holders: Holders<'_>, locations: &Locations) {
     let mut shards = BTreeMap::<_, Vec<_>>::new();
     for ((holder, digest), ids) in holders.rows {
@@ -97,8 +101,12 @@ impl<'a> ShardChanges<'a> {
             Change::LogSettle { from, up_to } => {
                 self.delivered.entry(owner).or_default().push([from.0, up_to.0].map(bigint))
             }
-            Change::DataPut { key, value } => self.values.extend([((owner, &**key), Some(&**value))]),
-            Change::DataRemove { key } => self.values.extend([((owner, &**key), None)]),
+            Change::DataPut { key, value } => {
+                self.values.insert((owner, &**key), Some(&**value));
+            }
+            Change::DataRemove { key } => {
+                self.values.insert((owner, &**key), None);
+            }
             Change::RosterPut { .. }
             | Change::RosterRemove { .. }
             | Change::ItemPut { .. }
@@ -148,7 +156,10 @@ impl<'a> ShardChanges<'a> {
             call.add(format!("UPDATE log_entries SET waiting = TRUE WHERE owner = {owner} AND id IN ({ids})"), None);
         }
         for (owner, ranges) in self.delivered {
-            let span = ranges.iter().fold([i64::MAX, 0], |span, range| [span[0].min(range[0]), span[1].max(range[1])]);
+            // The smallest range that contains all of them.
+            let span = ranges
+                .iter()
+                .fold([i64::MAX, 0], |[lowest, highest], &[first, last]| [lowest.min(first), highest.max(last)]);
             let between = |[first, last]: [i64; 2]| format!("id BETWEEN {first} AND {last}");
             let ranges = Vec::from_iter(ranges.into_iter().map(between)).join(" OR ");
             let condition = format!("owner = {owner} AND waiting AND {} AND ({ranges})", between(span));
@@ -161,7 +172,8 @@ impl<'a> ShardChanges<'a> {
             let key = literal(key);
             match value {
                 None => call.add(format!("DELETE FROM inbox_values WHERE owner = {owner} AND key = {key}"), None),
-                // The coordinator has the key if the worker has it.
+                // The coordinator has the key if the worker has it. So the call may update an existing row, but must
+                // fail if the key is new.
                 Some(_) if home == Home::Both && options.skips_coordinator => {
                     let sql = format!(
                         "UPDATE inbox_values SET value = $1 WHERE owner = {owner} AND key = {key} RETURNING owner"

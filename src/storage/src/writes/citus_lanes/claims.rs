@@ -59,8 +59,10 @@ pub(super) fn claimed_call<'a>(
     let mut holders = Holders::of(writes.iter().flat_map(messages));
     let options = Options { has_search_index, allows_claims: true, skips_coordinator: true };
     changes::add_writes(&mut call, &Vec::from_iter(writes), locations, options);
+    // Leave out the index rows that are known to be stored already. `add_row` also records the others in the cache.
     holders.rows.retain(|&(holder, digest), ids| {
-        locations.0.get(holder).and_then(|it| it.claim).is_none_or(|claim| cache.add_row(claim.token, digest, *ids))
+        let Some(claim) = locations.0.get(holder).and_then(|location| location.claim) else { return true };
+        cache.add_row(claim.token, digest, *ids)
     });
     changes::add_holders(&mut call, holders, locations);
     add_check(&mut call, locations);
@@ -93,8 +95,8 @@ pub(super) fn add_claims(call: &mut Call<'_>, locations: &Locations, has_names: 
 /// changes: only they keep Citus from moving the shard, which would leave the locks behind.
 pub(super) fn add_check(call: &mut Call<'_>, locations: &Locations) {
     for (citus_shard, claims) in by_shard(locations) {
-        let owners = comma_separated(claims.iter().map(|it| it.1));
-        let tokens = comma_separated(claims.iter().map(|it| it.2));
+        let owners = comma_separated(claims.iter().map(|&(_, owner, _)| owner));
+        let tokens = comma_separated(claims.iter().map(|&(_, _, token)| token));
         let sql = format!(
             "SELECT txid_current() FROM message_claims WHERE owner IN ({owners}) AND token IN ({tokens}) FOR SHARE"
         );
@@ -117,6 +119,8 @@ pub(super) async fn move_inboxes(
         let values = format!("{}, {}", location.owner, literal(&row.get::<String>("key")?));
         shards.entry(location.citus_shard).or_default().push((values, row.get::<Vec<u8>>("value")?.into()));
     }
-    shards.into_values().for_each(|rows| call.insert("inbox_values (owner, key, value)", "$", "DO NOTHING", rows));
+    for rows in shards.into_values() {
+        call.insert("inbox_values (owner, key, value)", "$", "DO NOTHING", rows);
+    }
     Ok(())
 }

@@ -58,7 +58,9 @@ impl StoredFences {
     /// Compares a write's fence with the stored one. It is greater if its leader is newer, or the shard's first.
     pub(super) fn compare(&self, fence: Fence) -> Ordering {
         let stored_form = |number: u64| number.min(i64::MAX.unsigned_abs());
-        Some(&(stored_form(fence.generation), stored_form(fence.term))).cmp(&self.0.get(&fence.shard.into()))
+        let offered = (stored_form(fence.generation), stored_form(fence.term));
+        // `None`, for a shard without a stored fence, is less than any fence.
+        Some(&offered).cmp(&self.0.get(&fence.shard.into()))
     }
 }
 

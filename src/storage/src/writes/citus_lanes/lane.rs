@@ -79,7 +79,10 @@ impl Lane {
                 break;
             }
         }
-        for connection in [self.connection, self.worker_connection.map(|it| it.1)].into_iter().flatten() {
+        if let Some(connection) = self.connection {
+            connection.close().await;
+        }
+        if let Some((_, connection)) = self.worker_connection {
             connection.close().await;
         }
     }
@@ -93,7 +96,9 @@ impl Lane {
             }
             match self.attempt_with_retries(&writes).await {
                 Ok(Executed::Applied { outcomes, on_worker, claimed }) => {
-                    claimed.0.iter().for_each(|(account, it)| self.layout.locations.lock().set(account, Some(*it)));
+                    for (account, location) in &claimed.0 {
+                        self.layout.locations.lock().set(account, Some(*location));
+                    }
                     self.answer(writes, outcomes, on_worker);
                     self.context.changed.notify_one();
                 }
@@ -114,13 +119,18 @@ impl Lane {
     async fn write_claimed(&mut self, writes: Vec<QueuedWrite>) -> Vec<QueuedWrite> {
         let LaneId::Worker(worker) = self.id else { return writes };
         let mut locations = Locations::default();
+        // Once a write is not covered, the later writes of its account count as uncovered too, so that they stay in
+        // order.
         let mut uncovered = HashSet::new();
         let (mut covered, others): (Vec<_>, Vec<_>) = writes.into_iter().partition(|write| {
             let location = self.layout.locations.lock().get(write.account.as_str());
             let location = location
                 .filter(|it| it.worker == worker && !uncovered.contains(&write.account) && claims::covers(it, write));
-            locations.0.extend(location.map(|it| (write.account.to_string(), it)));
-            uncovered.extend(location.is_none().then(|| write.account.clone()));
+            if let Some(location) = location {
+                locations.0.insert(write.account.to_string(), location);
+            } else {
+                uncovered.insert(write.account.clone());
+            }
             location.is_some()
         });
         if covered.is_empty() {
@@ -143,7 +153,9 @@ impl Lane {
             }
             Err(reason) => {
                 debug!(%reason, "a write on a Citus worker has failed; claiming its accounts again");
-                locations.0.keys().for_each(|account| self.layout.locations.lock().forget_claim(account));
+                for account in locations.0.keys() {
+                    self.layout.locations.lock().forget_claim(account);
+                }
                 covered.extend(others);
                 covered.sort_by_key(|write| write.fence.shard);
                 covered
@@ -236,7 +248,9 @@ impl Lane {
 
     fn answer(&mut self, writes: Vec<QueuedWrite>, outcomes: Vec<WriteOutcome>, on_worker: Option<WorkerTransaction>) {
         METRICS.writes.inc_by(writes.len() as u64);
-        let stored = || writes.iter().zip(&outcomes).filter(|it| it.1.is_ok()).flat_map(|it| messages(it.0));
+        let stored = || {
+            writes.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok()).flat_map(|(write, _)| messages(write))
+        };
         let archived = stored().filter(|(_, entry)| entry.archived).count();
         METRICS.record_messages(archived, stored().filter(|(_, entry)| entry.waiting).count());
         if let Some(transaction) = on_worker {
@@ -254,7 +268,9 @@ impl Lane {
 
     /// A worker's transaction ids only grow, unless it has lost commits.
     fn check_for_lost_commits(&mut self, (worker, id): WorkerTransaction) {
-        if self.last_commit.take_if(|earlier| earlier.0 == worker && id <= earlier.1).is_some() {
+        let lost_commit =
+            self.last_commit.take_if(|(earlier_worker, earlier_id)| *earlier_worker == worker && id <= *earlier_id);
+        if lost_commit.is_some() {
             METRICS.worker_rollbacks.inc();
             error!(
                 group_id = worker.0,
@@ -279,12 +295,12 @@ async fn in_time<T>(name: &str, operation: impl Future<Output = Result<T, Databa
 /// Splits a batch so that a leader does not fence writes that were queued before its own, and so that the owner numbers
 /// of a part's messages stay valid. The last part is the oldest.
 fn split_batch(mut writes: Vec<QueuedWrite>) -> Vec<Vec<QueuedWrite>> {
-    let is_change = |pair: &[QueuedWrite]| {
-        (pair[0].fence.shard == pair[1].fence.shard && pair[0].fence != pair[1].fence)
-            || pair[0].operation.changes_owner() != pair[1].operation.changes_owner()
+    let is_boundary = |pair: &[QueuedWrite]| {
+        let has_other_leader = pair[0].fence.shard == pair[1].fence.shard && pair[0].fence != pair[1].fence;
+        has_other_leader || pair[0].operation.changes_owner() != pair[1].operation.changes_owner()
     };
     let mut parts = Vec::new();
-    while let Some(index) = writes.windows(2).rposition(is_change) {
+    while let Some(index) = writes.windows(2).rposition(is_boundary) {
         parts.push(writes.split_off(index + 1));
     }
     parts.push(writes);

@@ -48,12 +48,15 @@ pub(super) async fn execute(
     locations.cache(layout, &accounts);
     let mut workers = BTreeSet::from_iter(locations.iter().map(|it| it.worker));
     let worker = workers.pop_first();
-    if !workers.is_empty() {
+    let spans_workers = !workers.is_empty();
+    if spans_workers {
         return Ok(Executed::SpansWorkers(locations));
     }
 
     let options = Options { has_search_index, allows_claims, skips_coordinator: false };
     let changes_owners = writes.iter().any(|write| write.operation.changes_owner());
+    // Ordinary writes change the worker before the coordinator. Writes that change owners do so afterwards, because
+    // only those that had an effect on the coordinator may change the worker.
     let mut on_worker = None;
     if let Some(worker) = worker
         && !changes_owners
@@ -70,7 +73,9 @@ pub(super) async fn execute(
     if let Some(worker) = worker
         && changes_owners
     {
-        let effective = Vec::from_iter(writes.iter().zip(&outcomes).filter(|it| *it.1 == ACCEPTED).map(|it| it.0));
+        let effective = Vec::from_iter(
+            writes.iter().zip(&outcomes).filter(|(_, outcome)| **outcome == ACCEPTED).map(|(write, _)| write),
+        );
         let mut call = Call::default();
         changes::add_writes(&mut call, &effective, &locations, options);
         locations.release(connection).await?;
@@ -118,6 +123,8 @@ async fn begin(
     }
 }
 
+/// A write's initial outcome: refused if its leader is stale or if it needs an account that is missing, and otherwise
+/// accepted.
 fn admit(
     QueuedWrite { fence, account, operation, .. }: &QueuedWrite,
     fences: &StoredFences,
