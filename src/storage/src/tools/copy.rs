@@ -210,7 +210,8 @@ async fn copy_table(
     while let Some(row) = rows.try_next().await? {
         for (index, (_, kind)) in columns.iter().enumerate() {
             write_value(&mut chunk, &row, index, kind)?;
-            chunk.push(if index + 1 == columns.len() { '\n' } else { '\t' });
+            let is_last_column = index + 1 == columns.len();
+            chunk.push(if is_last_column { '\n' } else { '\t' });
         }
         count += 1;
         if chunk.len() >= CHUNK_BYTES {
@@ -230,12 +231,10 @@ fn write_value(out: &mut String, row: &SqliteRow, index: usize, kind: &str) -> R
         None => out.push_str("\\N"),
         Some(bytes) if kind == "bytea" => {
             out.push_str("\\\\x");
-            out.extend(
-                bytes
-                    .iter()
-                    .flat_map(|byte| [byte >> 4, byte & 15])
-                    .filter_map(|digit| char::from_digit(digit.into(), 16)),
-            );
+            for byte in bytes {
+                let hex_digits = [byte >> 4, byte & 15];
+                out.extend(hex_digits.into_iter().filter_map(|digit| char::from_digit(digit.into(), 16)));
+            }
         }
         Some(bytes) => {
             for character in String::from_utf8_lossy(bytes).chars() {

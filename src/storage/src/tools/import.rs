@@ -95,11 +95,15 @@ enum Statement {
     Item,
 }
 
-static IDEMPOTENT_STATEMENTS: LazyLock<[BulkStatement; 14]> = LazyLock::new(|| statements("ON CONFLICT DO NOTHING"));
-static STRICT_STATEMENTS: LazyLock<[BulkStatement; 14]> = LazyLock::new(|| statements(""));
+/// The number of variants of `Statement`, which index the arrays of statements and of their values.
+const STATEMENT_COUNT: usize = 14;
+
+static IDEMPOTENT_STATEMENTS: LazyLock<[BulkStatement; STATEMENT_COUNT]> =
+    LazyLock::new(|| statements("ON CONFLICT DO NOTHING"));
+static STRICT_STATEMENTS: LazyLock<[BulkStatement; STATEMENT_COUNT]> = LazyLock::new(|| statements(""));
 
 /// `on_duplicate` is the conflict clause for the tables in which two rows with one key can hold different data.
-fn statements(on_duplicate: &str) -> [BulkStatement; 14] {
+fn statements(on_duplicate: &str) -> [BulkStatement; STATEMENT_COUNT] {
     use ColumnType::{Boolean, Integer, OptionalBytes as Bytes, OptionalText, Text};
     let bulk =
         |columns: &[(&str, ColumnType)], sql: &str| BulkStatement::new(&[&[("account", Text)], columns].concat(), sql);
@@ -213,7 +217,8 @@ impl Writer {
         match self.insert(rows, is_distributed).await {
             Ok(()) => Ok(self.connection.commit().await?),
             Err(fault @ DatabaseFault::Broken(_)) => {
-                Err(self.connection.rollback().await.err().unwrap_or(fault).into())
+                self.connection.rollback().await?;
+                Err(fault.into())
             }
             Err(fault) => Err(fault.into()),
         }
@@ -229,7 +234,7 @@ impl Writer {
             _ => (String::new(), Vec::new()),
         };
         let encoded: Vec<(String, Vec<Option<Vec<u8>>>)> = rows.iter().map(encode).collect();
-        let mut values: [Vec<Value<'_>>; 14] = Default::default();
+        let mut values: [Vec<Value<'_>>; STATEMENT_COUNT] = Default::default();
         let mut messages: Vec<(&BareJid, &MessageEntry)> = Vec::new();
         for ((account, row), (groups, alternatives)) in rows.iter().zip(&encoded) {
             let domain = Value::Text(account.domain());
@@ -311,7 +316,9 @@ impl Writer {
             }
         }
         let replaced = Vec::from_iter(
-            rows.iter().filter(|it| matches!(it.1, Row::Account { replaces: true, .. })).map(|it| &it.0),
+            rows.iter()
+                .filter(|(_, row)| matches!(row, Row::Account { replaces: true, .. }))
+                .map(|(account, _)| account),
         );
         let old_stores = Locations::find(&mut self.connection, if is_distributed { &replaced } else { &[] }).await?;
         let statements = if self.ignores_duplicates { &IDEMPOTENT_STATEMENTS } else { &STRICT_STATEMENTS };
@@ -347,12 +354,13 @@ impl Writer {
     pub async fn finish(mut self) -> Result<(), StoreError> {
         let sql = "DELETE FROM account_data WHERE key = $1 AND account IN \
                    (SELECT account FROM account_data WHERE key = $1 AND value = $2 ORDER BY account LIMIT 10000)";
-        while self
-            .connection
-            .execute(sql, &[Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes())])
-            .await?
-            > 0
-        {}
+        loop {
+            let values = [Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes())];
+            let deleted_count = self.connection.execute(sql, &values).await?;
+            if deleted_count == 0 {
+                break;
+            }
+        }
         self.connection.execute(crate::store::cache_epoch::INCREMENT_EPOCH, &[]).await?;
         self.connection.close().await;
         Ok(())

@@ -38,7 +38,9 @@ impl SqlStore {
         lines.extend(crate::store::partitions::status_lines(&self.database).await?);
         lines.extend(citus_lines(&mut server.connect_unconfigured().await?).await?);
         self.database.refresh_workers().await?;
-        lines.extend(self.database.distributed_layout().into_iter().flat_map(|layout| route_lines(layout)));
+        if let Some(layout) = self.database.distributed_layout() {
+            lines.extend(route_lines(layout));
+        }
         Ok(lines)
     }
 }
@@ -69,6 +71,7 @@ async fn citus_lines(connection: &mut PgConnection) -> Result<Vec<StatusLine>, D
     for table in layout::TABLES.into_iter().chain(layout::CLAIMED_TABLES) {
         layouts.push(Layout::read(connection, table).await?);
     }
+    // If all tables have the same layout, one element remains.
     layouts.dedup();
     let mut lines = vec![match layouts[..] {
         [Layout::Local] if layout::has_claims(connection).await? => StatusLine::problem(

@@ -66,13 +66,16 @@ pub(super) async fn copy_tables(source: &mut PgConnection, version: i64, to: &Pa
     let sql = "SELECT name FROM pragma_table_list WHERE type = 'table' AND name NOT LIKE 'sqlite%'";
     let tables: Vec<String> = sqlx::query_scalar(sql).fetch_all(&mut target).await?;
     target.execute("BEGIN").await?;
-    for table in tables.iter().filter(|table| SKIPPED_TABLES.iter().chain(DERIVED_TABLES).all(|it| it != table)) {
-        copy_table(source, &mut target, table).await?;
+    for table in &tables {
+        let is_copied = SKIPPED_TABLES.iter().chain(DERIVED_TABLES).all(|skipped| skipped != table);
+        if is_copied {
+            copy_table(source, &mut target, table).await?;
+        }
     }
     if layout::is_true(source, "to_regclass('inbox_values') IS NOT NULL").await? {
         merge_worker_tables(source, &mut target).await?;
     }
-    // The workers' messages can be newer than their index.
+    // On Citus, the workers' messages can be newer than their index, so the restored database must index them again.
     if tables.iter().any(|table| table == "message_holders")
         && Layout::read(source, layout::MESSAGES).await? != Layout::Local
     {

@@ -124,6 +124,7 @@ impl PostgresDatabase {
 
     /// Whether another Vesta process is connected.
     pub async fn is_in_use(&mut self) -> Result<bool> {
+        // Behind a pooler, the list of connections says nothing about the processes that use them.
         if self.database.shares_backends() {
             return Ok(self.has_table("deployment_secrets").await?
                 && self.database.has_running_router().await.map_err(OpenError::from)?);

@@ -132,6 +132,7 @@ impl Distributor<'_> {
             return self.copy_under_lock(&tables, shards).await;
         }
         match self.copy_online(&tables, shards).await {
+            // Without running routers, blocking writes does no harm.
             Err(DistributeError::NotOnline(_)) if !self.has_routers => self.copy_under_lock(&tables, shards).await,
             outcome => outcome,
         }

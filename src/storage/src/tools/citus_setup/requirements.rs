@@ -86,6 +86,7 @@ pub(super) async fn check_routers(connection: &mut PgConnection) -> Result<bool,
         WHERE datname = current_database() AND application_name IN ('vesta', current_setting('application_name')) \
         AND pid <> pg_backend_pid())";
     let is_supported = format!("EXISTS (SELECT FROM deployment_counters WHERE name = '{SUPPORT_KEY}')");
+    // Check twice, because a router may have just started or stopped.
     for delay in [Duration::ZERO, SETTLE_TIME] {
         sleep(delay).await;
         if !is_true(connection, is_in_use).await? {
