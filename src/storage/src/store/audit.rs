@@ -90,11 +90,14 @@ enum Index {
 
 impl Filter<'_> {
     fn index(&self) -> Index {
+        const TOPIC_CHARS: usize = 3;
+        // The index of outcomes omits the entries that are `done`.
+        let excludes_done = !"done".starts_with(self.outcome);
         if !self.domain.is_empty() {
             Index::Domain
-        } else if !"done".starts_with(self.outcome) {
+        } else if excludes_done {
             Index::Outcome
-        } else if self.command.chars().count() >= 3 {
+        } else if self.command.chars().count() >= TOPIC_CHARS {
             Index::Topic
         } else if self.time.start > 0 || self.time.end < OPEN_END {
             Index::Time
@@ -220,7 +223,8 @@ const APPEND_ATTEMPTS_MAX: u32 = 4;
 
 impl SqlStore {
     fn audit_selects(&self, filter: &Filter<'_>) -> &'static Selects {
-        &SELECTS[usize::from(matches!(*self.database, Database::Postgres(_)))][filter.index() as usize]
+        let is_postgres = matches!(*self.database, Database::Postgres(_));
+        &SELECTS[usize::from(is_postgres)][filter.index() as usize]
     }
 
     async fn query_audit_log(
@@ -293,7 +297,9 @@ impl SqlStore {
         };
         let mut rows = self.query_audit_log(sql, filter, &time, &page_values).await?;
         let last_place = rows.last().map(|row| row.number("place")).transpose()?;
-        let next = rows.pop_if(|_| last_place == Some(WINDOW_ENTRIES)).map(|row| row.number("id")).transpose()?;
+        // The window's last entry is returned whether it matches or not. The search continues with it.
+        let window_end = if last_place == Some(WINDOW_ENTRIES) { rows.pop() } else { None };
+        let next = window_end.map(|row| row.number("id")).transpose()?;
         Ok((rows.iter().map(entry).collect::<Result<_, StoreError>>()?, next))
     }
 
@@ -353,6 +359,7 @@ impl SqlStore {
         let rows =
             self.reader.fetch_rows(sql, &[quoted.trim_matches('"').into(), after.into(), BATCH_SIZE.into()]).await?;
         let entries = rows.iter().map(read_entry).collect::<Result<Vec<_>, _>>()?;
+        // Only a full batch can have a successor.
         let next = entries.get(BATCH_SIZE as usize - 1).map(|(id, _)| *id);
         Ok((entries, next))
     }

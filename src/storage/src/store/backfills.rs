@@ -9,7 +9,11 @@ impl SqlStore {
     pub async fn backfill_position(&self, name: &str) -> Result<Option<String>, StoreError> {
         let row =
             self.reader.fetch_optional_row("SELECT position FROM backfills WHERE name = $1", &[name.into()]).await?;
-        row.map_or(Ok(Some(String::new())), |row| row.optional_text("position"))
+        match row {
+            Some(row) => row.optional_text("position"),
+            // A backfill has no row until its first step.
+            None => Ok(Some(String::new())),
+        }
     }
 
     /// Whether a backfill is complete, so that its index can replace a scan.

@@ -43,6 +43,7 @@ impl SqlStore {
             "INSERT INTO cache_invalidations (epoch, accounts) \
              VALUES (COALESCE((SELECT value FROM deployment_counters WHERE name = 'cache_epoch'), 0) + 1, $1)",
         );
+        // Each name has its own space on both sides, so that `forget_invalidations_of` can match it as a whole word.
         let list = format!(" {} ", Vec::from_iter(accounts.iter().map(|it| it.as_str())).join("  "));
         self.reader.fetch_rows(sql, &[list.as_str().into()]).await?;
         let sql = "DELETE FROM cache_invalidations WHERE epoch <= (SELECT MAX(epoch) FROM cache_invalidations) - $1";
@@ -53,7 +54,8 @@ impl SqlStore {
     pub async fn invalidated_accounts(&self, known: u64, current: u64) -> Result<Option<Vec<BareJid>>, StoreError> {
         let sql = "SELECT accounts FROM cache_invalidations WHERE epoch > $1 AND epoch <= $2";
         let rows = self.query(sql, &[known.into(), current.into()]).await?;
-        if current.checked_sub(known) != Some(rows.len() as u64) {
+        let is_every_step_logged = current.checked_sub(known) == Some(rows.len() as u64);
+        if !is_every_step_logged {
             return Ok(None);
         }
         let list = rows.iter().map(|row| row.text("accounts")).collect::<Result<String, _>>()?;

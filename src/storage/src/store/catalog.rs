@@ -81,6 +81,7 @@ static FILL: LazyLock<BulkStatement> = LazyLock::new(|| {
     BulkStatement::per_dialect(&columns, &postgres, &sqlite)
 });
 
+/// The number of entries in a catalog, including new entries that are not filled yet.
 pub(super) async fn size(store: &SqlStore, domain: &str, key: &str) -> Result<u64, StoreError> {
     let sql = "SELECT COUNT(*) - COUNT(name) + \
                (SELECT CAST(COALESCE(SUM(entries), 0) AS BIGINT) FROM catalog_sizes WHERE domain = $1 AND key = $2) AS size \
@@ -106,6 +107,8 @@ fn indexed_words(words: &[String], suffix: &str) -> Vec<String> {
     heads.take(3).map(|it| it.chars().take(WORD_CHARS_MAX).collect()).collect()
 }
 
+/// Reads one page of a catalog. A search first examines a window of entries in order. If the window does not fill the
+/// page, and more entries follow it, the search uses the substring index instead.
 pub(super) async fn rows(
     store: &SqlStore,
     domain: &str,
@@ -128,7 +131,7 @@ pub(super) async fn rows(
         let row = store.reader.fetch_optional_row(statement.sql, &statement.values).await?;
         window_end = row.map(|it| it.text("place")).transpose()?;
     }
-    let words = serde_json::json!(words).to_string();
+    let words_json = serde_json::json!(words).to_string();
     let mut values = range.to_vec();
     values.extend([
         ("limit", Value::from_u64(query.limit as u64)),
@@ -140,9 +143,11 @@ pub(super) async fn rows(
     let end = Value::Text(window_end.as_deref().unwrap_or(last));
     let window = bind_by_name(&selects.window, &[&values[..], &[("window_end", end)]].concat())?;
     let mut rows = store.reader.fetch_rows(window.sql, &window.values).await?;
-    if window_end.is_some() && rows.len() < query.limit {
-        values.push(("words", Value::Text(&words)));
-        let indexed = bind_by_name(store.for_dialect(&selects.indexed[0], &selects.indexed[1]), &values)?;
+    let needs_substring_index = window_end.is_some() && rows.len() < query.limit;
+    if needs_substring_index {
+        values.push(("words", Value::Text(&words_json)));
+        let [on_postgres, on_sqlite] = &selects.indexed;
+        let indexed = bind_by_name(store.for_dialect(on_postgres, on_sqlite), &values)?;
         rows = store.reader.ready_database()?.fetch_rows_with(&SUBSTRING_SEARCH, indexed.sql, &indexed.values).await?;
     }
     let read = |row: &Row| {
@@ -151,6 +156,7 @@ pub(super) async fn rows(
     rows.iter().map(read).collect()
 }
 
+/// The next values whose catalog entries are out of date, in the order of their owners.
 pub(super) async fn stale_values(
     store: &SqlStore,
     domain: &str,
@@ -177,6 +183,7 @@ pub(super) async fn stale_values(
     store.reader.fetch_rows(sql, &values).await?.iter().map(read).collect()
 }
 
+/// Stores the entries that were computed from stale values. Skips an entry whose value has changed again since.
 pub(super) async fn fill(
     store: &SqlStore,
     key: &str,

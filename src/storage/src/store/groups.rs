@@ -20,7 +20,8 @@ const CHANGES_MAX: u64 = 1_000;
 
 /// Parses a snapshot in the form `xmin:xmax:xid,xid`.
 fn parse_snapshot(text: &str) -> Option<GroupLogPosition> {
-    let (next, uncommitted) = text.split_once(':')?.1.split_once(':')?;
+    let (_xmin, rest) = text.split_once(':')?;
+    let (next, uncommitted) = rest.split_once(':')?;
     let uncommitted = uncommitted.split_terminator(',').map(|it| it.parse().ok()).collect::<Option<_>>()?;
     Some(GroupLogPosition { next: next.parse().ok()?, uncommitted })
 }
@@ -124,6 +125,7 @@ impl SqlStore {
              AND key >= $2 AND key < $3 ORDER BY account, key LIMIT $4 + 0",
         );
         let mut found = ValuesByAccount::new();
+        // Each pending read has its accounts and its first key.
         let mut reads = vec![(accounts.to_vec(), keys.start.to_owned())];
         while let Some((mut accounts, start)) = reads.pop().filter(|(accounts, _)| !accounts.is_empty()) {
             let list = serde_json::Value::from_iter(accounts.iter().map(|it| it.as_str())).to_string();
@@ -133,9 +135,12 @@ impl SqlStore {
                 found.entry(read_account_jid(row)?).or_default().insert(row.text("key")?, row.bytes("value")?.into());
             }
             if let Some(last) = rows.get(ROWS_PER_READ as usize - 1) {
+                // The result was cut off. Read the rest of its last account, and then the accounts after that one.
                 let unfinished = read_account_jid(last)?;
                 accounts.retain(|it| *it > unfinished);
-                reads.extend((!accounts.is_empty()).then_some((accounts, start)));
+                if !accounts.is_empty() {
+                    reads.push((accounts, start));
+                }
                 reads.push((vec![unfinished], last.text("key")?));
             }
         }

@@ -12,10 +12,11 @@ use vesta_xmpp::BareJid;
 use super::SqlStore;
 use crate::database::{BulkStatement, ColumnType, OPERATION_TIMEOUT, Profile, Row, Value};
 
-/// The backfill locks accounts in another order than the writers. It gives up long before PostgreSQL would abort one of
-/// them as deadlocked.
+/// The backfill locks accounts in another order than the writers, so they can deadlock. With this timeout, the backfill
+/// gives up long before PostgreSQL would abort a writer.
 const YIELDS_TO_WRITERS: Profile = Profile { settings: &[("lock_timeout", "50")], timeout: OPERATION_TIMEOUT };
 
+/// Rewrites values without changing them, so that the triggers index them.
 static FIRE_TRIGGERS: LazyLock<BulkStatement> = LazyLock::new(|| {
     BulkStatement::new(
         &[("account", ColumnType::Text), ("key", ColumnType::Text)],
@@ -82,6 +83,8 @@ impl SqlStore {
         row.map_or(Ok(0), |row| row.number("found"))
     }
 
+    /// Finds the conversation that a full inbox drops to make room. The statement is the SQL form of
+    /// `inbox_index::displaced`.
     pub(super) async fn read_displaced_chat(
         &self,
         account: &BareJid,
@@ -111,8 +114,10 @@ impl SqlStore {
         for row in self.query(sql, &[key.into(), account.into()]).await? {
             let account = row.text("account")?;
             let key = row.text("key")?;
-            next = key.starts_with(KEY_PREFIX).then(|| format!("{account} {key}"));
-            if next.is_some() && row.get::<Option<i64>>("last_id")?.is_none() {
+            let is_conversation = key.starts_with(KEY_PREFIX);
+            // The rows are sorted by key, so the first row with another prefix ends the backfill.
+            next = is_conversation.then(|| format!("{account} {key}"));
+            if is_conversation && row.get::<Option<i64>>("last_id")?.is_none() {
                 missing.extend([account, key]);
             }
         }

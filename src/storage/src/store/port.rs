@@ -69,6 +69,7 @@ impl Store for SqlStore {
     async fn data_granted_to(&self, holder: &BareJid, grantee: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError> {
         let mut values = grants::find_in_holder(&self.reader, holder, grantee).await?;
         if self.is_distributed() {
+            // On Citus, inbox entries are on the workers, so this one is read separately.
             let key = [KEY_PREFIX, grantee.as_str()].concat();
             values.retain(|(other, _)| *other != key);
             values.extend(self.data(holder, &key).await?.map(|value| (key, value)));
@@ -107,6 +108,7 @@ impl Store for SqlStore {
     }
 
     async fn has_api_token(&self, hash: &str) -> Result<bool, StoreError> {
+        // A token counts only while all of its ancestors exist too.
         let mut next = Some(hash.to_owned());
         while let Some(hash) = next {
             let Some(token) = self.token(&hash).await? else { return Ok(false) };
@@ -346,7 +348,10 @@ impl Store for SqlStore {
         let sql = "SELECT key, value FROM account_data WHERE account = $1 AND key >= $2 AND key < $3 ORDER BY key";
         // `0` follows `/` and `;` follows `:` in ASCII, so `end` is the exclusive upper bound of all keys with the
         // prefix.
-        let end = prefix.strip_suffix('/').map_or([prefix.trim_end_matches(':'), ";"], |start| [start, "0"]).concat();
+        let end = match prefix.strip_suffix('/') {
+            Some(stem) => [stem, "0"].concat(),
+            None => [prefix.trim_end_matches(':'), ";"].concat(),
+        };
         let values = [Value::Text(account.as_str()), Value::Text(prefix), Value::Text(&end)];
         self.with_worker_values(account, prefix..&end, self.read_values(sql, &values)).await
     }
@@ -449,7 +454,8 @@ impl Store for SqlStore {
         positions: RangeInclusive<u64>,
         limit: u32,
     ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError> {
-        if limit == 1 && positions.end() >= ALL_POSITIONS.end() {
+        let wants_only_last_item = limit == 1 && positions.end() >= ALL_POSITIONS.end();
+        if wants_only_last_item {
             let last = self.account_reads.last_item(account, collection).await?;
             return Ok(Vec::from_iter(last.filter(|(entry, _)| positions.contains(&entry.position))));
         }

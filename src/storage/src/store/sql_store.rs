@@ -31,9 +31,9 @@ use crate::writes::writer::Writer;
 /// The number of writers on PostgreSQL. Two writers overlap their round trips. Four gave no more throughput under load,
 /// and used 50% more CPU at 2,000 messages per second, in smaller transactions. SQLite allows only one writer.
 const POSTGRES_WRITER_COUNT: usize = 2;
-/// On a large router, two writers' tasks would limit the other threads. So it has one writer for this many threads. The
-/// further ones take their connections from the read pool, up to a third of it, so that the total does not depend on
-/// the machine.
+/// On a large router, two writers would be a bottleneck, so a router has one writer for this many threads. The extra
+/// writers take their connections from the read pool, up to a third of it, so that the total number of connections does
+/// not depend on the machine.
 const THREADS_PER_WRITER: usize = 4;
 /// How long SQLite operations are retried. It is short, because a full or failing disk seldom recovers by itself.
 const SQLITE_RETRY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -95,10 +95,11 @@ impl SqlStore {
     /// # Errors
     /// Failures that waiting cannot fix: a bad URL, wrong credentials or a failed migration.
     pub async fn open_postgres(url: &str, options: PostgresOptions) -> Result<Self, OpenError> {
-        let wanted = tokio::runtime::Handle::current().metrics().num_workers() / THREADS_PER_WRITER;
-        let further = wanted.saturating_sub(POSTGRES_WRITER_COUNT).min(options.pool_size as usize / 3);
-        let options = PostgresOptions { pool_size: options.pool_size - further as u32, ..options };
-        let store = Self::start(Database::postgres(url, &options)?, POSTGRES_WRITER_COUNT + further, options.patience);
+        let wanted_writers = tokio::runtime::Handle::current().metrics().num_workers() / THREADS_PER_WRITER;
+        let extra_writers = wanted_writers.saturating_sub(POSTGRES_WRITER_COUNT).min(options.pool_size as usize / 3);
+        let options = PostgresOptions { pool_size: options.pool_size - extra_writers as u32, ..options };
+        let store =
+            Self::start(Database::postgres(url, &options)?, POSTGRES_WRITER_COUNT + extra_writers, options.patience);
         store.watch_servers();
         match store.wait_for_first_migration().await {
             Readiness::Ready => Ok(store),
@@ -301,6 +302,8 @@ async fn migrate_until_ready(
             }
             Err(fault) => {
                 warn!(reason = %fault, "the database is not ready; retrying");
+                // If PostgreSQL becomes unavailable during a migration, the state stays `Migrating`, so that
+                // `open_postgres` keeps waiting.
                 let resumes_migration = *readiness_sender.borrow() == Readiness::Migrating
                     && matches!((&*database, &fault), (Database::Postgres(_), DatabaseFault::Unavailable(_)));
                 if !resumes_migration {

@@ -67,7 +67,10 @@ impl SqlStore {
         let on_coordinator = async {
             Ok(Vec::from_iter(self.account_reads.value(account, key).await?.map(|value| (key.to_owned(), value))))
         };
-        Ok(self.with_worker_values(account, key..&format!("{key}\u{1}"), on_coordinator).await?.pop().map(|it| it.1))
+        // No other key sorts between `key` and this bound.
+        let end = format!("{key}\u{1}");
+        let mut values = self.with_worker_values(account, key..&end, on_coordinator).await?;
+        Ok(values.pop().map(|(_, value)| value))
     }
 
     /// Implements [`Store::data_without_waiting`].
@@ -105,7 +108,8 @@ impl SqlStore {
         for row in self.reader.fetch_bulk_rows(&NAME_OWNERS, &owners).await? {
             let grantor = read_account_jid(&row)?;
             let is_after = |other: &BareJid| grantor.as_str() > other.as_str();
-            if after.is_none_or(is_after) && !last.as_ref().is_some_and(is_after) {
+            let belongs_to_page = after.is_none_or(is_after) && !last.as_ref().is_some_and(is_after);
+            if belongs_to_page {
                 page.push(Grant { grantor, value: values.remove(&row.number("owner")?) });
             }
         }

@@ -82,6 +82,7 @@ pub(crate) async fn find_for_grantee(
             grants.sort_by(|one, other| one.grantor.as_str().cmp(other.grantor.as_str()));
             return Ok(grants);
         }
+        // All keys of this page have only the same suffix as the JID. Go on, because an empty result means the end.
         after = end.to_owned();
     }
 }

@@ -56,6 +56,7 @@ impl SqlStore {
             ("kind", Value::Text(&token.kind)),
             ("name", Value::Text(&token.name)),
             ("account", Value::OptionalText(token.account.as_ref().map(|account| account.as_str()))),
+            // There is no optional integer parameter, so the statement turns -1 into NULL.
             ("generation", token.generation.map_or(Value::Integer(-1), |generation| Value::from_u64(generation.0))),
             ("parent", Value::OptionalText(token.parent.as_deref())),
             ("role", Value::Text(&token.role.role)),

@@ -28,7 +28,9 @@ impl SqlStore {
                        AND EXISTS (SELECT 1 FROM account_data WHERE account = $3 AND key = $1 AND value <= $2) RETURNING account";
             let was_locked = !self.query(sql, &parameters).await?.is_empty();
             self.query("DELETE FROM account_data WHERE account = $3 AND key = $1 AND value <= $2", &parameters).await?;
-            unlocked.extend(was_locked.then_some(account));
+            if was_locked {
+                unlocked.push(account);
+            }
         }
         Ok(unlocked)
     }

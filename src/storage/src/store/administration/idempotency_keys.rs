@@ -10,6 +10,8 @@ use crate::store::SqlStore;
 const PRUNE_BATCH_SIZE: u64 = 1_000;
 /// A sample has the keys whose digests begin with the same three hexadecimal digits: one in this many.
 const SAMPLE_SCALE: u64 = 4_096;
+/// By how many standard deviations a sample must be too small to rule out a surplus of keys.
+const MARGIN_DEVIATIONS: u64 = 6;
 
 pub(super) async fn begin_attempt(
     store: &SqlStore,
@@ -56,15 +58,17 @@ pub(super) async fn end_attempt(
     store.query(sql, &[request.key_digest.as_str().into(), request.message_id.as_str().into()]).await.map(drop)
 }
 
-/// Whether a sample of the keys is less than six standard deviations below its size at `keys_max`. Any `seed` selects a
-/// sample.
+/// Estimates from a sample whether a domain may have more than `keys_max` keys. It returns `false` only if the sample
+/// is far smaller than it would be at `keys_max`. Any `seed` selects a sample.
 async fn may_exceed(store: &SqlStore, domain: &str, keys_max: u64, seed: u64) -> Result<bool, StoreError> {
     let sql = "SELECT COUNT(*) FILTER (WHERE domain = $1) AS found FROM idempotency_keys \
                WHERE key_digest >= $2 AND key_digest < $2 || 'g'";
     let prefix = format!("{:03x}", seed % SAMPLE_SCALE);
     let expected = keys_max / SAMPLE_SCALE;
     let rows = store.query(sql, &[domain.into(), prefix.as_str().into()]).await?;
-    Ok(rows.first().map_or(Ok(0), |row| row.number("found"))? + 6 * expected.isqrt() >= expected)
+    let found = rows.first().map_or(Ok(0), |row| row.number("found"))?;
+    let standard_deviation = expected.isqrt();
+    Ok(found + MARGIN_DEVIATIONS * standard_deviation >= expected)
 }
 
 pub(super) async fn prune(
@@ -88,8 +92,10 @@ pub(super) async fn prune(
         "DELETE FROM idempotency_keys WHERE rowid IN (SELECT rowid FROM idempotency_keys \
          WHERE domain = $1 AND created_at BETWEEN 0 AND $2 - 1 ORDER BY created_at LIMIT $3) RETURNING attempts",
     );
-    while store.query(sql, &[domain.into(), before.into(), PRUNE_BATCH_SIZE.into()]).await?.len() as u64
-        == PRUNE_BATCH_SIZE
-    {}
-    Ok(())
+    loop {
+        let deleted = store.query(sql, &[domain.into(), before.into(), PRUNE_BATCH_SIZE.into()]).await?;
+        if deleted.len() as u64 != PRUNE_BATCH_SIZE {
+            return Ok(());
+        }
+    }
 }

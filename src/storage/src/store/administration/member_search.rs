@@ -70,13 +70,16 @@ impl PageRead<'_> {
         fold_search_texts(self.store, group.as_str()).await?;
         let mut window = WINDOW_ACCOUNTS.min(limit * WINDOW_PAGES);
         let mut found = self.members(Source::Window, window, limit).await?;
+        // If matches are common but have not filled the page, a larger window probably will.
         if (COMMON_MATCHES..limit).contains(&(found.len() as u64)) {
             window = group_size.min(limit * 2 * WINDOW_ACCOUNTS / COMMON_MATCHES);
             found = self.members(Source::Window, window, limit).await?;
         }
+        // The page is complete if it is full, or if the window has reached the end of the group.
         if found.len() as u64 == limit || !self.exceeds(Source::Window, window).await? {
             return Ok(found);
         }
+        // If the substring index has more matches than the group has members, reading the group is cheaper.
         if self.exceeds(Source::Words, group_size).await? {
             return self.members(Source::Window, UNLIMITED, limit).await;
         }
@@ -110,6 +113,7 @@ impl PageRead<'_> {
 
     async fn fetch(&self, source: Source, sql: &'static str, window: u64, limit: u64) -> Result<Vec<Row>, StoreError> {
         let MemberQuery { group, host, is_descending, start, .. } = self.query;
+        // The first page starts at the last Unicode character if it descends, and at the empty text if it ascends.
         let (key, account) = start.unwrap_or(if is_descending { ("\u{10ffff}", "\u{10ffff}") } else { ("", "") });
         let [first, second, rest] = self.users.patterns();
         let words = json!(self.users.indexed_words()).to_string();

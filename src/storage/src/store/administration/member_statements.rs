@@ -33,15 +33,19 @@ pub(super) struct Statements {
 
 impl Statements {
     pub(super) fn get(source: Source, is_by_name: bool, is_descending: bool, is_postgres: bool) -> &'static Self {
-        const VARIANTS: usize = (Source::OtherDomains as usize + 1) * 8;
+        /// The combinations of the three flags.
+        const VARIANTS_PER_SOURCE: usize = 8;
+        const VARIANTS: usize = (Source::OtherDomains as usize + 1) * VARIANTS_PER_SOURCE;
         static ALL: [OnceLock<Statements>; VARIANTS] = [const { OnceLock::new() }; VARIANTS];
         let flags = 4 * usize::from(is_by_name) + 2 * usize::from(is_descending) + usize::from(is_postgres);
-        ALL[source as usize * 8 + flags].get_or_init(|| Self::assemble(source, is_by_name, is_descending, is_postgres))
+        let index = source as usize * VARIANTS_PER_SOURCE + flags;
+        ALL[index].get_or_init(|| Self::assemble(source, is_by_name, is_descending, is_postgres))
     }
 
     fn assemble(source: Source, is_by_name: bool, is_descending: bool, is_postgres: bool) -> Self {
         let (from, direction) = if is_descending { ("<=", "DESC") } else { (">=", "ASC") };
-        let indexed_key = if source == Source::Words { Order::Name.key(is_postgres).1 } else { None };
+        let (_table, user_name_key) = Order::Name.key(is_postgres);
+        let indexed_key = if source == Source::Words { user_name_key } else { None };
         let name_key = indexed_key.unwrap_or("name_key");
         let key = if is_by_name { name_key } else { "''" };
         let has_words = ["$pattern_1", "$pattern_2", "$pattern_3"]

@@ -19,7 +19,8 @@ use crate::store::{SqlStore, values_by_key};
 #[async_trait]
 impl Database for SqlStore {
     async fn account_count(&self, domain: &str) -> Result<u64, StoreError> {
-        Ok(self.count_users(domain).await?.0)
+        let (users, _locked) = self.count_users(domain).await?;
+        Ok(users)
     }
 
     async fn values_in_domain(

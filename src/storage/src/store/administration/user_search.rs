@@ -25,6 +25,9 @@ pub(super) const COMMON_MATCHES: u64 = 16;
 const WORDS_MAX: usize = 3;
 /// The substring index is asked only for this much of a word.
 const WORD_CHARS_MAX: usize = 32;
+const TRIGRAM_CHARS: usize = 3;
+/// The window size for a source other than `Source::Window`, whose statement does not use it.
+const NO_WINDOW: u64 = 0;
 
 /// The filter for a list of accounts.
 #[derive(Clone, Copy, Debug)]
@@ -69,6 +72,7 @@ impl UserQuery<'_> {
         std::array::from_fn(|_| match parts.next().unwrap_or_default().replace(' ', "%") {
             part if part.is_empty() => "%".into(),
             part if part.contains('@') => format!("%{part}%"),
+            // The search text ends with the account's address, so the `@` keeps the word from matching its domain.
             part => format!("%{part}%@%"),
         })
     }
@@ -83,7 +87,7 @@ impl UserQuery<'_> {
             }
         }
         // A word that is shorter than a trigram is expensive to look up.
-        let is_long = |word: &String| word.chars().count() >= 3;
+        let is_long = |word: &String| word.chars().count() >= TRIGRAM_CHARS;
         if words.iter().any(is_long) {
             words.retain(is_long);
         }
@@ -158,7 +162,7 @@ impl PageRead<'_> {
         if (COMMON_MATCHES..self.limit).contains(&(rows.len() as u64)) {
             rows = self.fetch(Source::Window, self.limit.saturating_mul(2 * WINDOW_ACCOUNTS / COMMON_MATCHES)).await?;
         }
-        if rows.len() as u64 == self.limit { Ok(rows) } else { self.fetch(source, 0).await }
+        if rows.len() as u64 == self.limit { Ok(rows) } else { self.fetch(source, NO_WINDOW).await }
     }
 
     async fn fetch(&self, source: Source, window: u64) -> Result<Vec<Row>, StoreError> {
@@ -213,8 +217,12 @@ impl SqlStore {
         }
         // The offline and the online accounts are two lists by address. The sort key is the list's number.
         let mut found = Vec::new();
-        for list in u8::from(split_cursor(cursor).1 == "1")..2 {
-            read.query.online = Some((list == 1) != order.is_descending);
+        let (_, sort_key) = split_cursor(cursor);
+        let first_list = u8::from(sort_key == "1");
+        for list in first_list..2 {
+            // In ascending order, list 0 is the offline accounts and list 1 the online ones.
+            let is_online_list = (list == 1) != order.is_descending;
+            read.query.online = Some(is_online_list);
             for row in read.rows().await? {
                 found.push(FoundUser { cursor: format!("{} {list}", row.text("account")?), ..read_found_user(&row)? });
             }
@@ -243,7 +251,7 @@ impl SqlStore {
             return Ok(users);
         }
         read.limit = 1;
-        read.fetch(source, 0).await?.first().map_or(Ok(0), |row| row.number("total"))
+        read.fetch(source, NO_WINDOW).await?.first().map_or(Ok(0), |row| row.number("total"))
     }
 
     /// Implements [`Store::search_accounts`](vesta_engine::Store::search_accounts). Any account with a stale entry may
@@ -255,11 +263,12 @@ impl SqlStore {
         after: &str,
         limit: u64,
     ) -> Result<Vec<BareJid>, StoreError> {
-        // These come first, so that the search finds an entry that is filled in meanwhile.
+        // The stale entries are read first, so that the search below finds an entry that is filled in meanwhile.
         let sql = "SELECT account FROM user_index WHERE (domain, account) > ($1, $2) AND domain <= $1 AND change_id <> 0 \
                    ORDER BY domain, account, change_id LIMIT $3";
         let mut rows = self.reader.fetch_rows(sql, &[domain.into(), after.into(), limit.into()]).await?;
         let search = &longest_words(text).join(" ");
+        // A cursor is inclusive. Appending U+0001 makes the page start just after `after`.
         let cursor = &format!("{after}\u{1}");
         let query = UserQuery { domain, search, only_locked: false, online: None, online_accounts: &[] };
         rows.extend(PageRead { store: self, query, order: UserOrder::default(), cursor, limit }.rows().await?);

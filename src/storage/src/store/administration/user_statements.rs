@@ -89,10 +89,12 @@ fn look_up(table: &str, expression: &str, outer: &str) -> String {
 impl Statement {
     pub(super) fn sql(self) -> &'static str {
         const SOURCES: usize = Source::Locked as usize + 1;
-        const VARIANTS: usize = (Order::Client as usize + 1) * SOURCES * 4;
+        const FLAG_COMBINATIONS: usize = 4;
+        const VARIANTS: usize = (Order::Client as usize + 1) * SOURCES * FLAG_COMBINATIONS;
         static TEXTS: [OnceLock<String>; VARIANTS] = [const { OnceLock::new() }; VARIANTS];
         let flags = 2 * usize::from(self.is_descending) + usize::from(self.is_postgres);
-        TEXTS[(self.order as usize * SOURCES + self.source as usize) * 4 + flags].get_or_init(|| self.assemble())
+        let index = (self.order as usize * SOURCES + self.source as usize) * FLAG_COMBINATIONS + flags;
+        TEXTS[index].get_or_init(|| self.assemble())
     }
 
     fn assemble(self) -> String {
@@ -145,7 +147,10 @@ impl Statement {
             (Source::Window, Order::Account) => {
                 (PROFILES, if self.is_descending { "domain >= $domain" } else { "domain <= $domain" })
             }
-            (Source::Window, order) => (order.key(self.is_postgres).0, "domain = $domain AND domain <> ''"),
+            (Source::Window, order) => {
+                let (table, _key) = order.key(self.is_postgres);
+                (table, "domain = $domain AND domain <> ''")
+            }
             (Source::Online, _) if self.is_postgres => {
                 (STATES, "account = ANY (ARRAY(SELECT json_array_elements_text($online::json)))")
             }
@@ -158,8 +163,10 @@ impl Statement {
         }
     }
 
+    /// An expression on `table`: as it is if the statement scans that table, and otherwise as a lookup.
     fn column(self, table: &str, expression: &str) -> String {
-        if table == self.scope().0 { format!("({expression})") } else { look_up(table, expression, "d") }
+        let (scanned_table, _) = self.scope();
+        if table == scanned_table { format!("({expression})") } else { look_up(table, expression, "d") }
     }
 
     fn is_match(self) -> String {

@@ -44,8 +44,9 @@ impl SqlStore {
             let Some(last) = stores.last() else { return Ok((count, owners)) };
             first = last.number + 1;
             let numbers = Vec::from_iter(stores.iter().map(|it| it.number));
-            // The name's earlier owners keep their conversations.
-            let marked = self.mark_peer(account, if after.0 == 0 { &numbers } else { &[] }).await?;
+            // Conversations with the name's earlier owners are kept, so their rows in the index must stay too.
+            let is_first_owner = after.0 == 0;
+            let marked = self.mark_peer(account, if is_first_owner { &numbers } else { &[] }).await?;
             let counts = self.erase_conversations_in(&numbers, account, after).await?;
             self.forget_holders(marked, |_| true).await?;
             count += counts.values().sum::<u64>();
@@ -54,7 +55,8 @@ impl SqlStore {
         }
     }
 
-    /// Returns each store's number of deleted messages.
+    /// Deletes these stores' messages with `account` that are newer than `after`. Returns each store's number of
+    /// deleted messages.
     async fn erase_conversations_in(
         &self,
         stores: &[u64],
@@ -83,7 +85,9 @@ impl SqlStore {
                 rows.iter().map(|row| Ok((row.get_u64("number")?, row.get_u64("id")?))).collect();
             let entries = entries?;
             self.delete_entries(&entries).await?;
-            entries.iter().for_each(|(store, _)| *counts.entry(*store).or_default() += 1);
+            for (store, _) in &entries {
+                *counts.entry(*store).or_default() += 1;
+            }
             if (rows.len() as u64) < BATCH_SIZE {
                 return Ok(counts);
             }
@@ -161,6 +165,7 @@ impl SqlStore {
         self.delete_entries(&Vec::from_iter(ids.iter().map(|id| (number, id.0)))).await
     }
 
+    /// Deletes messages and their search entries. Each is given by its store's number and its id.
     async fn delete_entries(&self, entries: &[(u64, u64)]) -> Result<u64, StoreError> {
         macro_rules! delete_from {
             ($table:literal) => {

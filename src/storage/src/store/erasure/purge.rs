@@ -36,11 +36,12 @@ impl SqlStore {
     pub async fn purge_deleted(&self) -> Result<bool, StoreError> {
         let database @ Database::Sqlite { .. } = self.reader.ready_database()? else { return Ok(true) };
         let mut connection = database.connect().await?;
-        let (needed, purged) = count_deletions(&mut connection).await?;
-        if needed > purged {
+        let (deleted_at_start, purged) = count_deletions(&mut connection).await?;
+        if deleted_at_start > purged {
             let _permit = self.index_rewrites.acquire().await.expect("the semaphore is never closed");
+            // Another purge may have covered these deletions while this one waited for the permit.
             let (deleted, purged) = count_deletions(&mut connection).await?;
-            if needed > purged {
+            if deleted_at_start > purged {
                 purge_index(&mut connection).await?;
                 connection.execute("UPDATE search_words_deletions SET purged = $1", &[deleted.into()]).await?;
             }
@@ -57,6 +58,7 @@ async fn count_deletions(connection: &mut Connection) -> Result<(u64, u64), Data
     row.map_or(Ok((0, 0)), |row| Ok((row.get_u64("deleted")?, row.get_u64("purged")?)))
 }
 
+/// Rewrites the full-text index, which drops the deleted words.
 async fn purge_index(connection: &mut Connection) -> Result<(), DatabaseFault> {
     let sql = "SELECT 1 FROM search_entries LIMIT 1 OFFSET $1";
     if connection.fetch_rows(sql, &[Value::from_u64(REBUILD_MESSAGES_MAX)]).await?.is_empty() {
@@ -104,6 +106,7 @@ async fn total_changes(connection: &mut Connection) -> Result<i64, DatabaseFault
         .map_or(Ok(0), |row| row.get("changes"))
 }
 
+/// Empties the write-ahead log. Returns `false` if the database was busy at every attempt.
 async fn truncate_wal(connection: &mut Connection) -> Result<bool, DatabaseFault> {
     // The checkpoint blocks the writer while it waits for readers.
     connection.fetch_rows("PRAGMA busy_timeout = 200", &[]).await?;

@@ -32,8 +32,11 @@ pub struct Mentions<'a> {
     hosts: &'a [String],
     account: &'a BareJid,
     authors: Option<&'a [String]>,
+    /// The archives that remain to be read, each with its range of ids.
     holders: MessageHolders,
+    /// Every archive that has been added to `holders`, so that none is read twice.
     listed: BTreeSet<BareJid>,
+    /// The position of the scan that replaces the index. `None` if the index is used, or the scan has ended.
     scan: Option<MessageCursor>,
 }
 
@@ -62,13 +65,16 @@ impl<'a> Mentions<'a> {
         Ok(mentions)
     }
 
-    /// Returns `false` if the index cannot be used.
+    /// Adds the local archives from the index that were not listed before. Returns `false` if the index cannot be used.
     async fn list_new_holders(&mut self) -> Result<bool, StoreError> {
         let Some(authors) = self.authors else { return Ok(false) };
         let Some(holders) = self.store.find_holders(self.account, authors).await? else { return Ok(false) };
-        self.holders.extend(holders.into_iter().filter(|(holder, _)| {
-            self.hosts.iter().any(|host| host == holder.domain()) && self.listed.insert(holder.clone())
-        }));
+        for (holder, ids) in holders {
+            let is_local = self.hosts.iter().any(|host| host == holder.domain());
+            if is_local && self.listed.insert(holder.clone()) {
+                self.holders.insert(holder, ids);
+            }
+        }
         Ok(true)
     }
 
@@ -79,13 +85,15 @@ impl<'a> Mentions<'a> {
             (messages, self.scan) = self.store.scan_messages_for_mentions(self.hosts, self.account, after).await?;
             return Ok(Some(messages));
         }
-        // A holder that was renamed meanwhile has not been read.
+        // Consult the index again before the end, because a holder that was renamed meanwhile has not been read.
         if self.holders.is_empty() && !self.listed.is_empty() {
             self.list_new_holders().await?;
         }
         let Some((owner, ids)) = self.holders.pop_first() else { return Ok(None) };
         let (found, rest) = self.store.search_range(&owner, [self.account.as_str(), ns::OCCUPANT_ID], ids).await?;
-        self.holders.extend(rest.map(|ids| (owner.clone(), ids)));
+        if let Some(unread_ids) = rest {
+            self.holders.insert(owner.clone(), unread_ids);
+        }
         Ok(Some(
             found
                 .into_iter()
@@ -128,6 +136,7 @@ impl SqlStore {
                 (Some(stanza), Some(&owner)) => {
                     messages.push(Message { owner: owner.into(), id: StoredId(id), stanza })
                 }
+                // The row without a stanza marks the end of a full batch, so the scan continues from there.
                 _ => next = MessageCursor::at(&stores, owner, id),
             }
         }

@@ -80,6 +80,7 @@ impl SqlStore {
         Ok(Some(next.to_position()))
     }
 
+    /// Adds the index rows for a batch of messages and for the subjects of the batch's rooms.
     async fn add_holders_of(
         &self,
         stores: &[MessageStore],
@@ -105,11 +106,13 @@ impl SqlStore {
                 holders.add_occupant(room, room, author, *ids);
             }
         }
-        // By number, because an account may have been renamed since it was read.
+        // Rows name their store by its number, because an account may have been renamed since it was read.
         let numbers = BTreeMap::from_iter(names.iter().map(|(number, name)| (*name, *number)));
-        let mut rows = Vec::new();
+        let mut index_rows = Vec::new();
         for ((holder, digest), ids) in holders.rows {
-            rows.extend(numbers.get(holder).map(|&number| (number, digest, ids)));
+            if let Some(&number) = numbers.get(holder) {
+                index_rows.push((number, digest, ids));
+            }
         }
         // One row in the room's own store stands for all holders.
         let mut ids_by_room = BTreeMap::new();
@@ -121,9 +124,12 @@ impl SqlStore {
                 Some(number) => Some(*number),
                 None => self.message_store_number(room).await?,
             };
-            rows.extend(number.map(|number| (number, number.cast_signed(), ids)));
+            if let Some(number) = number {
+                // A room's row has the number of its store in place of a digest.
+                index_rows.push((number, number.cast_signed(), ids));
+            }
         }
-        self.add_holders(&rows).await
+        self.add_holders(&index_rows).await
     }
 
     /// Adds distinct rows, each given by its store's number and its key's digest.
@@ -138,6 +144,7 @@ impl SqlStore {
         Ok(())
     }
 
+    /// Reads the subjects and the known authors of the rooms whose stores are numbered from `first` to `last`.
     async fn read_room_values(&self, first: u64, last: u64) -> Result<RoomValues, StoreError> {
         let sql = self.for_dialect(
             "SELECT CAST(l.number AS BIGINT) AS number, d.key, d.value FROM logs l, LATERAL (SELECT key, value FROM account_data \
@@ -147,6 +154,7 @@ impl SqlStore {
         );
         let mut rooms = RoomValues::default();
         let mut known_subject_authors = BTreeSet::new();
+        // The first prefix matches both the subject itself and the keys `subject-by:…`, which hold known authors.
         for (prefix, known) in [("subject", &mut known_subject_authors), ("moderated-by:", &mut rooms.known_moderators)]
         {
             for row in self.reader.fetch_rows(sql, &[first.into(), last.into(), prefix.into()]).await? {
@@ -187,7 +195,10 @@ fn subject_ids(subject: &Element) -> Option<Ids> {
 
 /// The moderator's occupant id in the tombstone or the announcement of a moderation (XEP-0425).
 fn moderator(stanza: &[u8]) -> Option<String> {
-    str::from_utf8(stanza).ok().filter(|it| it.contains(ns::MODERATION))?;
+    let may_be_moderation = str::from_utf8(stanza).is_ok_and(|text| text.contains(ns::MODERATION));
+    if !may_be_moderation {
+        return None;
+    }
     let message = Element::parse(stanza).ok()?;
     let mut retractions = message.children().filter(|it| it.namespace() == ns::RETRACTION);
     retractions.find_map(|it| occupant_id(it.child(ns::MODERATION, "moderated")?)).map(str::to_owned)

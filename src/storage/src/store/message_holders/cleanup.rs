@@ -30,6 +30,7 @@ const WRITER_POLL_PAUSE: Duration = Duration::from_millis(20);
 #[derive(Default)]
 pub struct MarkedHolders(Vec<MarkedPage>);
 
+/// The rows of one key that one statement has marked.
 struct MarkedPage {
     digest: i64,
     mark: Value<'static>,
@@ -91,7 +92,8 @@ impl SqlStore {
     /// Returns the pages once the transactions that are writing messages have ended, and none after a timeout. On
     /// SQLite and Citus, marking has already waited for them.
     async fn wait_for_writers(&self, pages: Vec<MarkedPage>) -> Result<MarkedHolders, StoreError> {
-        if !pages.is_empty() && matches!(*self.database, Database::Postgres(_)) && !self.is_distributed() {
+        let is_plain_postgres = matches!(*self.database, Database::Postgres(_)) && !self.is_distributed();
+        if !pages.is_empty() && is_plain_postgres {
             let mut running = self.writing_transactions().await?;
             let started = Instant::now();
             while !running.is_empty() {
@@ -102,13 +104,15 @@ impl SqlStore {
                     return Ok(MarkedHolders::default());
                 }
                 sleep(WRITER_POLL_PAUSE).await;
+                // Keep the intersection: transactions that began after the marking need not end.
                 running = &running & &self.writing_transactions().await?;
             }
         }
         Ok(MarkedHolders(pages))
     }
 
-    /// A statement locks its tables before it takes its snapshot, but may get a transaction id only later.
+    /// The virtual ids of the transactions that are writing messages. They are found by their locks, because a
+    /// statement locks its tables before it takes its snapshot, but may get a transaction id only later.
     async fn writing_transactions(&self) -> Result<BTreeSet<String>, StoreError> {
         let sql = "SELECT virtualtransaction FROM pg_locks WHERE mode = 'RowExclusiveLock' \
                    AND relation IN ('log_entries'::regclass, 'message_holders'::regclass) \
@@ -132,7 +136,9 @@ impl SqlStore {
         );
         for MarkedPage { digest, mark, mut stores } in marked.0 {
             stores.retain(|store| {
-                store.account.iter().all(|it| BareJid::from_prepared(it).is_ok_and(|it| is_erased_from(&it)))
+                // The store of a removed account has no name, and always loses its row.
+                let Some(account) = &store.account else { return true };
+                BareJid::from_prepared(account).is_ok_and(|holder| is_erased_from(&holder))
             });
             let numbers = BTreeSet::from_iter(stores.iter().map(|it| it.number));
             let Some((&first, &last)) = numbers.first().zip(numbers.last()) else { continue };

@@ -47,10 +47,10 @@ impl SqlStore {
         let mut next = Some(0);
         while let Some(first) = next {
             let page = self.holders_page(digest, first).await?;
-            next = page
-                .get(STORES_PER_STATEMENT as usize - 1)
-                .map(|row| row.number("number").map(|it| it + 1))
-                .transpose()?;
+            next = match page.get(STORES_PER_STATEMENT as usize - 1) {
+                Some(last_of_full_page) => Some(last_of_full_page.number("number")? + 1),
+                None => None,
+            };
             rows.extend(page);
         }
         Ok(rows)
@@ -110,6 +110,7 @@ impl SqlStore {
         if !self.has_message_holders().await? {
             return Ok(None);
         }
+        // A room's row has the number of its store in place of a digest, so its upper bits are zero.
         let sql = "SELECT digest FROM message_holders WHERE digest >> 31 = 0 AND last_id >= $1";
         let rows = self.reader.fetch_archive_rows(sql, &[self.earliest_message_id(accounts).await?.0.into()]).await?;
         let rooms = rows.iter().map(|row| row.number("digest")).collect::<Result<BTreeSet<_>, _>>()?;

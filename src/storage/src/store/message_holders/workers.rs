@@ -22,6 +22,7 @@ pub(super) const DELETE_MARKED: &str =
     "DELETE FROM message_holders WHERE digest = $1 AND mark = $2 AND owner = ANY (translate($3, '[]', '{}')::int[])";
 
 impl SqlStore {
+    /// Runs a statement on the workers, and then adds each row's account from the coordinator's `logs`.
     async fn fetch_with_accounts(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, StoreError> {
         let rows = self.reader.fetch_archive_rows(sql, values).await?;
         let values: Result<Vec<_>, _> =
@@ -47,6 +48,8 @@ impl SqlStore {
             let sql = "UPDATE message_claims SET token = NULL WHERE owner = $1";
             self.reader.fetch_archive_rows(sql, &[row.number("number")?.into()]).await?;
         }
-        Ok(if self.account_exists(name).await? { Vec::new() } else { marked })
+        // If the name has an owner, no row is reported as marked, so none is deleted.
+        let has_owner = self.account_exists(name).await?;
+        Ok(if has_owner { Vec::new() } else { marked })
     }
 }

@@ -113,18 +113,21 @@ impl SqlStore {
         Ok(run.end(outcome).await.map(drop)?)
     }
 
+    /// Waits for the lease and takes it. Returns `None` on SQLite.
     async fn start_run(&self) -> Result<Option<Run<'_>>, StoreError> {
         let database @ Database::Postgres(_) = self.reader.ready_database()? else { return Ok(None) };
         loop {
             if let Some(run) = Run::try_start(database, Duration::ZERO).await? {
                 return Ok(Some(run));
             }
+            // This fails if the lease's row is missing, in which case the loop would never end.
             fetch_one(database, &Profile::DEFAULT, "SELECT runner FROM archive_maintenance").await?;
             sleep(RETRY_PAUSE).await;
         }
     }
 }
 
+/// Creates an empty partition for each range of ids that has none.
 async fn fill_gaps(database: &Database) -> Result<(), DatabaseFault> {
     if database.fetch_optional_row("SELECT parent FROM archive_gaps()", &[]).await?.is_some() {
         warn!("a partition of the archive has been dropped or detached by hand; creating an empty one");

@@ -33,8 +33,8 @@ pub(super) async fn partitions(database: &Database) -> Result<Vec<Partition>, Da
     database.fetch_rows_with(&BACKGROUND, sql, &[]).await?.iter().map(read).collect()
 }
 
-/// Also chooses and records the main retention. That takes a sample of the messages once a day, and whenever a
-/// retention has changed.
+/// Reads the state from which maintenance is planned, and chooses and records the main retention. That choice samples
+/// the messages once a day, and whenever a retention has changed.
 pub(super) async fn archive(database: &Database) -> Result<Archive, DatabaseFault> {
     let sql = "SELECT expired_until, (extract(epoch FROM now()) * 1000)::bigint << 20 AS now, retention_hours, sampled_for, \
                (SELECT concat((now() AT TIME ZONE 'UTC')::date, ' ', hashtext(string_agg(concat(domain, ' ', c.retention_hours), ',' ORDER BY domain))) \
@@ -44,7 +44,8 @@ pub(super) async fn archive(database: &Database) -> Result<Archive, DatabaseFaul
     let partitions = partitions(database).await?;
     let retentions = retentions(database).await?;
     let inputs: String = state.get("inputs")?;
-    let retention = if state.get::<Option<String>>("sampled_for")?.as_ref() == Some(&inputs) {
+    let is_sample_current = state.get::<Option<String>>("sampled_for")?.as_ref() == Some(&inputs);
+    let retention = if is_sample_current {
         let hours: Option<i64> = state.get("retention_hours")?;
         retentions.into_iter().find(|it| Some(it.hours) == hours)
     } else {

@@ -28,7 +28,8 @@ impl SqlStore {
     pub(crate) fn split_at_cutoff(&self, account: &BareJid, query: &StoredQuery) -> Option<SplitQuery> {
         let cutoff = self.cutoffs.first_unexpired_id(account.domain());
         let last_expired = Some(StoredId(cutoff.0.checked_sub(1)?));
-        if query.view != View::Archived || query.after >= last_expired {
+        let starts_after_cutoff = query.after >= last_expired;
+        if query.view != View::Archived || starts_after_cutoff {
             return None;
         }
         let before = Some(query.before.map_or(cutoff, |before| before.min(cutoff)));
@@ -44,8 +45,8 @@ impl SqlStore {
         account: &BareJid,
         query: &StoredQuery,
     ) -> Result<Vec<StoredMessage>, StoreError> {
-        // A session may need a just delivered offline message again, by its id. The ids that clients name are checked
-        // by a count.
+        // A query for specific ids is not split, because a session may need a just delivered offline message again. The
+        // ids that clients name are checked by a count, which does apply the cutoff.
         match self.split_at_cutoff(account, query) {
             Some(split) if query.ids.is_none() => Box::pin(self.split_page(reader, account, split)).await,
             _ => MessageQuery::new(reader, account, query).fetch_page().await,

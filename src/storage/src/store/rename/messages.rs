@@ -59,8 +59,9 @@ impl SqlStore {
             first = last.number + 1;
             let local = stores.iter().filter(|store| store.account_at(hosts).is_some());
             let local = Vec::from_iter(local.map(|store| store.number));
-            // The old name's earlier owners keep their conversations.
-            let marked = self.mark_peer(&rename.old, if after == 0 { &local } else { &[] }).await?;
+            // Conversations with the old name's earlier owners keep that name, so their rows in the index must stay.
+            let is_first_owner = after == 0;
+            let marked = self.mark_peer(&rename.old, if is_first_owner { &local } else { &[] }).await?;
             self.readdress_peers(rename, &local, after).await?;
             self.forget_holders(marked, |_| true).await?;
         }
@@ -91,6 +92,7 @@ impl SqlStore {
         Ok(())
     }
 
+    /// Readdresses one store's messages after the id `after`. With `peer_hash`, it reads only that conversation.
     async fn readdress_store(
         &self,
         rename: &Rename,
@@ -173,7 +175,8 @@ impl SqlStore {
                     Value::Integer(peer::hash(&rename.new)),
                 ]);
             }
-            if self.reader.fetch_archive_bulk_rows(&UPDATE_MESSAGES, &values).await?.len() < batch.len() {
+            let updated_count = self.reader.fetch_archive_bulk_rows(&UPDATE_MESSAGES, &values).await?.len();
+            if updated_count < batch.len() {
                 return Err(StoreError::Unavailable("a message has changed during the rename".into()));
             }
         }

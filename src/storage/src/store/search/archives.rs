@@ -107,7 +107,9 @@ impl Searcher {
         let pairs = json!(Vec::from_iter(keys.iter().map(|key| (key.owner, key.id)))).to_string();
         let owners = comma_separated(BTreeSet::from_iter(keys.iter().map(|key| key.owner)));
         let mut values = vec![Value::Text(&pairs), Value::Boolean(with_stanzas)];
-        values.extend((self.backend == Backend::Citus).then_some(Value::Text(&owners)));
+        if self.backend == Backend::Citus {
+            values.push(Value::Text(&owners));
+        }
         self.reader.fetch_archive_rows(sql, &values).await
     }
 }

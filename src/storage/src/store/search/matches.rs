@@ -134,6 +134,7 @@ impl<'a> Matches<'a> {
             }
         }
         let Some(last) = entries.get(FIRST_STEP_ENTRIES - 1) else {
+            // The step has read all entries of the range, so the search is complete.
             self.windows.skip(u64::MAX);
             return Ok(found);
         };
@@ -145,7 +146,8 @@ impl<'a> Matches<'a> {
         Ok(found)
     }
 
-    /// PostgreSQL puts each of an entry's words in quotes.
+    /// Whether an entry contains all words of the search. The entry is split at quotes too, because PostgreSQL quotes
+    /// each word.
     fn has_all_words(&self, entry: &str) -> bool {
         self.words.iter().all(|word| entry.split([' ', '\'']).any(|it| it == word))
     }
@@ -169,10 +171,12 @@ impl<'a> Matches<'a> {
         self.searcher.reader.fetch_archive_rows(statement.sql, &statement.values).await
     }
 
+    /// Returns the matches of the next window in order. If the window is crowded, narrows it and returns nothing.
     async fn search_window(&mut self) -> Result<Vec<Key>, StoreError> {
         let window = self.windows.current();
         let mut found = self.fetch_window(&window).await?.iter().map(Key::read).collect::<Result<Vec<_>, _>>()?;
-        if found.len() as u64 == capacity(&window) {
+        let is_crowded = found.len() as u64 == capacity(&window);
+        if is_crowded {
             self.windows.narrow(found.iter().map(|key| key.id));
             return Ok(Vec::new());
         }

@@ -143,8 +143,12 @@ impl SqlStore {
         let searcher = self.searcher().await?;
         let scope = Scope::Keys(searcher.keys_of_domains(domains).await?);
         let unexpired = domains.iter().map(|domain| self.cutoffs.first_unexpired_id(domain).0).min().unwrap_or(0);
-        let ids = after.0.saturating_add(1).max(unexpired)..before.0.0.saturating_add(1);
-        let mut matches = Matches::new(&searcher, search_words(text), scope, Windows::new(ids, true, limit));
+        let (before_id, _) = before;
+        // The cursor's own id is included, because other owners may have an entry with the same id.
+        let ids = after.0.saturating_add(1).max(unexpired)..before_id.0.saturating_add(1);
+        let is_newest_first = true;
+        let windows = Windows::new(ids, is_newest_first, limit);
+        let mut matches = Matches::new(&searcher, search_words(text), scope, windows);
         let limit = limit as usize;
         let mut hits = Vec::new();
         while hits.len() < limit

@@ -26,7 +26,8 @@ impl SqlStore {
                    AND id >= $1 AND id <= $2 AND (id < $2 OR owner <= $3) ORDER BY id DESC, owner DESC LIMIT $4 + 1";
         let unexpired = domains.iter().map(|domain| self.cutoffs.first_unexpired_id(domain).0).min().unwrap_or(0);
         let first = after.0.saturating_add(1).max(unexpired);
-        let values = [first.into(), start.0.0.into(), Value::Integer(start.1), u64::from(count).into()];
+        let (start_id, start_owner) = start;
+        let values = [first.into(), start_id.0.into(), Value::Integer(start_owner), u64::from(count).into()];
         let searcher = self.searcher().await?;
         let rows = searcher.reader.fetch_archive_rows(sql, &values).await?;
         let keys = rows.iter().map(Key::read).collect::<Result<Vec<_>, _>>()?;
@@ -37,6 +38,8 @@ impl SqlStore {
                 hits.push(SearchHit { owner, id: StoredId(key.id), stanza: row.bytes("stanza")? });
             }
         }
-        Ok((hits, keys.get(count as usize).map(|key| (StoredId(key.id), key.owner))))
+        // The statement reads one row more than `count`, which is where the next batch starts.
+        let next_start = keys.get(count as usize).map(|key| (StoredId(key.id), key.owner));
+        Ok((hits, next_start))
     }
 }

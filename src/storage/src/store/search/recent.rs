@@ -38,9 +38,9 @@ impl SqlStore {
         for domain in domains {
             let after = after.max(StoredId(self.cutoffs.first_unexpired_id(domain).0.saturating_sub(1)));
             let mut cursor = String::new();
-            while let archives = searcher.archives(domain, &cursor, ACCOUNTS_PER_STEP).await?
-                && let Some(last) = archives.last()
-            {
+            loop {
+                let archives = searcher.archives(domain, &cursor, ACCOUNTS_PER_STEP).await?;
+                let Some(last) = archives.last() else { break };
                 cursor.clone_from(&last.account);
                 let newest = searcher.newest_ids(&archives, after, before).await?;
                 recent.extend(archives.into_iter().filter_map(|it| Some((it.account, *newest.get(&it.number?)?))));

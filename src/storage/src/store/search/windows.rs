@@ -57,8 +57,13 @@ impl Windows {
 
     /// The next window. `remaining` must not be empty.
     pub(super) fn current(&self) -> Range<u64> {
-        let window = self.leading(self.crowded_at.map_or(self.width, |id| self.distance(id) / 4).max(1));
-        // Without periods, the index reads the matches of all times anyway.
+        let width = match self.crowded_at {
+            // After a crowded window, try a quarter of the way to its farthest match.
+            Some(id) => self.distance(id) / 4,
+            None => self.width,
+        };
+        let window = self.leading(width.max(1));
+        // For a window too wide for periods, the index reads the matches of all times anyway, so take all that remains.
         if self.crowded_at.is_none() && periods(&window).is_none() { self.remaining.clone() } else { window }
     }
 
@@ -67,6 +72,7 @@ impl Windows {
         if self.is_newest_first { self.remaining.end - 1 - id } else { id - self.remaining.start }
     }
 
+    /// The next `width` remaining ids, in the direction of the search.
     fn leading(&self, width: u64) -> Range<u64> {
         let Range { start, end } = self.remaining;
         let width = width.min(end - start);

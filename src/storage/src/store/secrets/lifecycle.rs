@@ -56,7 +56,9 @@ impl SqlStore {
         let data_key = self.usable_data_key().await?;
         let mut count = self.encrypt_stored_settings(&data_key).await?;
         for name in SIGNING_KEYS {
-            if let Some(old) = self.find_deployment_secret(name).await?.filter(|it| !is_encrypted(it)) {
+            if let Some(old) = self.find_deployment_secret(name).await?
+                && !is_encrypted(&old)
+            {
                 let new = data_key.encrypt(name, &old)?;
                 count += usize::from(self.replace_deployment_secret(name, Some(&old), &new).await?);
             }
@@ -78,14 +80,15 @@ impl SqlStore {
     /// they are replaced.
     pub async fn reset_secrets(&self, may_create_key: bool) -> Result<(), SecretsError> {
         let Some(stored) = self.find_deployment_secret(DATA_KEY_ROW).await? else { return Ok(()) };
-        if decrypt_data_key(&self.key_file, &stored).is_err() {
+        let is_data_key_lost = decrypt_data_key(&self.key_file, &stored).is_err();
+        if is_data_key_lost {
             self.replace_data_key(Some(&stored), random_key()?.as_bytes(), may_create_key).await?;
         }
         let data_key = self.usable_data_key().await?;
         for name in SIGNING_KEYS {
-            if let Some(old) =
-                self.find_deployment_secret(name).await?.filter(|it| data_key.decrypt(name, it).is_none())
-            {
+            let Some(old) = self.find_deployment_secret(name).await? else { continue };
+            let is_lost = data_key.decrypt(name, &old).is_none();
+            if is_lost {
                 self.delete_deployment_secret_if_equal(name, &old).await?;
             }
         }
@@ -105,7 +108,8 @@ impl SqlStore {
             return Ok(());
         }
         let key = decrypt_data_key(original_key_file, &stored).map_err(SecretsError::Key)?;
-        self.replace_data_key(Some(&stored), &key, false).await
+        let may_create_key = false;
+        self.replace_data_key(Some(&stored), &key, may_create_key).await
     }
 
     async fn usable_data_key(&self) -> Result<DataKey, SecretsError> {
@@ -115,7 +119,8 @@ impl SqlStore {
         }
     }
 
-    /// If another router has changed the row first, its key stays.
+    /// Encrypts `key` with the key file, and stores it in place of `old`. If another router has changed the row first,
+    /// that router's key stays.
     async fn replace_data_key(&self, old: Option<&[u8]>, key: &[u8], may_create_key: bool) -> Result<(), SecretsError> {
         let path = &self.key_file;
         if may_create_key {

@@ -96,7 +96,8 @@ impl SqlStore {
         let data_key = self.data_key().await?;
         map_secrets(scope, key, value, |name, secret| {
             let stored = data_key.encrypt(name, secret)?;
-            // A command that changes one field writes back the others.
+            // A command that changes one field writes back the others, so a stand-in can arrive here. It must not be
+            // stored.
             if secret.starts_with(STAND_IN_PREFIX.as_bytes()) {
                 return Err(StoreError::Broken(format!("the {name} is lost; enter it again")));
             }
@@ -104,7 +105,8 @@ impl SqlStore {
         })
     }
 
-    /// Returns the names of the secrets that are lost, and have got a stand-in.
+    /// Decrypts the settings' secrets in place. Returns the names of the secrets that are lost, and have got a
+    /// stand-in.
     pub(crate) async fn decrypt_settings(&self, settings: &mut [StoredSetting]) -> Result<Vec<String>, StoreError> {
         let mut lost = Vec::new();
         if settings.iter().all(|it| secret_fields(&it.key).is_none()) {
@@ -113,10 +115,11 @@ impl SqlStore {
         let data_key = self.data_key().await?;
         for setting in settings {
             setting.value = map_secrets(&setting.scope, &setting.key, &setting.value, |name, stored| {
-                data_key.decrypt(name, stored).map(Ok).unwrap_or_else(|| {
-                    lost.push(name.to_owned());
-                    stand_in(name).map(String::into_bytes)
-                })
+                if let Some(secret) = data_key.decrypt(name, stored) {
+                    return Ok(secret);
+                }
+                lost.push(name.to_owned());
+                stand_in(name).map(String::into_bytes)
             })?;
         }
         Ok(lost)
@@ -160,7 +163,8 @@ impl SqlStore {
         Ok(())
     }
 
-    /// Fails for a lost value, which its owner would overwrite if it seemed to be missing.
+    /// Decrypts a value of the module `shared_state`, and passes other values through. A lost value is an error,
+    /// because its owner would overwrite a value that seemed to be missing.
     pub(crate) async fn decrypt_shared_state(
         &self,
         entity: &BareJid,
