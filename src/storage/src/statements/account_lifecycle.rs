@@ -97,6 +97,8 @@ impl AccountChanges<'_> {
         let accounts = Vec::from_iter(self.credentials.iter().map(|(account, _)| *account));
         changed.extend(run(&LOCK_ACCOUNT, connection, &accounts).await?);
         run(&DELETE_VERIFIERS, connection, &accounts).await?;
+        // The verifiers of new accounts are inserted together with the changed ones. Skip an account that was not
+        // created, or that does not exist.
         self.credentials.extend(self.created.iter().filter_map(|it| Some((it.account, it.credentials?))));
         self.credentials.retain(|(account, _)| changed.contains(account.as_str()));
         insert_verifiers(connection, &self.credentials).await?;

@@ -24,7 +24,8 @@ pub(crate) static SELECT_ROSTER: LazyLock<BulkStatement> = LazyLock::new(|| {
         "LEFT JOIN accounts a ON a.account = rows.account LEFT JOIN roster_items i ON i.account = rows.account",
     )
 });
-/// Reads the keys before and after those that begin with the argument and a colon.
+/// Reads an account's id, and all its keys except those that begin with the argument and a colon. The keys form two
+/// index ranges. The second one starts at `;`, the character after `:`.
 pub(crate) static SELECT_DATA_KEYS: LazyLock<BulkStatement> = LazyLock::new(|| {
     batched_read_statement(
         "d.key, i.id",

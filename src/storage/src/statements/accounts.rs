@@ -22,11 +22,11 @@ pub(crate) async fn increment_generation(
     account: &BareJid,
     change: &AccessChange,
 ) -> Result<bool, DatabaseFault> {
-    let key = [Value::Text(account.as_str())];
-    if connection.execute(INCREMENT_GENERATION, &[key[0], random_step(VERSION_STEP_MAX)?]).await? == 0 {
+    let name = Value::Text(account.as_str());
+    if connection.execute(INCREMENT_GENERATION, &[name, random_step(VERSION_STEP_MAX)?]).await? == 0 {
         return Ok(false);
     }
-    connection.execute(DELETE_TOKENS, &key).await?;
+    connection.execute(DELETE_TOKENS, &[name]).await?;
     if let Some((provider, now)) = &change.takeover_audit_entry {
         let entry = audit::Entry {
             actor: format!("provider {provider}"),
@@ -66,26 +66,27 @@ pub(crate) async fn move_account(
     new: &BareJid,
     now: Timestamp,
 ) -> Result<bool, DatabaseFault> {
-    let names = [Value::Text(old.as_str()), Value::Text(new.as_str())];
+    let old_name = Value::Text(old.as_str());
+    let new_name = Value::Text(new.as_str());
     // Any router may add a lock or a role. Such a write must precede the move or fail, instead of being deleted with
     // the old row.
     if matches!(connection, Connection::Postgres(_)) {
-        connection.fetch_rows("SELECT 1 FROM accounts WHERE account = $1 FOR UPDATE", &names[..1]).await?;
+        connection.fetch_rows("SELECT 1 FROM accounts WHERE account = $1 FOR UPDATE", &[old_name]).await?;
     }
     let sql = "INSERT INTO accounts (account, domain, created_at, roster_version, generation) \
                SELECT $2, domain, created_at, roster_version + $4, CASE WHEN generation < $3 THEN $3 ELSE generation + $4 END \
                FROM accounts WHERE account = $1 AND NOT EXISTS (SELECT 1 FROM pending_removals r WHERE r.account = $2) \
                AND NOT EXISTS (SELECT 1 FROM pending_renames n WHERE n.account = $1) ON CONFLICT DO NOTHING";
     let generation = Value::from_u64(CredentialGeneration::for_new_account(now).0);
-    if connection.execute(sql, &[names[0], names[1], generation, random_step(VERSION_STEP_MAX)?]).await? == 0 {
+    if connection.execute(sql, &[old_name, new_name, generation, random_step(VERSION_STEP_MAX)?]).await? == 0 {
         return Ok(false);
     }
     for sql in MOVE_STATEMENTS {
-        connection.execute(sql, &names).await?;
+        connection.execute(sql, &[old_name, new_name]).await?;
     }
-    connection.execute("DELETE FROM accounts WHERE account = $1", &names[..1]).await?;
+    connection.execute("DELETE FROM accounts WHERE account = $1", &[old_name]).await?;
     let sql = "INSERT INTO pending_removals (account) VALUES ($1) ON CONFLICT DO NOTHING";
-    connection.execute(sql, &names[..1]).await?;
+    connection.execute(sql, &[old_name]).await?;
     Ok(true)
 }
 

@@ -34,10 +34,13 @@ pub(crate) async fn check(connection: &mut Connection, fences: &[Fence]) -> Resu
     let mut checks = Vec::with_capacity(fences.len());
     for fence in fences {
         let leaders = leaders_by_shard.entry(fence.shard).or_default();
-        if leaders.last().is_none_or(|last| (last.generation, last.term) < (fence.generation, fence.term)) {
+        let is_newer_leader =
+            leaders.last().is_none_or(|last| (last.generation, last.term) < (fence.generation, fence.term));
+        if is_newer_leader {
             leaders.push(*fence);
         }
-        checks.push((leaders.last() == Some(fence)).then_some((leaders.len() - 1, u64::from(fence.shard))));
+        let is_latest_leader = leaders.last() == Some(fence);
+        checks.push(is_latest_leader.then_some((leaders.len() - 1, u64::from(fence.shard))));
     }
     let mut passed = HashSet::new();
     let leaders_max = leaders_by_shard.values().map(Vec::len).max().unwrap_or(0);

@@ -82,6 +82,7 @@ impl<'a> Call<'a> {
             .bind(&self.required_rows)
             .bind(&self.parameter_ends)
             .bind(Vec::from_iter(self.parameters.iter().map(|it| &it[..])))
+            // The shard is 0 while the archive is not distributed.
             .bind(Vec::from_iter(self.citus_shards.iter().copied().filter(|shard| *shard != 0)))
             .bind(worker.0);
         Ok(connection.fetch(query).await?.first().map_or(Ok(None), |row| row.try_get(0))?)

@@ -74,7 +74,9 @@ impl Locations {
     /// Caches the result of a lookup of `accounts`.
     pub(crate) fn cache(&self, layout: &ArchiveLayout, accounts: &[&BareJid]) {
         let mut cache = layout.locations.lock();
-        accounts.iter().for_each(|account| cache.set(account.as_str(), self.get(account)));
+        for account in accounts {
+            cache.set(account.as_str(), self.get(account));
+        }
     }
 
     /// `None` if the account has no message store.

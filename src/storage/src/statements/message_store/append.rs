@@ -110,6 +110,7 @@ pub(crate) async fn import_on_workers(
     let mut values = Vec::new();
     for ((account, entry), keys) in entries.iter().zip(&dedup_keys) {
         values.push(Value::Integer(locations.require(account)?.owner));
+        // The owner's number replaces the first column, `account`.
         values.extend(&entry_values(account, entry, keys)[1..]);
     }
     connection.execute_bulk(&APPEND_ON_WORKERS, &values).await?;

@@ -65,11 +65,13 @@ impl Cutoffs {
             return Ok(Expiry::Before(cutoff));
         };
         self.by_domain.write().insert(domain.to_owned(), cutoff);
-        // Former survivors are deleted by row, and so is all that maintenance has failed to drop in time.
+        // Most expired messages can wait for their partition to be dropped. Two kinds are deleted by row: those that
+        // have survived the drop of their partition, and those that maintenance has failed to drop in time.
         let overdue = StoredId(cutoff.0.saturating_sub(grace.unsigned_abs()));
         let dropped = StoredId(row.get_u64("expired_until")?);
         let before = dropped.clamp(overdue, cutoff);
-        Ok(if before == dropped && dropped > StoredId(0) { Expiry::Survivors(before) } else { Expiry::Before(before) })
+        let is_maintenance_on_time = before == dropped && dropped > StoredId(0);
+        Ok(if is_maintenance_on_time { Expiry::Survivors(before) } else { Expiry::Before(before) })
     }
 
     /// Loads the cutoffs that all routers have published.
@@ -84,7 +86,9 @@ impl Cutoffs {
 
 /// Recovers the retention from a cutoff that was just computed with this node's clock.
 fn age_in_hours(cutoff: StoredId) -> i64 {
+    const HOUR_SECONDS: u64 = 3600;
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
     let seconds = now.saturating_sub(cutoff.arrival_time().0 / 1000);
-    ((seconds + 1800) / 3600) as i64
+    // Round to the nearest hour.
+    ((seconds + HOUR_SECONDS / 2) / HOUR_SECONDS) as i64
 }

@@ -76,6 +76,7 @@ pub(super) struct DueStore {
 
 /// Some of a domain's due stores, beginning with the most overdue.
 pub(super) async fn next_page(reader: &Reader, domain: &str, expiry: Expiry) -> Result<Vec<DueStore>, StoreError> {
+    // In these statements, `oldest_id >> 20` is the time of an id in milliseconds, and 86400000 is a day.
     let sql = match (reader.ready_database()?, expiry) {
         (Database::Postgres(_), Expiry::Before(_) | Expiry::Survivors(_)) => {
             "SELECT number::bigint, oldest_id FROM logs WHERE split_part(account, '@', -1) = $1 AND oldest_id < $2 ORDER BY oldest_id LIMIT 256"
@@ -105,6 +106,7 @@ pub(super) async fn next_page(reader: &Reader, domain: &str, expiry: Expiry) -> 
     };
     let end = match expiry {
         Expiry::Before(StoredId(end)) | Expiry::PerEntity(Timestamp(end)) => end,
+        // Only the stores without a positive bound are due.
         Expiry::Survivors(_) => 1,
     };
     reader.fetch_rows(sql, &[Value::Text(domain), Value::from_u64(end)]).await?.iter().map(read).collect()
@@ -146,8 +148,8 @@ async fn oldest_on_workers(reader: &Reader, stores: &[DueStore]) -> Result<HashM
     let mut ids = HashMap::new();
     for store in stores {
         let values = [store.number, store.cutoff.0].map(Value::from_u64);
-        // A leader learns of the new bound with its next claim. It needs the bound only when it delivers an expired
-        // message.
+        // A leader learns of the new bound only with its next claim, and needs it only to deliver an expired offline
+        // message. So the claim is ended if the store has such a message.
         let select_skipped = "SELECT 1 FROM log_entries WHERE owner = $1 AND id < $2 AND waiting LIMIT 1";
         if !reader.fetch_archive_rows(select_skipped, &values).await?.is_empty() {
             reader.fetch_archive_rows("UPDATE message_claims SET token = NULL WHERE owner = $1", &values[..1]).await?;

@@ -72,11 +72,11 @@ async fn find_on_workers(
 async fn find_locally(reader: &Reader, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError> {
     let mut found = Vec::new();
     for accounts in accounts.chunks(BATCH_SIZES[BATCH_SIZES.len() - 1]) {
-        let size = BATCH_SIZES.iter().position(|size| *size >= accounts.len()).unwrap_or(BATCH_SIZES.len() - 1);
+        let size_index = BATCH_SIZES.iter().position(|size| *size >= accounts.len()).unwrap_or(BATCH_SIZES.len() - 1);
         let last = &accounts[accounts.len() - 1];
-        let padded = accounts.iter().chain(std::iter::repeat(last)).take(BATCH_SIZES[size]);
+        let padded = accounts.iter().chain(std::iter::repeat(last)).take(BATCH_SIZES[size_index]);
         let values: Vec<_> = padded.map(|account| Value::Text(account.as_str())).collect();
-        let rows = reader.fetch_rows(&STATEMENTS[size], &values).await?;
+        let rows = reader.fetch_rows(&STATEMENTS[size_index], &values).await?;
         let owners = rows.iter().map(|row| row.get::<String>("account")).collect::<Result<Vec<_>, _>>()?;
         found.extend(accounts.iter().filter(|account| owners.iter().any(|it| it == account.as_str())).cloned());
     }

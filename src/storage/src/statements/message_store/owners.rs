@@ -38,7 +38,8 @@ impl ByValue {
 
     fn rewrite(sql: &str) -> Option<Self> {
         let (_, rest) = sql.split_once(SUBQUERY_START)?;
-        let number: usize = rest.split_once(')')?.0.parse().ok()?;
+        let (digits, _) = rest.split_once(')')?;
+        let number: usize = digits.parse().ok()?;
         let sql = sql.replace(&format!("{SUBQUERY_START}{number})"), &format!("${number}::integer")).leak();
         Some(Self { sql, index: number.checked_sub(1)? })
     }
@@ -127,7 +128,8 @@ impl Reader {
         if let Some(location) = cached {
             let sql = "SELECT 1 FROM message_claims WHERE owner = $1::integer AND account = $2";
             let values = [Value::Integer(location.owner), Value::Text(account)];
-            if try_link(&layout.workers.get(location.worker), sql, &values).await.is_some_and(|rows| !rows.is_empty()) {
+            let claims = try_link(&layout.workers.get(location.worker), sql, &values).await;
+            if claims.is_some_and(|rows| !rows.is_empty()) {
                 return Ok((cached, true));
             }
         }

@@ -103,7 +103,8 @@ impl Archive {
             None if open_ended.lower < prepared_until => open_ended.lower,
             None => return None,
         };
-        // After a long pause, one partition takes all that will not expire piece by piece.
+        // After a long pause in maintenance, the first new partition reaches up to `earliest`. The ids below that have
+        // expired already, or never expire, so smaller partitions would not help.
         let earliest = self.retention.map_or(self.now + interval, |it| it.cutoff) / HOUR * HOUR;
         let mut bounds = vec![bound];
         while bound < prepared_until {
@@ -128,9 +129,11 @@ impl Archive {
 fn first_to_merge(kept: &[Partition]) -> usize {
     let Some((newest, older)) = kept.split_last() else { return 0 };
     let mut bytes = newest.bytes;
+    // The newest partition is merged if it is small. Otherwise it is merged only together with an older one.
     let mut first = if bytes <= ALWAYS_MERGED_BYTES { older.len() } else { kept.len() };
     for (index, partition) in older.iter().enumerate().rev() {
-        if partition.bytes > ALWAYS_MERGED_BYTES.max(2 * bytes) || bytes + partition.bytes > MERGE_BYTES_MAX {
+        let is_much_larger = partition.bytes > ALWAYS_MERGED_BYTES.max(2 * bytes);
+        if is_much_larger || bytes + partition.bytes > MERGE_BYTES_MAX {
             break;
         }
         bytes += partition.bytes;

@@ -51,6 +51,7 @@ impl Pruner {
     ) -> Result<u64, StoreError> {
         let limit = u64::from(limit);
         let deleted = prune_removed_accounts(reader, limit).await?;
+        // No id is below 0, so nothing has expired.
         if matches!(expiry, Expiry::Before(StoredId(0))) {
             return Ok(deleted);
         }
@@ -74,6 +75,7 @@ impl Pruner {
             if stores.is_empty() {
                 break;
             }
+            // If only deferred stores are left, it is their turn again.
             if stores.iter().all(|it| deferred.contains(&it.number)) {
                 deferred.clear();
             }
@@ -140,8 +142,12 @@ async fn remove_from_search_index(reader: &Reader, number: Value<'_>, deleted: &
 async fn clear_search_index(reader: &Reader, number: Value<'_>, batch_size: u64) -> Result<(), StoreError> {
     let sql = "DELETE FROM search_entries WHERE owner = $1 AND id IN \
                (SELECT id FROM search_entries WHERE owner = $1 ORDER BY id LIMIT $2) RETURNING id";
-    while reader.fetch_archive_rows(sql, &[number, Value::from_u64(batch_size)]).await?.len() as u64 == batch_size {}
-    Ok(())
+    loop {
+        let deleted = reader.fetch_archive_rows(sql, &[number, Value::from_u64(batch_size)]).await?;
+        if deleted.len() as u64 != batch_size {
+            return Ok(());
+        }
+    }
 }
 
 /// Deletes entries from the message stores of removed accounts.
@@ -158,7 +164,8 @@ async fn prune_removed_accounts(reader: &Reader, limit: u64) -> Result<u64, Stor
         remove_from_search_index(reader, number, &found).await?;
         let found = found.len() as u64;
         deleted += found;
-        if found < remaining {
+        let is_store_empty = found < remaining;
+        if is_store_empty {
             clear_search_index(reader, number, limit).await?;
             if reader.ready_database()?.distributed_layout().is_some() {
                 for sql in DELETE_ON_WORKER {

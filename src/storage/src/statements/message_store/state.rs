@@ -110,12 +110,16 @@ pub(crate) async fn load(
     let mut states = Vec::with_capacity(reads.len());
     let mut missing = Vec::new();
     for &(account, recent) in reads {
-        let state = match locations.map(|it| it.get(account)) {
+        let state = match locations {
             None => local_rows.get(account.as_str()).map(|rows| read_state(&rows[0], rows)).transpose()?,
-            Some(None) => None,
-            Some(Some(location)) => load_from_worker(connection, location.owner, limit(recent)).await?,
+            Some(locations) => match locations.get(account) {
+                Some(location) => load_from_worker(connection, location.owner, limit(recent)).await?,
+                None => None,
+            },
         };
-        missing.extend(state.is_none().then_some(account));
+        if state.is_none() {
+            missing.push(account);
+        }
         let mut state = state.unwrap_or_default();
         state.recent.sort_unstable_by_key(|(id, ..)| std::cmp::Reverse(*id));
         state.last = state.recent.first().map_or(state.last, |(newest, ..)| state.last.max(*newest));

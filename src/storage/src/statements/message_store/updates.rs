@@ -79,7 +79,8 @@ impl<'a> MessageUpdates<'a> {
         }
         let last_ids = Vec::from_iter(newest_by_owner.into_iter().map(|(owner, id)| [owner, id].map(Value::Integer)));
         RAISE_LAST_ID.run(connection, &last_ids).await?;
-        // Pruning has skipped the offline messages that were past their retention.
+        // Pruning has skipped the offline messages that were past their retention, so a delivered one may lie below its
+        // store's `oldest_id`. Reset that bound, so that pruning examines the store again.
         let mut oldest_by_owner = BTreeMap::<i64, i64>::new();
         for row in MARK_DELIVERED.run(connection, &self.delivered).await? {
             let oldest = oldest_by_owner.entry(row.get("owner")?).or_insert(i64::MAX);

@@ -1,5 +1,7 @@
 //! The rows of the index that a PostgreSQL writer has stored, so that a conversation's later messages need no lookup.
 //!
+//! These events can delete a cached row. Each is followed by how the cache learns of it:
+//!
 //! - an erasure, a rename's cleanup, or an import that replaces its store: These raise the counter `holder-deletions`
 //!   when they mark or delete it. An insert that relies on the cache then does nothing, and is repeated.
 //! - the removal or rename of its holder: The writer runs those itself, and forgets the holder.

@@ -13,6 +13,9 @@ pub(crate) const WIDEN_ON_CONFLICT: &str = "ON CONFLICT (digest, owner) \
     DO UPDATE SET first_id = LEAST(m.first_id, excluded.first_id), last_id = GREATEST(m.last_id, excluded.last_id), mark = NULL \
     WHERE excluded.first_id < m.first_id OR excluded.last_id > m.last_id OR m.mark IS NOT NULL";
 
+/// A count of deletions that the counter never exceeds, for an insert that does not rely on the cache.
+const ANY_DELETIONS: i64 = i64::MAX;
+
 static ADD_BY_NAME: LazyLock<BulkStatement> = LazyLock::new(|| upsert("account", ColumnType::OptionalText));
 /// Adds rows whose holder is the number of a message store.
 pub(crate) static ADD_BY_NUMBER: LazyLock<BulkStatement> = LazyLock::new(|| upsert("number", ColumnType::Integer));
@@ -108,16 +111,22 @@ impl IndexedInsert {
     pub(crate) fn new(entry_columns: &[(&str, ColumnType)], postgres: &str, sqlite: &str) -> Self {
         let entry_column_count = entry_columns.len();
         let entry_columns = &[entry_columns, &[("deletions", ColumnType::Integer)]].concat()[..];
+
+        // On PostgreSQL, no message is inserted if the counter of deletions has passed the value that the cache knows.
         let filter = "account IS NOT NULL";
         let is_current = format!("deletions >= COALESCE(({SELECT_DELETIONS}), 0)");
         let postgres = postgres.replacen(filter, &format!("{filter} AND {is_current}"), 1);
         let without_holders = BulkStatement::per_dialect(entry_columns, &postgres, sqlite);
+
+        // PostgreSQL writes the index rows in a second table expression, from the four parameters after the entry's.
         let holder_columns = columns(ColumnType::OptionalText);
         let names = holder_columns.map(|(name, _)| name).join(", ");
         // A second reference to `rows` would make PostgreSQL copy all stanzas.
         let arrays = [1, 2, 3, 4].map(|index| format!("unnest(${})", entry_columns.len() + index)).join(", ");
         let upsert = postgres_upsert(&format!("(SELECT {arrays}) r ({names})"), "account");
         let postgres = format!(", holders AS ({upsert}) {postgres}");
+
+        // SQLite inserts into a view, whose trigger writes both tables.
         let sqlite = sqlite.replacen("log_entries (", &format!("entries_and_holders ({names}, "), 1);
         let sqlite = sqlite.replacen("SELECT", &format!("SELECT {names},"), 1);
         let with_holders = BulkStatement::per_dialect(&[entry_columns, &holder_columns].concat(), &postgres, &sqlite);
@@ -143,9 +152,11 @@ impl IndexedInsert {
         holders.resolve_rooms(connection).await?;
         if matches!(connection, Connection::Postgres(_)) {
             let missing = cache.add(&holders);
-            if missing.rows.len() < holders.rows.len() {
+            let relies_on_cache = missing.rows.len() < holders.rows.len();
+            if relies_on_cache {
                 let inserted = self.insert(connection, entry_values, missing, cache.deletions).await?;
-                // Duplicates do not count as inserted either.
+                // If nothing is inserted, either all messages are duplicates or the cache is stale. With a stale cache,
+                // the insert is repeated below with all rows.
                 if inserted > 0 || !cache.clear_if_stale(connection).await? {
                     return Ok(());
                 }
@@ -154,7 +165,7 @@ impl IndexedInsert {
             connection.execute_bulk(statement, entry_values).await?;
             return holders.write(connection).await;
         }
-        self.insert(connection, entry_values, holders, i64::MAX).await.map(drop)
+        self.insert(connection, entry_values, holders, ANY_DELETIONS).await.map(drop)
     }
 
     /// Returns the number of messages that PostgreSQL has inserted: none if the counter of deletions exceeds

@@ -1,5 +1,5 @@
-//! Finds the accounts that a stored message is about. Direct messages and rooms' ordinary messages are not parsed for
-//! it.
+//! Finds the accounts that a stored message is about. Direct messages and rooms' ordinary messages are only scanned as
+//! text, and not parsed as XML.
 
 use std::collections::BTreeMap;
 
@@ -108,9 +108,13 @@ impl<'a> Holders<'a> {
         // A rename must also find an account's invitations to itself.
         let is_mediated = text.contains("<invite") || text.contains("<decline");
         let others = addresses(text).filter(|it| *it != peer && (*it != owner || is_mediated));
-        match Vec::from_iter(others.take(ADDRESSES_MAX + 1)) {
-            others if others.len() > ADDRESSES_MAX => self.add(owner, Key::AnyAddress, ids),
-            others => others.into_iter().for_each(|it| self.add(owner, Key::Address(it), ids)),
+        let others = Vec::from_iter(others.take(ADDRESSES_MAX + 1));
+        if others.len() > ADDRESSES_MAX {
+            self.add(owner, Key::AnyAddress, ids);
+        } else {
+            for address in others {
+                self.add(owner, Key::Address(address), ids);
+            }
         }
         if text.contains(ns::OCCUPANT_ID)
             && let Ok(message) = Element::parse(stanza)
@@ -140,8 +144,10 @@ fn trailing_author(stanza: &str) -> Option<&str> {
 fn addresses(stanza: &str) -> impl Iterator<Item = &str> {
     let ends_address = |it: char| it.is_whitespace() || matches!(it, '"' | '&' | '\'' | '/' | ':' | '<' | '>' | '@');
     let sender = stanza.split_once(" from=").and_then(|(_, rest)| rest.split(['\'', '"', '/']).nth(1));
+    // A sender without a localpart is a server. In its notices, an address can also stand within a sentence.
     let is_notice = sender.is_some_and(|it| !it.contains('@'));
     stanza.match_indices('@').flat_map(move |(at, _)| {
+        // `word` is the text around this `@`. `before` and `after` are the rest of the stanza on either side.
         let before = stanza[..at].trim_end_matches(|it| !ends_address(it));
         let after = stanza[at + 1..].trim_start_matches(|it| !ends_address(it));
         let word = &stanza[before.len()..stanza.len() - after.len()];
