@@ -14,6 +14,8 @@ use crate::fault::DatabaseFault;
 /// five seconds.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const POLL_COUNT: usize = 20;
+/// A backend counts as older than an instant only if it has started at least this much earlier.
+const AGE_MARGIN_MILLIS: u64 = 100;
 
 impl Database {
     /// Whether a pooler lends each backend to other clients between transactions.
@@ -42,7 +44,7 @@ impl Database {
     async fn backends_older_than(&self, instant: Instant) -> Result<Vec<i32>, DatabaseFault> {
         let sql = "SELECT pid FROM pg_stat_activity WHERE datname = current_database() \
                    AND application_name = 'vesta' AND backend_start < now() - $1 * interval '1 millisecond'";
-        let age = Value::from_u64(instant.elapsed().as_millis() as u64 + 100);
+        let age = Value::from_u64(instant.elapsed().as_millis() as u64 + AGE_MARGIN_MILLIS);
         self.fetch_rows(sql, &[age]).await?.iter().map(|row| row.get("pid")).collect()
     }
 
@@ -71,6 +73,7 @@ impl Database {
 
 /// The process ids of the backends of this process's pool.
 async fn pooled_backends(server: &Server) -> Result<Vec<i32>, DatabaseFault> {
+    // Each connection is held until the end, so that the pool hands out a different one every time.
     let mut held = Vec::new();
     let mut pids = Vec::new();
     while held.len() < server.pool.size() {

@@ -85,14 +85,19 @@ pub(crate) async fn acquire(replica: &Pool, primary: &Pool) -> Result<PoolConnec
     let deadline = Instant::now() + WAIT_MAX;
     loop {
         let replayed = WalPosition::read(replica, &mut connection).await?;
-        match replayed.lag_behind(&required)? {
-            lag @ 1.. if Instant::now() >= deadline => return Err(Unusable::Lagging(lag)),
-            1.. => sleep(POLL_INTERVAL).await,
-            // A standby that is ahead of the primary follows a former primary or a restored copy.
-            ..=-1 if replayed.wal_bytes > WalPosition::of_primary(primary).await?.wal_bytes => {
-                return Err(Unusable::Foreign);
+        let lag = replayed.lag_behind(&required)?;
+        if lag > 0 {
+            if Instant::now() >= deadline {
+                return Err(Unusable::Lagging(lag));
             }
-            _ => return Ok(connection),
+            sleep(POLL_INTERVAL).await;
+            continue;
         }
+        // The primary may have advanced since `required`, so it is asked again. A standby that is still ahead of it
+        // follows a former primary or a restored copy.
+        if lag < 0 && replayed.wal_bytes > WalPosition::of_primary(primary).await?.wal_bytes {
+            return Err(Unusable::Foreign);
+        }
+        return Ok(connection);
     }
 }

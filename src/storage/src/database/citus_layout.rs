@@ -29,7 +29,7 @@ const SELECT_WORKERS: &str = "SELECT groupid::bigint, nodename, nodeport, (SELEC
 /// What this process knows about the archive of one PostgreSQL server.
 pub(crate) struct ArchiveLayout {
     has_extension: AtomicBool,
-    /// Never cleared: routers are stopped for the way back.
+    /// Never cleared, because the routers are stopped before a distribution is undone.
     is_distributed: AtomicBool,
     /// Whether `archive_allows_claims()` has returned true. Other routers may know that earlier.
     pub(crate) allows_claims: AtomicBool,
@@ -65,6 +65,7 @@ impl Database {
         if self.distributed_layout().is_some() {
             return Ok(true);
         }
+        // The extension is checked first, because Citus's catalog does not exist without it.
         for (condition, flag) in [
             ("SELECT 1 FROM pg_extension WHERE extname = 'citus'", &server.archive.has_extension),
             (
@@ -91,7 +92,10 @@ impl Database {
 
     /// Connects to the current workers, if routers may bypass the coordinator.
     pub(crate) async fn refresh_workers(&self) -> Result<(), DatabaseFault> {
-        let (Database::Postgres(server), true) = (self, self.check_distribution().await?) else { return Ok(()) };
+        let Database::Postgres(server) = self else { return Ok(()) };
+        if !self.check_distribution().await? {
+            return Ok(());
+        }
         let _permit = server.archive.refreshes.acquire().await;
         let mut addresses = BTreeMap::new();
         for row in self.fetch_rows(SELECT_WORKERS, &[]).await? {

@@ -11,7 +11,8 @@ use crate::connector::HostList;
 use crate::fault::DatabaseFault;
 use crate::metrics::METRICS;
 
-/// The same address can lead a router to another server than the coordinator.
+/// Returns a row if the server is the worker with the group id `$1`. This must be checked, because a worker's address
+/// can lead a router to another server than it leads the coordinator to.
 const SELECT_IF_WORKER: &str = "SELECT 1 FROM pg_dist_local_group, pg_dist_partition \
     WHERE groupid = $1 AND logicalrelid = to_regclass('message_claims')";
 
@@ -37,9 +38,10 @@ impl Link {
         pool_size: u32,
     ) -> Result<Self, DatabaseFault> {
         let coordinator = server.pool.connector.hosts();
-        let worker = coordinator.with_address(&address.0, address.1).and_then(|host| server.worker(host, pool_size));
+        let (host, port) = &address;
+        let worker = coordinator.with_address(host, *port).and_then(|hosts| server.worker(hosts, pool_size));
         let worker = worker.map_err(|error| DatabaseFault::Unsuitable(error.to_string()))?;
-        // Unlike the pool, this names the cause of a failure.
+        // Try one connection outside the pool first, because the pool's error would not name the cause of a failure.
         sqlx::Connection::close(worker.connect_unconfigured().await?).await?;
         let database = Database::Postgres(worker);
         let group = [Value::Integer(group)];

@@ -65,7 +65,8 @@ impl LocationCache {
         }
     }
 
-    /// After a rollback of the coordinator, the workers would confirm names that no longer exist.
+    /// Empties the cache if the coordinator has been rolled back since the last call. The workers would otherwise
+    /// confirm names that no longer exist.
     pub(super) fn clear_after(&mut self, last_rollback: Option<Vec<u8>>) {
         if last_rollback != self.last_rollback {
             *self = Self { last_rollback, ..Self::new() };

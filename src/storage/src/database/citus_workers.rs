@@ -64,7 +64,12 @@ impl Workers {
             match (worker.link(), addresses.get(id)) {
                 (Some(link), Some(address)) if link.is_current(server, address) => {}
                 (None, Some(_)) => {}
-                _ => worker.link.lock().take().into_iter().flatten().for_each(|link| link.ended.cancel()),
+                // The worker is gone, or its address or the credentials have changed.
+                _ => {
+                    if let Some(Ok(link)) = worker.link.lock().take() {
+                        link.ended.cancel();
+                    }
+                }
             }
         }
         let pool_size = self.pool_size.load(Ordering::Relaxed);
@@ -74,9 +79,11 @@ impl Workers {
             join_all(Vec::from_iter(missing().map(|(id, address)| self.open_link(server, *id, address, pool_size))))
                 .await;
         }
-        let missing = missing().count();
-        let failed = if uses_links { missing } else { 0 };
-        METRICS.record_workers([addresses.len() - missing, missing - failed, failed]);
+        let unlinked = missing().count();
+        let linked = addresses.len() - unlinked;
+        let failed = if uses_links { unlinked } else { 0 };
+        let not_attempted = unlinked - failed;
+        METRICS.record_workers([linked, not_attempted, failed]);
     }
 
     async fn open_link(&self, server: &Server, id: WorkerId, address: &Address, pool_size: u32) {
@@ -85,12 +92,15 @@ impl Workers {
         let link = Link::open(server, id.0, address.clone(), pool_size).await;
         match (&link, &*worker.link.lock()) {
             (Ok(_), _) => info!(host, port, "connected to a Citus worker"),
+            // The previous attempt has failed too, and has logged that.
             (Err(_), Some(Err(_))) => {}
             (Err(reason), _) => {
                 warn!(%reason, host, port, "cannot connect to a Citus worker; trying through the coordinator")
             }
         }
-        worker.last_failure.lock().take_if(|_| link.is_ok());
+        if link.is_ok() {
+            *worker.last_failure.lock() = None;
+        }
         let name = format!("{host}:{port}: ");
         *worker.link.lock() =
             Some(link.map(Arc::new).map_err(|fault| name.clone() + fault.to_string().trim_start_matches(&name)));

@@ -33,6 +33,7 @@ pub(crate) async fn query_durability(database: &Database) -> Result<Durability, 
             if database.check_distribution().await? {
                 nodes.extend(assess_workers(database).await?);
             }
+            // The least durable node sorts first.
             nodes.sort_by_key(|node| (node.crash, node.failover));
             Ok(nodes.remove(0))
         }

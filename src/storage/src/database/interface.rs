@@ -61,7 +61,9 @@ impl Value<'_> {
 
     /// The value's approximate encoded size in bytes.
     pub(super) fn size_bytes(&self) -> usize {
-        let text = match self {
+        /// An allowance for a length prefix and a value of fixed size.
+        const FIXED_BYTES: usize = 12;
+        let variable_bytes = match self {
             Value::Integer(_) | Value::Boolean(_) => 0,
             Value::Jid(jid) => jid.as_str().len(),
             Value::Text(text) => text.len(),
@@ -69,7 +71,7 @@ impl Value<'_> {
             Value::Bytes(bytes) => bytes.len(),
             Value::OptionalBytes(bytes) => bytes.map_or(0, <[u8]>::len),
         };
-        text + 12
+        variable_bytes + FIXED_BYTES
     }
 }
 

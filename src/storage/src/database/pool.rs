@@ -144,6 +144,7 @@ impl Pool {
             if let Some(outcome) = pool.retired.run_until_cancelled(pool.connections.acquire()).await {
                 return outcome;
             }
+            // This host's connections are retired. Wait until a search has found the next host.
             let mut changes = self.current.subscribe();
             changes.wait_for(|next| !Arc::ptr_eq(next, &pool)).await.map_err(|_| sqlx::Error::PoolClosed)?;
         }
@@ -193,7 +194,9 @@ impl Pool {
                 None => {}
             }
         }
-        Ok(self.connect().await?.0.close().await?)
+        // The search moves the pool to the host that it finds. Its connection is not needed.
+        let (connection, _retired) = self.connect().await?;
+        Ok(connection.close().await?)
     }
 
     async fn check_host(&self, pool: &HostPool) -> Result<(), DatabaseFault> {
@@ -215,8 +218,11 @@ impl Pool {
                     has_failed = true;
                     warn!(%reason, "cannot connect to a writable database host; retrying")
                 }
-                Ok(()) if std::mem::take(&mut has_failed) => info!("the database is available again"),
-                _ => {}
+                Ok(()) if has_failed => {
+                    has_failed = false;
+                    info!("the database is available again")
+                }
+                Ok(()) => {}
             }
             let host = self.host();
             if host != previous {

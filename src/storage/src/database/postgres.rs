@@ -110,6 +110,7 @@ impl Server {
 
     /// A connection without the timeouts and planner settings.
     pub(crate) async fn connect_unconfigured(&self) -> Result<PgConnection, DatabaseFault> {
-        Ok(self.pool.connect().await?.0)
+        let (connection, _retired) = self.pool.connect().await?;
+        Ok(connection)
     }
 }

@@ -8,8 +8,8 @@ use crate::fault::DatabaseFault;
 
 /// The columns of the bulk form that replace `$1`, `$2` and so on.
 const PARAMETER_COLUMNS: [&str; 4] = ["p1", "p2", "p3", "p4"];
-/// PostgreSQL expects one row after this limit, which removes none. So it plans a lookup per row, as for the single
-/// statement, and does not scan a table that is small at the time.
+/// The bulk form's input. Its limit removes no row, but makes PostgreSQL expect only one. PostgreSQL therefore plans a
+/// lookup per row, as for the single statement, and does not scan a table that happens to be small at the time.
 const INPUT_ROWS: &str = "(SELECT * FROM rows LIMIT cardinality($1)) rows";
 
 /// A `SELECT`, or an `UPDATE` or `DELETE` without a join, that has `N` parameters.
@@ -54,6 +54,7 @@ impl<const N: usize> RepeatedStatement<N> {
         Ok(rows)
     }
 
+    /// Derives the bulk form from `sql` at its first use.
     fn bulk(&self) -> &BulkStatement {
         self.bulk.get_or_init(|| {
             let sql = self.sql.replace('$', "rows.p");

@@ -81,13 +81,14 @@ impl RetryState<'_> {
     /// because the pool may just have been exhausted.
     pub(crate) fn record_attempt(&self, fault: Option<&DatabaseFault>) {
         let mut availability = self.policy.availability.lock();
-        match fault {
-            Some(DatabaseFault::Unavailable(_))
-                if availability.last_success.is_some_and(|last_success| last_success > self.last_attempt) => {}
-            Some(DatabaseFault::Unavailable(_)) => {
-                availability.unavailable_since.get_or_insert(self.started_at);
-            }
-            _ => *availability = Availability { unavailable_since: None, last_success: Some(Instant::now()) },
+        if !matches!(fault, Some(DatabaseFault::Unavailable(_))) {
+            *availability = Availability { unavailable_since: None, last_success: Some(Instant::now()) };
+            return;
+        }
+        let has_other_attempt_succeeded =
+            availability.last_success.is_some_and(|last_success| last_success > self.last_attempt);
+        if !has_other_attempt_succeeded {
+            availability.unavailable_since.get_or_insert(self.started_at);
         }
     }
 

@@ -156,8 +156,8 @@ impl Session {
     }
 }
 
-/// For each `SET LOCAL`, Citus forwards the whole message to the workers, with its `BEGIN`. From a block it forwards
-/// only the statement.
+/// The statements that apply a profile's settings. If Citus forwards them to its workers, they are wrapped in a `DO`
+/// block. Citus would otherwise forward the whole message, including its `BEGIN`, for each `SET LOCAL`.
 fn overrides_sql(profile: &Profile) -> String {
     let sql = settings_sql("LOCAL", profile.settings);
     let is_forwarded = profile.settings.iter().any(|(name, _)| *name == "citus.propagate_set_commands");

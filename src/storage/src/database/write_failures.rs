@@ -24,6 +24,17 @@ struct Series {
     cause: String,
 }
 
+impl Series {
+    /// Whether a restart or a failover cannot explain the series.
+    fn is_serious(&self) -> bool {
+        self.count >= COUNT_MIN && self.last - self.first >= DURATION_MIN
+    }
+
+    fn is_ongoing(&self) -> bool {
+        self.last.elapsed() < QUIET_PERIOD
+    }
+}
+
 /// The current series of failed writes.
 #[derive(Debug, Default)]
 pub(crate) struct WriteFailures(Mutex<Option<Series>>);
@@ -39,7 +50,7 @@ impl WriteFailures {
     pub(crate) fn record(&self, cause: &str) {
         let mut series = self.0.lock();
         let now = Instant::now();
-        let current = series.take().filter(|it| it.last.elapsed() < QUIET_PERIOD);
+        let current = series.take().filter(Series::is_ongoing);
         let (first, count) = current.map_or((now, 0), |it| (it.first, it.count));
         *series = Some(Series { first, last: now, count: count + 1, cause: cause.to_owned() });
     }
@@ -51,10 +62,8 @@ impl WriteFailures {
     /// Fails with the cause while writes keep failing.
     pub(crate) fn check(&self) -> Result<(), DatabaseFault> {
         match &*self.0.lock() {
-            Some(it)
-                if it.count >= COUNT_MIN && it.last - it.first >= DURATION_MIN && it.last.elapsed() < QUIET_PERIOD =>
-            {
-                Err(DatabaseFault::Unavailable(format!("writes fail: {}", it.cause)))
+            Some(series) if series.is_serious() && series.is_ongoing() => {
+                Err(DatabaseFault::Unavailable(format!("writes fail: {}", series.cause)))
             }
             _ => Ok(()),
         }

@@ -146,7 +146,9 @@ impl SchemaEditor {
             Ok(rows) => return Ok(Some(rows)),
             Err(error) => error,
         };
-        if sql.starts_with(BEGIN) && fetch(&mut self.connection, "ROLLBACK").await.is_err() {
+        // A failed transaction must be rolled back first. If even that fails, the original error is the better report.
+        let is_transaction = sql.starts_with(BEGIN);
+        if is_transaction && fetch(&mut self.connection, "ROLLBACK").await.is_err() {
             return Err(error.into());
         }
         let code = error.as_database_error().and_then(|it| it.code()).unwrap_or_default().into_owned();
@@ -169,7 +171,8 @@ impl SchemaEditor {
     ) -> Result<sqlx::Result<Vec<PgRow>>, DatabaseFault> {
         let Some(lock) = &mut self.lock else { return fetch(&mut self.connection, sql).await.map(Ok) };
         let started = Instant::now();
-        // A backfill runs many statements that each end before their first check.
+        // The checks for blockers below also renew the lease. But a backfill runs many statements that each end before
+        // their first check, so the lease must be renewed here too.
         if self.renewed_at.elapsed() > CHECK_INTERVAL_MAX {
             lock.renew().await?;
             self.renewed_at = started;

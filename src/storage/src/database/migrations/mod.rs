@@ -101,7 +101,9 @@ pub(crate) async fn missing(connection: &mut PgConnection) -> Result<Vec<&'stati
         let version: i64 = row.try_get("version")?;
         let Some(position) = missing.iter().position(|it| it.version == version) else { continue };
         let checksum: Vec<u8> = row.try_get("checksum")?;
-        if !row.try_get::<bool, _>("success")? || checksum != *missing.remove(position).checksum {
+        let has_succeeded: bool = row.try_get("success")?;
+        let migration = missing.remove(position);
+        if !has_succeeded || checksum != *migration.checksum {
             return Err(DatabaseFault::Broken(format!(
                 "migration {version} is recorded in _sqlx_migrations as failed or with another checksum. Check that \
                  storage.url names the database of a Vesta release, or restore a backup"
@@ -123,6 +125,8 @@ async fn run(server: &Server) -> Result<(), DatabaseFault> {
     }
 }
 
+/// Upgrades an existing schema step by step, or creates a new one in a single transaction. If an earlier release
+/// creates the schema at the same time, this starts again and upgrades that schema.
 async fn create_or_upgrade(server: &Server) -> Result<(), DatabaseFault> {
     loop {
         let mut lock = MigrationLock::acquire(server.connect_unconfigured().await?).await?;
@@ -158,7 +162,8 @@ async fn upgrade(editor: &mut SchemaEditor, sqlx_lock: &str) -> Result<(), Datab
     for migration in missing(&mut editor.connection).await? {
         let version = migration.version;
         info!(version, name = %migration.description, "applying a migration");
-        match apply(editor, migration, if version <= LAST_SQLX_VERSION { sqlx_lock } else { "" }).await {
+        let lock_statement = if version <= LAST_SQLX_VERSION { sqlx_lock } else { "" };
+        match apply(editor, migration, lock_statement).await {
             Err(DatabaseFault::Broken(reason)) => {
                 if missing(&mut editor.connection).await?.iter().any(|it| it.version == version) {
                     return Err(DatabaseFault::Broken(format!(

@@ -27,6 +27,7 @@ const SLOW_COLUMN_CLAUSES: &[&str] = &["(", "SERIAL", " GENERATED ", " UNIQUE", 
 
 /// The statements in upper case with single spaces, without function bodies, comments, strings and optional keywords.
 fn statements(sql: &str) -> Vec<String> {
+    // After a split at a quote, every second piece is outside the quotes.
     let code: String = sql.split("$$").step_by(2).collect();
     let code: Vec<_> =
         code.lines().filter_map(|line| line.split("--").next()).flat_map(str::split_whitespace).collect();

@@ -83,7 +83,10 @@ async fn serve_reads(statement: &'static BulkStatement, reader: Reader, mut requ
         METRICS.batched_reads.inc_by(batch.len() as u64);
         let mut found = read_batch(statement, &reader, &batch).await;
         for (number, request) in batch.drain(..).enumerate() {
-            let rows = found.as_mut().map(|found| std::mem::take(&mut found[number])).map_err(|error| error.clone());
+            let rows = match &mut found {
+                Ok(found) => Ok(std::mem::take(&mut found[number])),
+                Err(error) => Err(error.clone()),
+            };
             // The caller may have stopped waiting.
             let _ = request.reply.send(rows);
         }

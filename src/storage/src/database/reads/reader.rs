@@ -135,8 +135,14 @@ impl Reader {
         let answer = self.ready_database()?.fetch_optional_row("SELECT 1 AS one", &[]).await;
         retry_state.record_attempt(answer.as_ref().err());
         let write_failures = &self.retry_policy.write_failures;
-        // An outage explains the failed writes, so the check passes as soon as the outage ends.
-        let outcome = answer.inspect_err(|_| write_failures.clear()).and_then(|_| write_failures.check());
+        let outcome = match answer {
+            Ok(_) => write_failures.check(),
+            Err(fault) => {
+                // An outage explains the failed writes. Forget them, so that the check passes as soon as it ends.
+                write_failures.clear();
+                Err(fault)
+            }
+        };
         METRICS.database_up.set(outcome.is_ok().into());
         Ok(outcome?)
     }
