@@ -15,8 +15,25 @@ use super::message::{self, AUTHENTICATION, ERROR_RESPONSE, Failure, PASSWORD};
 use crate::fault::TLS_SETTINGS_UNUSABLE;
 
 const MECHANISM: Mechanism = Mechanism::Scram { hash: Hash::Sha256, plus: true };
+const NONCE_BYTES: usize = 18;
 const NOT_OFFERED: &str = "the server does not ask for SCRAM-SHA-256-PLUS. Use scram-sha-256 in pg_hba.conf and connect \
     without a pooler, or replace the parameter with sslmode=verify-full";
+
+/// The object identifiers of signature algorithms and hash functions.
+mod oid {
+    pub(super) const RSA_WITH_SHA1: &str = "1.2.840.113549.1.1.5";
+    pub(super) const RSA_WITH_SHA256: &str = "1.2.840.113549.1.1.11";
+    pub(super) const RSA_WITH_SHA384: &str = "1.2.840.113549.1.1.12";
+    pub(super) const RSA_WITH_SHA512: &str = "1.2.840.113549.1.1.13";
+    pub(super) const ECDSA_WITH_SHA1: &str = "1.2.840.10045.4.1";
+    pub(super) const ECDSA_WITH_SHA256: &str = "1.2.840.10045.4.3.2";
+    pub(super) const ECDSA_WITH_SHA384: &str = "1.2.840.10045.4.3.3";
+    pub(super) const ECDSA_WITH_SHA512: &str = "1.2.840.10045.4.3.4";
+    pub(super) const SHA1: &str = "1.3.14.3.2.26";
+    pub(super) const SHA256: &str = "2.16.840.1.101.3.4.2.1";
+    pub(super) const SHA384: &str = "2.16.840.1.101.3.4.2.2";
+    pub(super) const SHA512: &str = "2.16.840.1.101.3.4.2.3";
+}
 
 /// The kinds of `Authentication` message.
 #[derive(Clone, Copy)]
@@ -30,7 +47,8 @@ enum Step {
 /// Asks sqlx for the password, which it may have from the URL, `PGPASSWORD` or `.pgpass`.
 pub(super) async fn request_password(client: &mut UnixStream) -> io::Result<Secret> {
     message::write(client, AUTHENTICATION, &(Step::CleartextPassword as u32).to_be_bytes()).await?;
-    let text = String::from_utf8(message::read(client).await?.1).map_err(io::Error::other)?;
+    let (_kind, body) = message::read(client).await?;
+    let text = String::from_utf8(body).map_err(io::Error::other)?;
     let password = text.trim_end_matches('\0');
     // PostgreSQL uses a password unchanged if SASLprep refuses it.
     Ok(Secret::new(stringprep::saslprep(password).unwrap_or(password.into()).as_bytes()))
@@ -40,20 +58,22 @@ pub(super) async fn request_password(client: &mut UnixStream) -> io::Result<Secr
 pub(super) async fn authenticate(server: &mut TlsStream<TcpStream>, password: Secret) -> Result<(), Failure> {
     let offer = read_step(server, Step::Sasl).await?;
     let mechanisms = Vec::from_iter(String::from_utf8_lossy(&offer).split('\0').map(str::to_owned));
-    let hash = server.get_ref().1.peer_certificates().and_then(|chain| certificate_hash(chain.first()?));
+    let (_socket, tls) = server.get_ref();
+    let hash = tls.peer_certificates().and_then(|chain| certificate_hash(chain.first()?));
     let hash = hash.ok_or_else(|| refusal("the server's certificate is not signed with RSA or ECDSA and SHA-2"))?;
     let bindings = ChannelBindings { tls_exporter: None, tls_server_end_point: Some(hash) };
     let input =
         SelectionInput { mechanisms: &mechanisms, binding_types: None, bindings: &bindings, allowed: &[MECHANISM] };
     let choice = select_mechanism(&input).ok_or_else(|| refusal(NOT_OFFERED))?;
 
-    let mut nonce = [0; 18];
+    let mut nonce = [0; NONCE_BYTES];
     aws_lc_rs::rand::fill(&mut nonce).map_err(|_| io::Error::other("the random source has failed"))?;
     // The server takes the user's name from the start-up message.
     let credentials = Credentials { username: String::new(), password };
-    let (mut exchange, first) = Exchange::start(&choice, &credentials, &bindings, encode_base64(&nonce));
-    let first = [MECHANISM.name().as_bytes(), b"\0", &(first.len() as u32).to_be_bytes(), &first].concat();
-    message::write(server, PASSWORD, &first).await?;
+    let (mut exchange, client_first) = Exchange::start(&choice, &credentials, &bindings, encode_base64(&nonce));
+    let length = (client_first.len() as u32).to_be_bytes();
+    let initial_response = [MECHANISM.name().as_bytes(), b"\0", &length, &client_first].concat();
+    message::write(server, PASSWORD, &initial_response).await?;
 
     let challenge = read_step(server, Step::SaslContinue).await?;
     let hashing = tokio::task::spawn_blocking(move || (exchange.handle_challenge(&challenge), exchange));
@@ -78,17 +98,19 @@ fn refusal(reason: impl std::fmt::Display) -> Failure {
 
 /// The binding `tls-server-end-point` (RFC 5929 §4.1), which uses the hash function of the certificate's signature.
 fn certificate_hash(der: &[u8]) -> Option<Vec<u8>> {
-    let signature = x509_parser::parse_x509_certificate(der).ok()?.1.signature_algorithm;
+    let (_rest, certificate) = x509_parser::parse_x509_certificate(der).ok()?;
+    let signature = certificate.signature_algorithm;
     let id = match SignatureAlgorithm::try_from(&signature) {
+        // RSA-PSS has one identifier for all hash functions, and names the hash function in its parameters.
         Ok(SignatureAlgorithm::RSASSA_PSS(parameters)) => parameters.hash_algorithm_oid().to_id_string(),
         _ => signature.algorithm.to_id_string(),
     };
-    // The columns are RSA, ECDSA and RSA-PSS. SHA-256 replaces SHA-1, in the first row.
+    // The RFC prescribes SHA-256 for a certificate that is signed with SHA-1.
     let algorithm = match id.as_str() {
-        "1.2.840.113549.1.1.5" | "1.2.840.10045.4.1" | "1.3.14.3.2.26" => &digest::SHA256,
-        "1.2.840.113549.1.1.11" | "1.2.840.10045.4.3.2" | "2.16.840.1.101.3.4.2.1" => &digest::SHA256,
-        "1.2.840.113549.1.1.12" | "1.2.840.10045.4.3.3" | "2.16.840.1.101.3.4.2.2" => &digest::SHA384,
-        "1.2.840.113549.1.1.13" | "1.2.840.10045.4.3.4" | "2.16.840.1.101.3.4.2.3" => &digest::SHA512,
+        oid::RSA_WITH_SHA1 | oid::ECDSA_WITH_SHA1 | oid::SHA1 => &digest::SHA256,
+        oid::RSA_WITH_SHA256 | oid::ECDSA_WITH_SHA256 | oid::SHA256 => &digest::SHA256,
+        oid::RSA_WITH_SHA384 | oid::ECDSA_WITH_SHA384 | oid::SHA384 => &digest::SHA384,
+        oid::RSA_WITH_SHA512 | oid::ECDSA_WITH_SHA512 | oid::SHA512 => &digest::SHA512,
         _ => return None,
     };
     Some(digest::digest(algorithm, der).as_ref().to_vec())

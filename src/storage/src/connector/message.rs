@@ -11,19 +11,24 @@ pub(super) const AUTHENTICATION: u8 = b'R';
 pub(super) const ERROR_RESPONSE: u8 = b'E';
 pub(super) const PASSWORD: u8 = b'p';
 const MAX_BODY_BYTES: u32 = 65_536;
+/// A message's length counts the length field itself.
+const LENGTH_FIELD_BYTES: u32 = 4;
+/// The SQLSTATE code of a client that cannot establish a connection.
+const CANNOT_CONNECT: &str = "08001";
 
 /// Reads a message, and returns its type and body.
 pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<(u8, Vec<u8>)> {
     let kind = stream.read_u8().await?;
     let length = stream.read_u32().await?;
-    let length = length.checked_sub(4).filter(|&length| length <= MAX_BODY_BYTES);
+    let length = length.checked_sub(LENGTH_FIELD_BYTES).filter(|&length| length <= MAX_BODY_BYTES);
     let mut body = vec![0; length.ok_or_else(|| io::Error::other("a message has an invalid length"))? as usize];
     stream.read_exact(&mut body).await?;
     Ok((kind, body))
 }
 
 pub(super) async fn write(stream: &mut (impl AsyncWrite + Unpin), kind: u8, body: &[u8]) -> io::Result<()> {
-    stream.write_all(&[&[kind][..], &(body.len() as u32 + 4).to_be_bytes(), body].concat()).await?;
+    let length = body.len() as u32 + LENGTH_FIELD_BYTES;
+    stream.write_all(&[&[kind][..], &length.to_be_bytes(), body].concat()).await?;
     stream.flush().await
 }
 
@@ -32,6 +37,8 @@ pub(super) struct Failure(pub Vec<u8>);
 
 impl Failure {
     pub fn new(sqlstate: &str, text: &str) -> Self {
+        // Each field is a letter and a text that ends with NUL: `S` and `V` are the severity, `C` is the code, and `M`
+        // is the message.
         Self(format!("SFATAL\0VFATAL\0C{sqlstate}\0M{}\0\0", text.replace('\0', "")).into_bytes())
     }
 }
@@ -40,7 +47,7 @@ impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
         match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
             Some(error) => Self::new(TLS_HANDSHAKE_FAILED, &tls::explain(error)),
-            None => Self::new("08001", &format!("cannot connect: {error}")),
+            None => Self::new(CANNOT_CONNECT, &format!("cannot connect: {error}")),
         }
     }
 }

@@ -79,12 +79,14 @@ impl PostgresConnector {
 
     /// Like [`Self::connect`], but looks for `default` if the URL accepts any server.
     pub(crate) async fn connect_with_default(&self, default: Role) -> Result<PgConnection, OpenError> {
-        let role = Some(self.hosts.lock().role).filter(|role| *role != Role::Any).unwrap_or(default);
+        let role_in_url = self.hosts.lock().role;
+        let role = if role_in_url == Role::Any { default } else { role_in_url };
         let found = match self.find(role).await {
             Err(_) if role.is_preference() => self.find(Role::Any).await,
             found => found,
         };
-        Ok(found?.0)
+        let (connection, _endpoint) = found?;
+        Ok(connection)
     }
 
     /// Uses other hosts and credentials for new connections. The host in use stays first if it is still listed.
@@ -136,6 +138,7 @@ impl PostgresConnector {
         while let Some((name, outcome)) = attempts.next().await {
             match outcome.unwrap_or_else(|_| Err(DatabaseFault::timed_out("connecting"))) {
                 Ok(found) => {
+                    // `false` sorts first, so this host moves to the front and the others keep their order.
                     self.hosts.lock().targets.sort_by_key(|target| target.name != *name);
                     self.has_connected.store(true, Ordering::Relaxed);
                     return Ok(found);
@@ -161,7 +164,8 @@ impl PostgresConnector {
     fn summarize(&self, failures: &[(&str, DatabaseFault)]) -> DatabaseFault {
         let reason = Vec::from_iter(failures.iter().map(|(name, fault)| format!("{name}: {fault}"))).join("; ");
         let refusals = failures.iter().filter(|(_, fault)| matches!(fault, DatabaseFault::Refused(_))).count();
-        if refusals == failures.len() || (refusals > 0 && !self.has_connected.load(Ordering::Relaxed)) {
+        let is_refused_at_start_up = refusals > 0 && !self.has_connected.load(Ordering::Relaxed);
+        if refusals == failures.len() || is_refused_at_start_up {
             DatabaseFault::Refused(reason)
         } else {
             DatabaseFault::Unavailable(reason)

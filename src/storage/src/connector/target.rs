@@ -44,8 +44,15 @@ pub(crate) struct HostList {
     pub is_balanced: bool,
     /// The time that each host has to accept a connection.
     pub(super) connect_timeout: Option<Duration>,
-    /// The URL without its hosts, its parameters, and the password.
-    source: Arc<(Url, Parameters, Option<String>)>,
+    source: Arc<Source>,
+}
+
+/// The settings that all hosts of a URL share.
+struct Source {
+    /// The URL without its hosts.
+    url: Url,
+    parameters: Parameters,
+    password: Option<String>,
 }
 
 impl HostList {
@@ -70,13 +77,13 @@ impl HostList {
             role,
             is_balanced,
             connect_timeout: parameters.connect_timeout()?,
-            source: Arc::new((url, parameters, password.map(str::to_owned))),
+            source: Arc::new(Source { url, parameters, password: password.map(str::to_owned) }),
         })
     }
 
     /// Another server, with the same credentials and settings.
     pub fn with_address(&self, host: &str, port: u16) -> Result<Self, OpenError> {
-        let (url, parameters, password) = &*self.source;
+        let Source { url, parameters, password } = &*self.source;
         let address = Address { host: Some(host.into()), ip: None, port: Some(port) };
         let target = Target::new(url.clone(), address, parameters, password.as_deref())?;
         Ok(Self { targets: vec![Arc::new(target)], ..self.clone() })
@@ -128,8 +135,10 @@ impl Target {
         let options = PgConnectOptions::from_url(&url).map_err(invalid)?;
         let server_name = address.host.unwrap_or_else(|| options.get_host().to_owned());
         // PgBouncer refuses the start-up parameter `extra_float_digits`, and no column is a float.
-        let options = options.application_name("vesta").extra_float_digits(None);
-        let mut options = password.into_iter().fold(options, PgConnectOptions::password);
+        let mut options = options.application_name("vesta").extra_float_digits(None);
+        if let Some(password) = password {
+            options = options.password(password);
+        }
         let is_unix_socket = options.get_socket().is_some() || options.get_host().starts_with('/');
         let (mode, trust) =
             if is_unix_socket { (PgSslMode::Disable, Trust::Anyone) } else { parameters.mode_and_trust()? };
@@ -189,7 +198,9 @@ fn display_name(options: &PgConnectOptions, server_name: &str) -> String {
 fn parse_url(text: &str) -> Result<(Url, String), OpenError> {
     let rest = text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://"));
     let rest = rest.ok_or_else(|| invalid("it does not begin with postgres://"))?;
-    if let Some(url) = Url::parse(text).ok().filter(|url| !url.fragment().is_some_and(|it| it.contains('@'))) {
+    // An `@` in the fragment shows that the `#` is part of the password.
+    let has_hash_in_password = |url: &Url| url.fragment().is_some_and(|fragment| fragment.contains('@'));
+    if let Some(url) = Url::parse(text).ok().filter(|url| !has_hash_in_password(url)) {
         let login = url[Position::BeforeUsername..Position::BeforeHost].trim_end_matches('@');
         let authority = &url[Position::BeforeHost..Position::AfterPort];
         return Ok((url_without_hosts(login, &url[Position::BeforePath..])?, authority.into()));
@@ -204,7 +215,7 @@ fn parse_url(text: &str) -> Result<(Url, String), OpenError> {
 fn url_without_hosts(login: &str, path: &str) -> Result<Url, OpenError> {
     let mut url = Url::parse(&format!("postgres://{path}")).map_err(invalid)?;
     let (user, password) = login.split_once(':').unwrap_or((login, ""));
-    let moved = [("user", user), ("password", password)].into_iter().filter(|it| !it.1.is_empty());
+    let moved = [("user", user), ("password", password)].into_iter().filter(|(_, value)| !value.is_empty());
     let moved = moved.map(|(name, value)| format!("{name}={}&", value.replace('&', "%26").replace('+', "%2B")));
     let query = String::from_iter(moved) + url.query().unwrap_or_default();
     url.set_query(Some(&query));

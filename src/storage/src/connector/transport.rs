@@ -12,6 +12,9 @@ use super::target::Target;
 use super::tunnel::Tunnel;
 use crate::fault::{DatabaseFault, TLS_HANDSHAKE_FAILED};
 
+/// The SQLSTATE code of a refusal by pg_hba.conf, whose rules can depend on encryption.
+const INVALID_AUTHORIZATION: &str = "28000";
+
 /// One way to reach the server.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Transport {
@@ -38,8 +41,7 @@ impl Transport {
             sqlx::Error::Tls(_) => true,
             _ => has_code(TLS_HANDSHAKE_FAILED),
         };
-        // 28000 is a refusal by pg_hba.conf, whose rules can depend on encryption.
-        let is_unauthorized = has_code("28000");
+        let is_unauthorized = has_code(INVALID_AUTHORIZATION);
         match (self, mode) {
             (Self::Direct, _) if is_tls_error => Some(Self::Tunnel),
             (Self::Direct | Self::Tunnel, PgSslMode::Prefer) if is_tls_error || is_unauthorized => {
@@ -90,7 +92,7 @@ impl Dialer {
             let next = transport.fallback(target.options.get_ssl_mode(), &error);
             let fault = DatabaseFault::from_connect_error(error);
             match next {
-                // The tunnel repeats sqlx's TLS error, with a remedy.
+                // sqlx's TLS error is not kept: if the tunnel fails too, it reports the same error with a remedy.
                 Some(Transport::Tunnel) if transport == Transport::Direct => transport = Transport::Tunnel,
                 Some(next) => {
                     transport = next;

@@ -81,7 +81,9 @@ fn is_own_process(client: &UnixStream) -> bool {
     client.peer_cred().is_ok_and(|peer| peer.pid() == Some(std::process::id().cast_signed()))
 }
 
+/// Connects to the server for one of sqlx's connections, and then copies bytes in both directions.
 async fn forward(mut client: UnixStream, target: Arc<Target>) -> io::Result<()> {
+    // Read the start-up message. Its length includes the four bytes of the length itself.
     let length = client.read_u32().await?;
     let mut startup = length.to_be_bytes().to_vec();
     (&mut client).take(length.saturating_sub(4).into()).read_to_end(&mut startup).await?;
@@ -99,7 +101,8 @@ async fn forward(mut client: UnixStream, target: Arc<Target>) -> io::Result<()> 
     };
     let server = tokio::select! {
         server = Box::pin(connecting) => server,
-        // sqlx sends nothing before the server's answer, so its caller has timed out.
+        // sqlx sends nothing before the server's answer. So this read ends only if sqlx has closed the connection,
+        // because its caller has timed out.
         closed = client.read_u8() => return closed.map(drop),
     };
     let (mut from_server, mut to_server) = match server {

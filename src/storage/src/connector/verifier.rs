@@ -30,7 +30,8 @@ pub(super) struct Verifier {
 }
 
 fn parse<'a>(der: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, Error> {
-    Ok(parse_x509_certificate(der).map_err(|_| CertificateError::BadEncoding)?.1)
+    let (_rest, certificate) = parse_x509_certificate(der).map_err(|_| CertificateError::BadEncoding)?;
+    Ok(certificate)
 }
 
 /// Checks a self-signed certificate that is itself trusted. Without alternative names, its common name counts.
@@ -92,10 +93,16 @@ impl ServerCertVerifier for Verifier {
         if ParsedCertificate::try_from(der).is_ok() {
             return verify_tls12_signature(message, der, signed, &self.algorithms);
         }
-        // rustls takes a bare key only for TLS 1.3.
+        // rustls cannot parse this certificate, which may have version 1. It takes a bare key only for TLS 1.3, so the
+        // signature is verified here.
         let certificate = parse(der)?;
         let key = &certificate.public_key().subject_public_key.data;
-        let mut algorithms = self.algorithms.mapping.iter().filter(|it| it.0 == signed.scheme).flat_map(|it| it.1);
+        let mut algorithms = self
+            .algorithms
+            .mapping
+            .iter()
+            .filter(|(scheme, _)| *scheme == signed.scheme)
+            .flat_map(|(_, algorithms)| *algorithms);
         if algorithms.any(|algorithm| algorithm.verify_signature(key, message, signed.signature()).is_ok()) {
             Ok(HandshakeSignatureValid::assertion())
         } else {
