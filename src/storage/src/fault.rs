@@ -125,7 +125,8 @@ impl From<DatabaseFault> for StoreError {
 impl From<sqlx::Error> for DatabaseFault {
     fn from(error: sqlx::Error) -> Self {
         let reason = match &error {
-            // sqlx appends a line number of PostgreSQL's source, which readers take for one of their configuration.
+            // sqlx's own text ends with a line number in PostgreSQL's source code. Operators would mistake it for a
+            // line of their configuration, so it is left out.
             sqlx::Error::Database(database) => format!("error returned from database: {}", database.message()),
             other => other.to_string(),
         };
@@ -159,6 +160,30 @@ impl From<sqlx::Error> for DatabaseFault {
     }
 }
 
+/// PostgreSQL's error codes (appendix A of its manual). The first two characters of a code are its class.
+mod sqlstate {
+    pub(super) const CLASS_CONNECTION_EXCEPTION: &str = "08";
+    pub(super) const CLASS_INVALID_AUTHORIZATION: &str = "28";
+    pub(super) const CLASS_NO_SUCH_DATABASE: &str = "3D";
+    pub(super) const CLASS_TRANSACTION_ROLLBACK: &str = "40";
+    pub(super) const CLASS_INSUFFICIENT_RESOURCES: &str = "53";
+    pub(super) const CLASS_OPERATOR_INTERVENTION: &str = "57";
+    pub(super) const CLASS_SYSTEM_ERROR: &str = "58";
+
+    pub(super) const PROTOCOL_VIOLATION: &str = "08P01";
+    pub(super) const CHECK_VIOLATION: &str = "23514";
+    pub(super) const READ_ONLY_TRANSACTION: &str = "25006";
+    pub(super) const IDLE_IN_TRANSACTION_TIMEOUT: &str = "25P03";
+    pub(super) const NO_SUCH_PREPARED_STATEMENT: &str = "26000";
+    pub(super) const DEADLOCK_DETECTED: &str = "40P01";
+    pub(super) const INSUFFICIENT_PRIVILEGE: &str = "42501";
+    pub(super) const UNDEFINED_TABLE: &str = "42P01";
+    pub(super) const DUPLICATE_PREPARED_STATEMENT: &str = "42P05";
+    pub(super) const LOCK_NOT_AVAILABLE: &str = "55P03";
+    pub(super) const QUERY_CANCELED: &str = "57014";
+    pub(super) const INTERNAL_ERROR: &str = "XX000";
+}
+
 /// The source files in which Citus reports its workers' errors. Their codes are the same as for the coordinator's own.
 const CITUS_WORKER_ERROR_FILES: &[&str] = &[
     "adaptive_executor.c",
@@ -172,42 +197,63 @@ const CITUS_WORKER_ERROR_FILES: &[&str] = &[
 /// work.
 fn is_worker_failure(error: &PgDatabaseError) -> bool {
     // A failed commit is an internal error, and a moved shard is an undefined table.
-    let is_temporary = matches!(error.code(), "XX000" | "42P01")
+    let is_temporary = matches!(error.code(), sqlstate::INTERNAL_ERROR | sqlstate::UNDEFINED_TABLE)
         || matches!(fault_from_code(error.code(), String::new()), DatabaseFault::Unavailable(_));
     is_temporary && error.file().is_some_and(|file| CITUS_WORKER_ERROR_FILES.contains(&file))
 }
 
-/// Classifies an error code. PostgreSQL's codes have five characters (appendix A of its manual). SQLite's are numbers
-/// whose low byte is the primary result code.
+/// Classifies an error code. PostgreSQL's codes have five characters, and SQLite's are shorter numbers.
 fn fault_from_code(code: &str, reason: String) -> DatabaseFault {
     if code.len() != 5 {
         return fault_from_sqlite_code(code.parse().unwrap_or(0), reason);
     }
-    match (code.get(..2).unwrap_or_default(), code) {
-        (_, "08P01") if reason.contains("statement pooling mode") => DatabaseFault::Unsuitable(STATEMENT_POOLER.into()),
+    let class = code.get(..2).unwrap_or_default();
+    match (class, code) {
+        (_, sqlstate::PROTOCOL_VIOLATION) if reason.contains("statement pooling mode") => {
+            DatabaseFault::Unsuitable(STATEMENT_POOLER.into())
+        }
         // A prepared statement is missing or exists already: the pooler's mode has changed since start-up.
-        (_, "26000" | "42P05") => DatabaseFault::Unsuitable(format!("{reason}: {TRANSACTION_POOLER}")),
+        (_, sqlstate::NO_SUCH_PREPARED_STATEMENT | sqlstate::DUPLICATE_PREPARED_STATEMENT) => {
+            DatabaseFault::Unsuitable(format!("{reason}: {TRANSACTION_POOLER}"))
+        }
         // An operator has dropped a partition, which the routers replace within seconds.
-        (_, "23514") if reason.contains("no partition of relation") => DatabaseFault::Unavailable(reason),
+        (_, sqlstate::CHECK_VIOLATION) if reason.contains("no partition of relation") => {
+            DatabaseFault::Unavailable(reason)
+        }
         // The victim of a deadlock, as with a schema change, is rolled back. A retry waits for the other transaction.
-        (_, "40P01") => DatabaseFault::Unavailable(reason),
-        // Serialization failure; lock timeout; statement timeout.
-        ("40", _) | (_, "55P03" | "57014") => DatabaseFault::Contended(reason),
-        // Connection lost; out of disk, memory or connections; shutting down or starting; I/O error;
-        // idle-in-transaction timeout; read-only standby, as after a failover.
-        ("08" | "53" | "57" | "58", _) | (_, "25P03" | "25006") => DatabaseFault::Unavailable(reason),
-        // Wrong user or password; no such database; no permission.
-        ("28" | "3D", _) | (_, "42501") => DatabaseFault::Refused(reason),
+        (_, sqlstate::DEADLOCK_DETECTED) => DatabaseFault::Unavailable(reason),
+        // A serialization failure.
+        (sqlstate::CLASS_TRANSACTION_ROLLBACK, _) => DatabaseFault::Contended(reason),
+        // The lock timeout or the statement timeout has passed.
+        (_, sqlstate::LOCK_NOT_AVAILABLE | sqlstate::QUERY_CANCELED) => DatabaseFault::Contended(reason),
+        (
+            sqlstate::CLASS_CONNECTION_EXCEPTION
+            | sqlstate::CLASS_INSUFFICIENT_RESOURCES
+            | sqlstate::CLASS_SYSTEM_ERROR,
+            _,
+        ) => DatabaseFault::Unavailable(reason),
+        // The server is shutting down or starting.
+        (sqlstate::CLASS_OPERATOR_INTERVENTION, _) => DatabaseFault::Unavailable(reason),
+        (_, sqlstate::IDLE_IN_TRANSACTION_TIMEOUT) => DatabaseFault::Unavailable(reason),
+        // The server is a read-only standby, as after a failover.
+        (_, sqlstate::READ_ONLY_TRANSACTION) => DatabaseFault::Unavailable(reason),
+        (sqlstate::CLASS_INVALID_AUTHORIZATION | sqlstate::CLASS_NO_SUCH_DATABASE, _)
+        | (_, sqlstate::INSUFFICIENT_PRIVILEGE) => DatabaseFault::Refused(reason),
         _ => DatabaseFault::Broken(reason),
     }
 }
 
 fn fault_from_sqlite_code(code: u32, reason: String) -> DatabaseFault {
-    match code & 0xFF {
-        // BUSY, LOCKED.
-        5 | 6 => DatabaseFault::Contended(reason),
-        // IOERR, FULL, CANTOPEN.
-        10 | 13 | 14 => DatabaseFault::Unavailable(reason),
+    const BUSY: u32 = 5;
+    const LOCKED: u32 = 6;
+    const IOERR: u32 = 10;
+    const FULL: u32 = 13;
+    const CANTOPEN: u32 = 14;
+
+    let primary_result_code = code & 0xFF;
+    match primary_result_code {
+        BUSY | LOCKED => DatabaseFault::Contended(reason),
+        IOERR | FULL | CANTOPEN => DatabaseFault::Unavailable(reason),
         _ => DatabaseFault::Broken(reason),
     }
 }
