@@ -62,6 +62,7 @@ fn cgroup_files(read: ReadFile, name: &str) -> Vec<String> {
     own.ancestors().filter_map(|group| read(&format!("/sys/fs/cgroup{}", group.join(name).display()))).collect()
 }
 
+/// The lowest of the machine's memory and the limits of the cgroups, of version 2 or 1.
 fn memory_limit(read: ReadFile) -> Option<f64> {
     let machine = first_number(rest_of_line_after(&read("/proc/meminfo")?, "MemTotal:")?)? * 1024.0;
     let limits =
@@ -73,7 +74,11 @@ fn memory_limit(read: ReadFile) -> Option<f64> {
 fn cpu_limit(read: ReadFile, workers: usize) -> f64 {
     let is_core = |line: &&str| line.starts_with("cpu") && !line.starts_with("cpu ");
     let cores = read("/proc/stat").map_or(workers, |text| text.lines().filter(is_core).count());
-    let quota = |text: String| Some(first_number(&text)? / first_number(text.split_once(' ')?.1)?);
+    // `cpu.max` holds a quota and its period. Without a limit, the quota is `max`, which is no number.
+    let quota = |text: String| {
+        let (_, period) = text.split_once(' ')?;
+        Some(first_number(&text)? / first_number(period)?)
+    };
     cgroup_files(read, "cpu.max").into_iter().filter_map(quota).fold(workers.min(cores) as f64, f64::min)
 }
 

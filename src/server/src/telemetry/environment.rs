@@ -72,6 +72,7 @@ impl ExportSettings {
             if is_disabled { None } else { destination }
         });
         let ratio = variables.sampling_ratio(settings.trace_ratio);
+        // Only cumulative metrics are supported, so this variable is read just to warn of any other value.
         variables.get(
             "OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE",
             "cumulative",
@@ -186,9 +187,11 @@ impl OtelVariables {
         let per_signal =
             self.get(&format!("OTEL_EXPORTER_OTLP_{signal_uppercase}_ENDPOINT"), "an http or https URL", url);
         let general = self.get("OTEL_EXPORTER_OTLP_ENDPOINT", "an http or https URL", url);
+        // A signal's own endpoint is used as it is. A general one still needs the signal's path.
         let has_path = per_signal.is_some();
         // The default protocol is gRPC for an endpoint from `telemetry.otlp`, and HTTP for one from the `OTEL_*`
         // variables.
+        // `exporter` is `Some(true)` for `otlp`, `Some(false)` for `none`, and `None` if the variable is unset.
         let (mut url, default_protocol) = match (exporter, per_signal.or(general), configured) {
             (Some(false), ..) | (None, None, None) => return None,
             (_, Some(url), _) => (url, Http),

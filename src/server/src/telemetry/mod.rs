@@ -208,9 +208,8 @@ impl Telemetry {
         let levels =
             live.clone().watch_changes("log level", live.get().telemetry.log.clone(), level, move |directives| {
                 filters.iter().try_for_each(|handle| {
-                    handle
-                        .reload(logs::parse_filter(directives).map_err(|error| error.to_string())?)
-                        .map_err(|error| error.to_string())
+                    let filter = logs::parse_filter(directives).map_err(|error| error.to_string())?;
+                    handle.reload(filter).map_err(|error| error.to_string())
                 })
             });
         let headers = self.otlp.as_ref().map(|otlp| {

@@ -86,11 +86,10 @@ impl OtlpExporters {
         let headers = Arc::new(RwLock::new(secrets::otlp_headers(settings)?));
         let resource = build_resource(&node_name(settings), roles, export.service_name.clone());
         let connect = |name, destination: &Option<Destination>, limit| {
-            let connection = destination.as_ref().map(|it| Connection::new(it, &headers)).transpose()?;
-            Ok::<_, TelemetryError>(
-                connection
-                    .map(|it| (it.clone(), SignalExportState::new(name, &it.receiver_address(), limit, counters))),
-            )
+            let Some(destination) = destination else { return Ok(None) };
+            let connection = Connection::new(destination, &headers)?;
+            let signal = SignalExportState::new(name, &connection.receiver_address(), limit, counters);
+            Ok::<_, TelemetryError>(Some((connection, signal)))
         };
         let traces = connect("traces", &export.traces, export.span_queue_size)?;
         let logs = connect("logs", &export.logs, export.log_queue_size)?;
@@ -99,6 +98,7 @@ impl OtlpExporters {
                 .map(|(connection, signal)| tracer_provider(&connection, signal, &resource, export))
                 .transpose()?,
             logs: logs.map(|(connection, signal)| logger_provider(&connection, signal, &resource)).transpose()?,
+            // Metrics are not queued, so their queue limit is unused.
             metrics: connect("metrics", &export.metrics, 0)?,
             metrics_interval: export.metrics_interval,
             headers,

@@ -46,7 +46,7 @@ impl Collector for ProcessCollector {
             encode_counter(encoder, "process_cpu_seconds", "CPU time used.", stat.cpu_seconds)?;
             let start_time = read_file("/proc/stat")
                 .and_then(|text| boot_time(&text))
-                .map(|start_time| start_time + stat.start_time_seconds);
+                .map(|booted_at| booted_at + stat.start_time_seconds);
             encode_gauge(
                 encoder,
                 "process_start_time_seconds",
@@ -115,10 +115,19 @@ pub(super) fn open_files_limit(limits: &str) -> Option<u64> {
 /// Parses fields 14 (user time), 15 (system time) and 22 (start time) of `/proc/self/stat`; see proc(5). Field 2 is the
 /// process name in parentheses, which may itself contain spaces and parentheses.
 pub(super) fn parse_stat(stat: &str) -> Option<ProcStat> {
+    const FIRST_FIELD_AFTER_NAME: usize = 3;
+    const USER_TIME: usize = 14;
+    const SYSTEM_TIME: usize = 15;
+    const START_TIME: usize = 22;
+
     let (_, after_name) = stat.rsplit_once(')')?;
     let fields: Vec<&str> = after_name.split_whitespace().collect();
-    let seconds = |field: usize| Some(fields.get(field - 3)?.parse::<u64>().ok()? as f64 / TICKS_PER_SECOND);
-    Some(ProcStat { cpu_seconds: seconds(14)? + seconds(15)?, start_time_seconds: seconds(22)? })
+    let seconds =
+        |field: usize| Some(fields.get(field - FIRST_FIELD_AFTER_NAME)?.parse::<u64>().ok()? as f64 / TICKS_PER_SECOND);
+    Some(ProcStat {
+        cpu_seconds: seconds(USER_TIME)? + seconds(SYSTEM_TIME)?,
+        start_time_seconds: seconds(START_TIME)?,
+    })
 }
 
 /// Parses `btime` of `/proc/stat`: the boot time in seconds since the Unix epoch.

@@ -98,7 +98,9 @@ impl Filter<Registry> for RepeatFilter {
     }
 
     fn event_enabled(&self, event: &Event<'_>, _: &Context<'_, Registry>) -> bool {
-        if *event.metadata().level() > Level::WARN || event.metadata().target() == module_path!() {
+        let is_less_severe_than_warning = *event.metadata().level() > Level::WARN;
+        // The lines with the counts come from this module, and must not be suppressed themselves.
+        if is_less_severe_than_warning || event.metadata().target() == module_path!() {
             return true;
         }
         if let Self::Decide(limiter) = self {

@@ -100,10 +100,8 @@ impl SignalExportState {
 
     /// Releases the queue space of exported or dropped items, and records the outcome.
     fn finish_batch(&self, items: usize, result: &OTelSdkResult) {
-        self.queue.report_level(QueueLevel::new(
-            self.queued_items.fetch_sub(items, Ordering::Relaxed) - items,
-            self.queue_limit,
-        ));
+        let queued = self.queued_items.fetch_sub(items, Ordering::Relaxed) - items;
+        self.queue.report_level(QueueLevel::new(queued, self.queue_limit));
         self.record_outcome(items, result.as_ref().err());
     }
 
