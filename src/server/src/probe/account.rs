@@ -90,12 +90,13 @@ impl Provisioner {
     }
 
     async fn remove_previous_accounts(&self, current: &BareJid) -> ProvisionResult {
-        // A hyphen sorts before every hexadecimal digit.
+        // A hyphen sorts before every hexadecimal digit, so the list starts just before the probe's accounts.
         let start = BareJid::parse(&format!("{PREFIX}-@{}", current.domain()))?;
         let mut records = self.store.accounts(current.domain(), Some(&start), LISTED_ACCOUNTS_MAX).await?;
         records.retain(|record| probe_name::matches(&record.account));
         let grace_start = crate::clock::now().0.saturating_sub(ROTATION_GRACE.as_millis() as u64);
-        if records.iter().any(|record| record.created_at.0 > grace_start) {
+        let is_rotation_recent = records.iter().any(|record| record.created_at.0 > grace_start);
+        if is_rotation_recent {
             return Ok(());
         }
         for account in records.into_iter().map(|record| record.account).filter(|account| account != current) {

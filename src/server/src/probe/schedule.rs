@@ -37,6 +37,7 @@ pub(crate) async fn run(mut probe: Probe, interval: Duration) -> Infallible {
         rejections = if is_rejected { rejections + 1 } else { 0 };
         last_outcome = Some(outcome);
 
+        // A new password ends the back-off early.
         let next_check = Instant::now() + pause(interval, rejections);
         while Instant::now() < next_check {
             sleep(interval).await;
