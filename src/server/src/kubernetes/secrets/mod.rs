@@ -99,7 +99,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Among other things, this protects the Secrets that an older chart has rendered from being pruned.
+    /// Gives the existing Secrets the chart's labels and annotations. This also protects the Secrets that an older
+    /// chart has rendered from being pruned.
     async fn update_metadata(&self) -> Result<(), SecretsError> {
         for (name, metadata) in &self.spec.metadata {
             let mut secret = Secret::read(self.api, name).await?;
@@ -110,8 +111,8 @@ impl Reconciler<'_> {
         Ok(())
     }
 
-    /// `kubectl apply --prune` and Flux Kustomizations do not wait for the Job, and delete the Secrets that an older
-    /// chart has rendered.
+    /// Restores deleted Secrets from the API server's history. `kubectl apply --prune` and Flux Kustomizations do not
+    /// wait for the Job, and delete the Secrets that an older chart has rendered.
     async fn restore_pruned(&self) -> Result<(), SecretsError> {
         let Some(marker) = &self.spec.marker else { return Ok(()) };
         let marker = self.api.get(Kind::CONFIG_MAP, marker).await?.unwrap_or_default();
@@ -147,7 +148,9 @@ impl Reconciler<'_> {
         for (name, domain) in &self.spec.domains {
             let mut secret = Secret::read(self.api, name).await?;
             let expiry = secret.certificates(CERTIFICATE).first().and_then(vesta_wire::tls::expires_at);
-            if expiry.is_none_or(|expiry| expiry < (now() + DOMAIN_RENEWAL_DAYS * certificate::DAY) as i64) {
+            let is_missing_or_expiring =
+                expiry.is_none_or(|expiry| expiry < (now() + DOMAIN_RENEWAL_DAYS * certificate::DAY) as i64);
+            if is_missing_or_expiring {
                 let pair = certificate::self_signed(domain, now()).map_err(|error| secret.cannot_generate(error))?;
                 secret.set_pair(&pair);
                 self.write(secret, "issued a self-signed certificate").await?;

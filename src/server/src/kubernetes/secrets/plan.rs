@@ -30,8 +30,8 @@ impl RoleSecret {
     }
 }
 
-/// A change to a role's Secret. A change waits until no role needs an earlier one, and never makes an earlier one
-/// necessary.
+/// A change to a role's Secret. The variants are in the order in which they are applied: a change waits until no role
+/// needs an earlier variant, and never makes an earlier variant necessary.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Change {
     Create,
@@ -73,7 +73,8 @@ pub(super) struct Planner<'a> {
 impl Planner<'_> {
     /// Returns `None` if all Secrets are up to date.
     pub fn next_step(&self) -> Result<Option<Step>, SecretsError> {
-        if !self.ca.exists() || (self.replace_ca && self.generation() < self.tls.ca_generation) {
+        let is_replacement_due = || self.replace_ca && self.generation() < self.tls.ca_generation;
+        if !self.ca.exists() || is_replacement_due() {
             return self.new_ca().map(Some);
         }
         let ca = self.usable_ca().ok_or_else(|| SecretsError::UnusableCa(self.ca.name.clone()))?;

@@ -10,7 +10,7 @@ use crate::kubernetes::{Api, ApiError};
 
 /// Where a client-side apply records the fields that it owns.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
-/// A controller's status update makes a patch conflict.
+/// A patch conflicts if a controller has updated the workload's status meanwhile, so it is retried.
 const ATTEMPTS_MAX: u32 = 10;
 
 pub(super) async fn release(api: &Api, workload: &Workload) -> Result<(), ApiError> {

@@ -109,11 +109,12 @@ async fn expand(api: &Api, name: &str, claim: &Value, wanted: &str) -> Result<()
     Ok(())
 }
 
-/// If a volume is added or removed, the pod template changes too, so the upgrade itself creates the new StatefulSet.
+/// Deletes the StatefulSet if its claim templates change, and recreates it if they are only edited. If a volume is
+/// added or removed, the pod template changes too, so the upgrade itself creates the new StatefulSet.
 pub(super) async fn replace_templates(api: &Api, workload: &Workload, live: &Value) -> Result<(), ApiError> {
     match change(workload, live) {
         Change::None => Ok(()),
-        // A StatefulSet never replaces an adopted pod that lacks one of its volumes.
+        // The pods are deleted too, because a StatefulSet never replaces an adopted pod that lacks one of its volumes.
         Change::Added => delete(api, workload, live, "Background").await,
         Change::Removed => delete(api, workload, live, "Orphan").await,
         Change::Edited => {
@@ -161,7 +162,10 @@ fn size(claim: &Value) -> &str {
 fn bytes(quantity: &str) -> Option<u64> {
     let number = quantity.trim_end_matches(char::is_alphabetic);
     let unit = &quantity[number.len()..];
-    let power = |units: [&str; 6], base: f64| Some(base.powi(units.iter().position(|it| *it == unit)? as i32 + 1));
+    let power = |units: [&str; 6], base: f64| {
+        let exponent = units.iter().position(|it| *it == unit)? + 1;
+        Some(base.powi(exponent as i32))
+    };
     let factor = match unit {
         "" => 1.0,
         "m" => 0.001,
