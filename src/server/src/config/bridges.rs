@@ -9,6 +9,9 @@ use vesta_common::secret::Hidden;
 use super::Settings;
 use super::peers::External;
 
+/// The port of the listener that is added for bridges if components have none.
+const DEFAULT_COMPONENT_PORT: u16 = 5275;
+
 /// The generated component secret of in-process bridges. It stays the same across reloads, and never leaves the
 /// process.
 static LOCAL_BRIDGE_SECRET: LazyLock<String> = LazyLock::new(vesta_plugins::webhook::new_secret);
@@ -33,7 +36,7 @@ pub(crate) fn build(settings: &Settings) -> Result<Vec<BoxFuture<'static, String
 pub(super) fn declare_local_bridges(Settings { bridges, components, hosts, .. }: &mut Settings) {
     for component in bridges.components().filter(|it| it.server.is_none()) {
         if components.listen.is_empty() {
-            components.listen.push((Ipv4Addr::LOCALHOST, 5275).into());
+            components.listen.push((Ipv4Addr::LOCALHOST, DEFAULT_COMPONENT_PORT).into());
         }
         let listener = components.listen[0];
         let address = if listener.ip().is_unspecified() {

@@ -77,25 +77,21 @@ impl Console {
                 || (http.is_ipv4() == https.is_ipv4() && (http.ip().is_unspecified() || https.ip().is_unspecified()));
             overlaps && http.port() == https.port() && http.port() != 0
         });
-        let rules = [
-            (
-                "console.certificate",
-                self.certificate.is_some() != self.key.is_some(),
-                "set both console.certificate and console.key",
-            ),
-            (
-                "console.certificate",
-                self.certificate.is_some() && self.https.is_none(),
-                "it needs console.https, such as \":9443\"",
-            ),
-            ("console.https", shares_port, "console.http has this port; choose another"),
-        ];
-        if let Some((key, _, reason)) = rules.into_iter().find(|(_, is_broken, _)| *is_broken) {
-            return Err(ConfigError::Invalid { key, reason: reason.into() });
+        let invalid = |key, reason: &str| Err(ConfigError::Invalid { key, reason: reason.into() });
+        if self.certificate.is_some() != self.key.is_some() {
+            return invalid("console.certificate", "set both console.certificate and console.key");
+        }
+        if self.certificate.is_some() && self.https.is_none() {
+            return invalid("console.certificate", "it needs console.https, such as \":9443\"");
+        }
+        if shares_port {
+            return invalid("console.https", "console.http has this port; choose another");
         }
         let Some(url) = &self.public_url else { return Ok(()) };
         super::web::parse_base_url("console.public_url", url)?;
-        if url.trim_end_matches('/').matches('/').count() > 2 {
+        // Two slashes follow the scheme. A third one starts a path.
+        let has_path = url.trim_end_matches('/').matches('/').count() > 2;
+        if has_path {
             let reason = "the console needs a host name or port of its own, without a path".into();
             return Err(ConfigError::Invalid { key: "console.public_url", reason });
         }

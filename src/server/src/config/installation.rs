@@ -15,7 +15,8 @@ impl Installation for Settings {
             values["authentication"] = json!(Authentication::for_host(self, host).ok()?);
             values["modules"] = json!(host_modules_config(&self.modules, host).ok()?);
         }
-        let value = serde_json::from_value(key.split('.').fold(&values, |value, name| &value[name]).clone()).ok()?;
+        let value_at_key = key.split('.').fold(&values, |value, name| &value[name]);
+        let value = serde_json::from_value(value_at_key.clone()).ok()?;
         let host_sets_key = super::runtime::host_table(self, domain).is_some_and(|table| contains_path(table, key));
         let source = if self.explicit.sets(key) || host_sets_key {
             SettingSource::File

@@ -29,39 +29,43 @@ pub fn count_reload(is_ok: bool) {
 
 /// The latest configuration. Clones see the same updates.
 #[derive(Clone)]
-pub struct LiveSettings(watch::Sender<Arc<Settings>>, Arc<Mutex<Option<String>>>);
+pub struct LiveSettings {
+    latest: watch::Sender<Arc<Settings>>,
+    /// The log level that was chosen at run time.
+    chosen_log_level: Arc<Mutex<Option<String>>>,
+}
 
 impl LiveSettings {
     /// Starts with `settings`.
     pub fn new(settings: Settings) -> Self {
-        Self(watch::Sender::new(Arc::new(settings)), Arc::default())
+        Self { latest: watch::Sender::new(Arc::new(settings)), chosen_log_level: Arc::default() }
     }
 
     /// The latest configuration.
     pub fn get(&self) -> Arc<Settings> {
-        self.0.borrow().clone()
+        self.latest.borrow().clone()
     }
 
     /// Sets the log level that was chosen at run time.
     pub fn set_log_level(&self, directives: &str) {
-        *self.1.lock() = Some(directives.to_owned());
+        *self.chosen_log_level.lock() = Some(directives.to_owned());
     }
 
     /// The log level from the configuration file, if it sets one, and otherwise the level chosen at run time.
     pub fn log_level(&self) -> String {
         let settings = self.get();
-        let chosen = if settings.explicit.sets("telemetry.log") { None } else { self.1.lock().clone() };
+        let chosen = if settings.explicit.sets("telemetry.log") { None } else { self.chosen_log_level.lock().clone() };
         chosen.unwrap_or_else(|| settings.telemetry.log.clone())
     }
 
     /// Publishes a reloaded configuration.
     pub fn replace(&self, settings: Settings) {
-        self.0.send_replace(Arc::new(settings));
+        self.latest.send_replace(Arc::new(settings));
     }
 
     /// Calls `action` after each reload. Never returns.
     pub async fn on_reload(self, action: impl Fn()) {
-        let mut reloads = self.0.subscribe();
+        let mut reloads = self.latest.subscribe();
         while reloads.changed().await.is_ok() {
             action();
         }
@@ -76,7 +80,7 @@ impl LiveSettings {
         read: impl Fn(&Settings) -> Result<T, ConfigError>,
         apply: impl Fn(&T) -> Result<(), E>,
     ) {
-        let mut reloads = self.0.subscribe();
+        let mut reloads = self.latest.subscribe();
         let mut last_error = None;
         loop {
             // Wake on a reload or after the poll interval, whichever comes first.
@@ -91,7 +95,10 @@ impl LiveSettings {
                 Ok(())
             });
             let error = outcome.err();
-            if let Some(error) = error.as_ref().filter(|error| last_error.as_ref() != Some(*error)) {
+            // An error that persists is reported only once.
+            if error != last_error
+                && let Some(error) = &error
+            {
                 tracing::error!(%error, "cannot reload the {description}; keeping the old value");
                 count_reload(false);
             }

@@ -132,6 +132,7 @@ pub(super) fn load_table(
     super::bridges::remove_empty_table(&mut table)?;
     normalize(&mut table, root);
     check_keys(&table, root, "", &origin)?;
+    // If the file is valid by itself, a later type error comes from a variable.
     let file_only = Settings::deserialize(toml::Value::Table(table.clone()));
     variables::apply_environment(&mut table, &key_paths(root), environment)?;
     normalize(&mut table, root);
@@ -270,13 +271,14 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
     let has_secret_in_file = ["smtp.password", "smtp.password_file", "smtp.oauth.refresh_token_file"]
         .iter()
         .any(|key| settings.explicit.sets(key));
-    if has_secret_in_file && settings.smtp.oauth.token_url.is_some() && !settings.explicit.sets("smtp.oauth.token_url")
-    {
+    let has_runtime_token_url =
+        settings.smtp.oauth.token_url.is_some() && !settings.explicit.sets("smtp.oauth.token_url");
+    if has_secret_in_file && has_runtime_token_url {
         let reason = "it gets the configuration file's secret, so set it in that file too".into();
         return Err(ConfigError::Invalid { key: "smtp.oauth.token_url", reason });
     }
-    // At run time, the other keys can be set one by one before the host. The file's password must not go to a host from
-    // there.
+    // Without a host, `[smtp]` is usually not validated, so that its keys can be set one by one at run time. But if the
+    // file sets one of these keys, it must set the host too: its password must not go to a host chosen at run time.
     let is_in_file =
         ["smtp.from", "smtp.username", "smtp.password", "smtp.password_file"].map(|key| settings.explicit.sets(key));
     if settings.smtp.host.is_some() || is_in_file.contains(&true) {

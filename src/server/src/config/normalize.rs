@@ -13,6 +13,7 @@ pub(super) fn normalize(table: &mut toml::Table, node: SchemaNode) {
     for (key, value) in table.iter_mut() {
         // A host's `modules` and `authentication` tables use the schema of the top-level ones.
         let parent = if key == "modules" || key == "authentication" { root } else { node };
+        // A table with free keys has one schema for all its values.
         let entry = SchemaNode { root: node.root, schema: &node.resolve().schema["additionalProperties"] };
         match parent.field(key) {
             Some(field) => normalize_value(key, value, field),
@@ -28,9 +29,13 @@ fn restore_integers(value: &mut Value) {
     match value {
         Value::Table(table) => table.iter_mut().for_each(|(_, value)| restore_integers(value)),
         Value::Array(items) => items.iter_mut().for_each(restore_integers),
-        Value::Float(number) if (*number as i64) as f64 == *number => *value = Value::Integer(*number as i64),
+        Value::Float(number) if is_whole(*number) => *value = Value::Integer(*number as i64),
         _ => {}
     }
+}
+
+fn is_whole(number: f64) -> bool {
+    (number as i64) as f64 == number
 }
 
 fn normalize_value(key: &str, value: &mut Value, field: SchemaNode) {
@@ -50,7 +55,7 @@ fn normalize_value(key: &str, value: &mut Value, field: SchemaNode) {
     // Helm writes every number as a float.
     if let Value::Float(number) = *value
         && !field.has_type("number")
-        && (number as i64) as f64 == number
+        && is_whole(number)
     {
         *value = Value::Integer(number as i64);
     }

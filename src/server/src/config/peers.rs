@@ -14,6 +14,10 @@ use super::address::{self, IpRange};
 use super::quantity::{Period, Size};
 use super::{ConfigError, Settings};
 
+/// The default ports of a route.
+const STARTTLS_PORT: u16 = 5269;
+const DIRECT_TLS_PORT: u16 = 5270;
+
 /// Streams with other servers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
@@ -67,20 +71,18 @@ pub struct Federation {
 
 impl Default for Federation {
     fn default() -> Self {
-        let (starttls, direct_tls, allow, deny, dialback_domains, certificate_domains, ca, routes, private_ranges) =
-            Default::default();
         Self {
-            starttls,
-            direct_tls,
+            starttls: Vec::new(),
+            direct_tls: Vec::new(),
             trusted_proxies: None,
-            allow,
-            deny,
+            allow: Vec::new(),
+            deny: Vec::new(),
             dialback: false,
-            dialback_domains,
-            certificate_domains,
-            ca,
-            routes,
-            private_ranges,
+            dialback_domains: Vec::new(),
+            certificate_domains: Vec::new(),
+            ca: Vec::new(),
+            routes: BTreeMap::new(),
+            private_ranges: Vec::new(),
             stanza: Size(512 * 1024),
             stanzas_per_second: 5_000.0,
             bytes_per_second: Size(4 * 1024 * 1024),
@@ -151,7 +153,7 @@ pub fn parse_route(text: &str) -> Result<Route, ConfigError> {
         .filter(|url| url.path().is_empty() && url.username().is_empty());
     let route = url.and_then(|url| {
         let host = url.host_str()?.trim_matches(['[', ']']).to_owned();
-        let port = url.port().unwrap_or(5269 + u16::from(is_direct_tls));
+        let port = url.port().unwrap_or(if is_direct_tls { DIRECT_TLS_PORT } else { STARTTLS_PORT });
         Some(Route { host, port, is_direct_tls })
     });
     let reason =
@@ -166,7 +168,7 @@ fn normalize_domain(key: &'static str, domain: &str) -> Result<String, ConfigErr
 /// Validates `[federation]` and `[components]`, normalizes their domains, and assigns each component to a virtual host.
 pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
     let Settings { federation, components, hosts, modules, .. } = settings;
-    let invalid = |key, reason| Err(ConfigError::Invalid { key, reason });
+    let invalid = |key, reason: String| Err(ConfigError::Invalid { key, reason });
     for (key, list) in [
         ("federation.allow", &mut federation.allow),
         ("federation.deny", &mut federation.deny),
@@ -180,32 +182,35 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
         .iter()
         .map(|(domain, to)| parse_route(to).and(Ok((normalize_domain("federation.routes", domain)?, to.clone()))));
     federation.routes = routes.collect::<Result<_, _>>()?;
-    let rules = [
-        ("federation.stanza", !(10_000..=4 << 20).contains(&federation.stanza.0), "set 10000 B to 4 MiB"),
-        (
-            "federation.stanzas_per_second",
-            !(federation.stanzas_per_second.is_finite() && federation.stanzas_per_second > 0.0),
-            "set a number above 0",
-        ),
-        ("federation.bytes_per_second", federation.bytes_per_second.0 == 0, "set a size above 0"),
-        ("federation.queue_size", federation.queue_size.0 < 10_000, "set at least 10000 B"),
-        ("federation.queue_messages", federation.queue_messages == 0, "set a number above 0"),
-        (
-            "components.listen",
-            !components.external.is_empty() && components.listen.is_empty() && components.direct_tls.is_empty(),
-            "components need a listener, such as [\"127.0.0.1:5275\"]",
-        ),
-    ];
-    if let Some((key, _, reason)) = rules.into_iter().find(|(_, is_broken, _)| *is_broken) {
-        return invalid(key, reason.into());
+    if !(10_000..=4 << 20).contains(&federation.stanza.0) {
+        return invalid("federation.stanza", "set 10000 B to 4 MiB".into());
     }
+    if !(federation.stanzas_per_second.is_finite() && federation.stanzas_per_second > 0.0) {
+        return invalid("federation.stanzas_per_second", "set a number above 0".into());
+    }
+    if federation.bytes_per_second.0 == 0 {
+        return invalid("federation.bytes_per_second", "set a size above 0".into());
+    }
+    if federation.queue_size.0 < 10_000 {
+        return invalid("federation.queue_size", "set at least 10000 B".into());
+    }
+    if federation.queue_messages == 0 {
+        return invalid("federation.queue_messages", "set a number above 0".into());
+    }
+    let has_component_listener = !components.listen.is_empty() || !components.direct_tls.is_empty();
+    if !components.external.is_empty() && !has_component_listener {
+        return invalid("components.listen", "components need a listener, such as [\"127.0.0.1:5275\"]".into());
+    }
+
     let mut used_domains = BTreeSet::new();
     if !components.external.is_empty() {
         for host in hosts.iter() {
             let modules = super::load::host_modules_config(modules, host)?;
             used_domains.insert(host.domain.clone());
             used_domains.extend(service_domains(&modules, &host.domain));
-            used_domains.extend(modules.upload.enabled.then(|| format!("upload.{}", host.domain)));
+            if modules.upload.enabled {
+                used_domains.insert(format!("upload.{}", host.domain));
+            }
         }
     }
     for component in &mut components.external {

@@ -100,7 +100,8 @@ impl Record {
         }
         let mut effective = reloaded.clone();
         for key in keys {
-            // Deeper names may contain dots, and no deeper key is reloadable.
+            // Copy by the first two parts of the key only. A deeper name may itself contain dots, and no deeper key is
+            // reloadable.
             copy_key(Some(&running.explicit.0), &mut effective.explicit.0, &Vec::from_iter(key.split('.').take(2)));
         }
         Self::new(&effective, data)

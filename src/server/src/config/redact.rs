@@ -31,8 +31,9 @@ fn redact_value(key: &str, value: &mut Value) {
 
 fn replacement(key: &str, text: &str) -> Option<String> {
     let is_key_material = [".channel_key", ".private_key", ".service_account"].iter().any(|it| key.ends_with(it));
-    // The keys of a `roles` table are the names of groups.
-    if (is_secret_key(key) || is_key_material) && !key.contains(".roles.") {
+    // The keys of a `roles` table are the names of groups, which may look like the key of a secret.
+    let is_group_name = key.contains(".roles.");
+    if (is_secret_key(key) || is_key_material) && !is_group_name {
         return Some(PLACEHOLDER.into());
     }
     let mut url = Url::parse(text).ok()?;
@@ -40,6 +41,7 @@ fn replacement(key: &str, text: &str) -> Option<String> {
     if key == "plugins.webhooks.url" {
         return Some(format!("{}/{PLACEHOLDER}", url.origin().ascii_serialization()));
     }
+    // Any other URL stays as it is, unless it has a password.
     url.password()?;
     url.set_password(Some(PLACEHOLDER)).ok()?;
     Some(url.into())

@@ -16,6 +16,8 @@ use super::load::{host_modules_config, invalid_configuration, key_paths, validat
 use super::normalize::normalize;
 use super::{ConfigError, Settings};
 
+/// The scope of a stored setting that applies to all domains. Any other scope of a setting is a domain.
+const GLOBAL_SCOPE: &str = "";
 /// The keys that can change at run time, but only globally and not per domain.
 const GLOBAL_KEYS: [&str; 8] = [
     "federation.allow",
@@ -144,7 +146,9 @@ fn append_plugin(table: &mut Table, entry: &Entry) -> Result<(), String> {
 
 /// The `[[hosts]]` table of `domain` in the configuration file.
 pub(super) fn host_table<'a>(file: &'a Settings, domain: &str) -> Option<&'a Table> {
-    file.explicit.0.get("hosts")?.get(file.hosts.iter().position(|host| host.domain == domain)?)?.as_table()
+    let tables = file.explicit.0.get("hosts")?;
+    let index = file.hosts.iter().position(|host| host.domain == domain)?;
+    tables.get(index)?.as_table()
 }
 
 /// Merges the file with the stored run-time settings in `entries`. Entries with unknown keys are ignored, because a
@@ -161,12 +165,9 @@ pub fn effective_settings(file: &Settings, entries: &[Entry]) -> Result<Settings
         let mut table = host_table(file, domain).cloned().unwrap_or_default();
         table.insert("domain".into(), domain.as_str().into());
         // A global LDAP setting overrides the host's preset, even if it equals the default.
-        let inherited = changes("").into_iter().filter(|it| it.key.starts_with("authentication.ldap."));
-        for entry in changes(domain)
-            .into_iter()
-            .chain(inherited)
-            .filter(|it| is_per_host(&it.key) && !file.explicit.sets(&it.key))
-        {
+        let inherited = changes(GLOBAL_SCOPE).into_iter().filter(|it| it.key.starts_with("authentication.ldap."));
+        let own_and_inherited = changes(domain).into_iter().chain(inherited);
+        for entry in own_and_inherited.filter(|entry| is_per_host(&entry.key) && !file.explicit.sets(&entry.key)) {
             set_if_missing(&mut table, &entry.key, &entry.value);
         }
         Value::Table(table)
@@ -175,7 +176,9 @@ pub fn effective_settings(file: &Settings, entries: &[Entry]) -> Result<Settings
     let domains = file.hosts.iter().map(|host| &host.domain).chain(added_hosts.map(|it| &it.scope));
     table.insert("hosts".into(), Value::Array(domains.map(host).collect()));
     let is_set = |it: &&Entry| !it.value.trim().is_empty() || !OPTIONAL_GLOBAL_KEYS.contains(&it.key.as_str());
-    changes("").into_iter().filter(is_set).for_each(|entry| set_if_missing(&mut table, &entry.key, &entry.value));
+    for entry in changes(GLOBAL_SCOPE).into_iter().filter(is_set) {
+        set_if_missing(&mut table, &entry.key, &entry.value);
+    }
     for entry in entries.iter().filter(|it| PLUGIN_LIST_KEYS.contains(&it.key.as_str())) {
         append_plugin(&mut table, entry).map_err(invalid_configuration)?;
     }
@@ -218,8 +221,8 @@ pub fn list_settings(
         let source = match domain {
             _ if file.explicit.sets(key) => Source::File,
             Some(domain) if host_table(file, domain).is_some_and(|table| contains_path(table, key)) => Source::File,
-            _ if is_stored(domain.unwrap_or_default()) => Source::Database,
-            _ if is_stored("") => Source::Inherited,
+            _ if is_stored(domain.unwrap_or(GLOBAL_SCOPE)) => Source::Database,
+            _ if is_stored(GLOBAL_SCOPE) => Source::Inherited,
             _ => Source::Default,
         };
         Setting { key: key.clone(), value: value(key), source, description: description.clone() }

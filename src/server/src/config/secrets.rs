@@ -111,17 +111,17 @@ pub fn openfire_secret(settings: &Settings) -> Result<Option<vesta_xmpp::Secret>
 pub fn component_secrets(
     settings: &Settings,
 ) -> Result<std::collections::BTreeMap<String, vesta_xmpp::Secret>, ConfigError> {
-    let secret = |component: &super::peers::External| match (
-        read_secret_file("components.external.secret_file", component.secret_file.as_deref())?,
-        component.secret.clone(),
-    ) {
-        (Some(secret), None) | (None, Some(secret)) if !secret.is_empty() => {
-            Ok((component.domain.clone(), secret.as_str().into()))
+    let secret = |component: &super::peers::External| {
+        let from_file = read_secret_file("components.external.secret_file", component.secret_file.as_deref())?;
+        match (from_file, component.secret.clone()) {
+            (Some(secret), None) | (None, Some(secret)) if !secret.is_empty() => {
+                Ok((component.domain.clone(), secret.as_str().into()))
+            }
+            _ => Err(ConfigError::Invalid {
+                key: "components.external.secret",
+                reason: format!("{} needs either `secret` or `secret_file`", component.domain),
+            }),
         }
-        _ => Err(ConfigError::Invalid {
-            key: "components.external.secret",
-            reason: format!("{} needs either `secret` or `secret_file`", component.domain),
-        }),
     };
     settings.components.external.iter().map(secret).collect()
 }

@@ -23,6 +23,7 @@ pub(super) fn apply_environment(
         name.starts_with(VARIABLE_PREFIX) && !is_kubernetes_service_variable(name, value) && !is_test_variable(name)
     };
     let mut variables: Vec<_> = environment.into_iter().filter(is_override).collect();
+    // Former names sort first, so that a current name overwrites their value.
     variables.sort_by_cached_key(|(name, _)| (renamed_variable(name).is_none(), name.clone()));
     for (name, value) in variables {
         set_key(table, keys, &renamed_variable(&name).unwrap_or(name), &value)?;
@@ -53,10 +54,12 @@ fn is_kubernetes_service_variable(name: &str, value: &str) -> bool {
     let is_port =
         |words: &[&str]| words[0] == "PORT" && words[1].parse::<u16>().is_ok() && PROTOCOLS.contains(&words[2]);
     let is_url = value.split_once("://").is_some_and(|(scheme, _)| PROTOCOLS.contains(&scheme.to_uppercase().as_str()));
+    // The forms are `…_SERVICE_HOST`, `…_SERVICE_PORT…`, `…_PORT_5222_TCP…`, and `…_PORT` with a value such as
+    // `tcp://…`.
     words.ends_with(&["SERVICE", "HOST"])
         || words.windows(2).any(|words| words == ["SERVICE", "PORT"])
         || words.windows(3).any(is_port)
-        || words.ends_with(&["PORT"]) && is_url
+        || (words.ends_with(&["PORT"]) && is_url)
 }
 
 fn set_key(table: &mut toml::Table, keys: &[Vec<String>], name: &str, value: &str) -> Result<(), ConfigError> {

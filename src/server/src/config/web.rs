@@ -176,42 +176,38 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
         name.iter()
             .all(|it| !it.contains("://") && it.chars().all(|it| it.is_ascii_alphanumeric() || "-._:/".contains(it)))
     };
-    let rules = [
-        ("files.s3_bucket", !is_s3_name(&files.s3_bucket), "must be only the bucket's name, such as vesta-files"),
-        ("files.s3_region", !is_s3_name(&files.s3_region), "must be a region's code, such as eu-central-1"),
-        (
-            "files.s3_access_key_id",
-            files.s3_access_key_id.as_ref().is_some_and(|id| id.contains(char::is_control)),
-            "must not contain a line break",
-        ),
-        ("web.certificate", web.certificate.is_some() != web.key.is_some(), "set both web.certificate and web.key"),
-        ("web.certificate", web.certificate.is_some() && web.public_url.is_none(), "it needs web.public_url"),
-        (
-            "files.s3_bucket",
-            files.s3_bucket.is_some() && files.directory.is_some(),
-            "set either this or files.directory",
-        ),
-        (
-            "files.s3_secret_file",
-            files.s3_access_key_id.is_some() != files.s3_secret_file.is_some(),
-            "set both files.s3_access_key_id and files.s3_secret_file",
-        ),
-        ("files.sweep_interval", files.sweep_interval.0.as_secs() == 0, "must be at least 1 s"),
-        (
-            "acme.eab_key_file",
-            acme.eab_key_id.is_some() != acme.eab_key_file.is_some(),
-            "set both acme.eab_key_id and acme.eab_key_file",
-        ),
-        (
-            "acme.enabled",
-            acme.enabled && !settings.modules.shared_state.enabled,
-            "requires modules.shared_state.enabled = true",
-        ),
-    ];
-    match rules.into_iter().find(|(_, is_broken, _)| *is_broken) {
-        Some((key, _, reason)) => Err(ConfigError::Invalid { key, reason: reason.into() }),
-        None => Ok(()),
+    let invalid = |key, reason: &str| Err(ConfigError::Invalid { key, reason: reason.into() });
+    if !is_s3_name(&files.s3_bucket) {
+        return invalid("files.s3_bucket", "must be only the bucket's name, such as vesta-files");
     }
+    if !is_s3_name(&files.s3_region) {
+        return invalid("files.s3_region", "must be a region's code, such as eu-central-1");
+    }
+    if files.s3_access_key_id.as_ref().is_some_and(|id| id.contains(char::is_control)) {
+        return invalid("files.s3_access_key_id", "must not contain a line break");
+    }
+    if web.certificate.is_some() != web.key.is_some() {
+        return invalid("web.certificate", "set both web.certificate and web.key");
+    }
+    if web.certificate.is_some() && web.public_url.is_none() {
+        return invalid("web.certificate", "it needs web.public_url");
+    }
+    if files.s3_bucket.is_some() && files.directory.is_some() {
+        return invalid("files.s3_bucket", "set either this or files.directory");
+    }
+    if files.s3_access_key_id.is_some() != files.s3_secret_file.is_some() {
+        return invalid("files.s3_secret_file", "set both files.s3_access_key_id and files.s3_secret_file");
+    }
+    if files.sweep_interval.0.as_secs() == 0 {
+        return invalid("files.sweep_interval", "must be at least 1 s");
+    }
+    if acme.eab_key_id.is_some() != acme.eab_key_file.is_some() {
+        return invalid("acme.eab_key_file", "set both acme.eab_key_id and acme.eab_key_file");
+    }
+    if acme.enabled && !settings.modules.shared_state.enabled {
+        return invalid("acme.enabled", "requires modules.shared_state.enabled = true");
+    }
+    Ok(())
 }
 
 /// The former name of [`parse_base_url`].

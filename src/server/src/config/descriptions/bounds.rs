@@ -51,6 +51,10 @@ pub(crate) fn check_value(key: &str, text: &str) -> Result<(), Notice> {
 fn check_log_level(directives: &str) -> Result<(), Notice> {
     let mut words = directives.split(',').map(str::trim).filter(|it| !it.is_empty() && !it.contains('='));
     let has_level = words.clone().any(|it| it.parse::<LevelFilter>().is_ok());
-    let Some(value) = words.find(|it| !has_level && !it.starts_with("vesta")) else { return Ok(()) };
+    if has_level {
+        return Ok(());
+    }
+    // The names of Vesta's own modules are no mistyped levels.
+    let Some(value) = words.find(|word| !word.starts_with("vesta")) else { return Ok(()) };
     Err(notice!("setting-not-log-level", "{value:?} is not a log level; use error, warn, info, debug or trace", value))
 }

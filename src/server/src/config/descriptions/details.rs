@@ -24,6 +24,7 @@ pub(crate) fn details(
     if let Some(ldap) = effective_ldap(file, entries, domain) {
         file_values["authentication"]["ldap"] = json!(ldap);
     }
+    // The run-time values by key, and then by scope. A scope is a domain, or empty for all domains.
     let mut stored: BTreeMap<&str, BTreeMap<&str, &str>> = BTreeMap::new();
     for entry in entries {
         stored.entry(&entry.key).or_default().insert(&entry.scope, &entry.value);
@@ -38,6 +39,7 @@ pub(crate) fn details(
         let is_in_scope = per_domain || domain.is_none();
         let own = if is_in_scope { stored_for(domain.unwrap_or_default()) } else { None };
         let inherited = domain.and_then(|_| stored_for(""));
+        // The domains that have a value of their own. They are listed only in the view of all domains.
         let in_file = host_tables.iter().filter(|(_, table)| per_domain && contains_path(table, &key.name));
         let mut overriding = Vec::from_iter(in_file.map(|(host, _)| *host));
         let is_set_by_file = file.explicit.sets(&key.name) || domain.is_some_and(|it| overriding.contains(&it));

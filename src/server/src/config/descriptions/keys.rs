@@ -156,6 +156,8 @@ impl Key {
         let mut seen = BTreeSet::new();
         let items = text.split(|it: char| it == '\n' || (it == ',' && !has_free_text)).map(str::trim);
         let items = Vec::from_iter(items.filter(|item| !item.is_empty() && seen.insert(*item)));
+        // A stored list with a line break is split only at line breaks. The final one thus protects the commas of a
+        // single item.
         if items.iter().any(|item| item.contains(',')) { items.join("\n") + "\n" } else { items.join(",") }
     }
 }
@@ -181,7 +183,10 @@ pub(crate) fn stored_form(key: &str, text: &str) -> Result<String, Notice> {
         _ if key.schema.has_type("array") => key.stored_list(text),
         _ => text.trim().to_owned(),
     };
-    key.parse_error(&stored).map(|error| key.type_error(&stored, error.message())).map_or(Ok(stored), Err)
+    match key.parse_error(&stored) {
+        Some(error) => Err(key.type_error(&stored, error.message())),
+        None => Ok(stored),
+    }
 }
 
 /// Gives the parser's `error`, which has no field, a code and a field if one of the `entries` does not fit its key's

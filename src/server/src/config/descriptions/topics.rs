@@ -82,7 +82,10 @@ impl Place {
         };
         let longest = places.into_iter().filter(|it| key.starts_with(it.prefix)).max_by_key(|it| it.prefix.len());
         let Some(SettingsPlace { topic, section, rank, .. }) = longest else { return Self::OTHER };
-        let row = SECTIONS.iter().position(|it| it.1 == section).or(SECTIONS.iter().rposition(|it| it.0 == topic));
+        let row_of_section = SECTIONS.iter().position(|(_, name, _)| *name == section);
+        // A section that a module has added is shown at the end of its topic.
+        let last_row_of_topic = SECTIONS.iter().rposition(|(name, _, _)| *name == topic);
+        let row = row_of_section.or(last_row_of_topic);
         Self { row: row.unwrap_or(SECTIONS.len()), topic, section, rank }
     }
 }
