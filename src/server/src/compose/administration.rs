@@ -41,7 +41,7 @@ pub(super) async fn start(
     };
     provision_probe_account(&file_settings, running_router);
     let files = super::open_upload_storage(&file_settings, data);
-    let last_applied_settings = Mutex::new((Vec::new(), file_settings.clone()));
+    let last_applied_settings = Mutex::new(AppliedSettings { entries: Vec::new(), effective: file_settings.clone() });
     let configuration = RouterConfiguration {
         limits: super::console::listener_limits(&file_settings),
         logo: Mutex::new(super::account_pages_config(&file_settings)?.logo),
@@ -85,11 +85,17 @@ fn provision_probe_account(settings: &Settings, running_router: &RunningRouter) 
     running_router.router.spawn(provisioner.run());
 }
 
+/// The rows of the run-time settings that were last applied, and the resulting configuration.
+struct AppliedSettings {
+    entries: Vec<Entry>,
+    effective: Arc<Settings>,
+}
+
+/// The administration layer's access to a router's configuration.
 struct RouterConfiguration {
     /// The configuration at start-up.
     file_settings: Arc<Settings>,
-    /// The run-time settings rows that were last applied, and the resulting configuration.
-    last_applied_settings: Mutex<(Vec<Entry>, Arc<Settings>)>,
+    last_applied_settings: Mutex<AppliedSettings>,
     limits: vesta_admin::listener::Limits,
     logo: Mutex<Option<vesta_admin::account::Logo>>,
     live_settings: LiveSettings,
@@ -100,7 +106,7 @@ struct RouterConfiguration {
 
 impl RouterConfiguration {
     fn applied(&self) -> Arc<Settings> {
-        self.last_applied_settings.lock().1.clone()
+        self.last_applied_settings.lock().effective.clone()
     }
 
     fn authentication(&self, host: &str) -> Option<Authentication> {
@@ -126,7 +132,10 @@ impl Configuration for RouterConfiguration {
     }
 
     fn list_settings(&self, entries: &[Entry], domain: Option<&str>) -> Result<Vec<Setting>, Notice> {
-        let known = Some(self.last_applied_settings.lock()).filter(|it| it.0 == entries).map(|it| it.1.clone());
+        let known = {
+            let applied = self.last_applied_settings.lock();
+            if applied.entries == entries { Some(applied.effective.clone()) } else { None }
+        };
         let effective = if let Some(effective) = known { effective } else { self.build(entries)?.0 };
         Ok(runtime::list_settings(&self.file_settings, &effective, entries, domain)?)
     }
@@ -148,11 +157,15 @@ impl Configuration for RouterConfiguration {
         let found = collisions(after)?;
         let known = if found.is_empty() { Vec::new() } else { collisions(before).unwrap_or_default() };
         let taken = |it: &DomainCollision| notice!("service-address-taken", "{it}", domain = it.domain);
-        found.iter().find(|collision| !known.contains(collision)).map(taken).map_or(Ok(()), Err)
+        match found.iter().find(|collision| !known.contains(collision)) {
+            Some(new_collision) => Err(taken(new_collision)),
+            None => Ok(()),
+        }
     }
 
     fn data_owners(&self, entries: &[Entry]) -> Result<BTreeMap<String, String>, Notice> {
-        Ok(self.build(entries)?.1.owning_hosts_by_domain())
+        let (_, engine) = self.build(entries)?;
+        Ok(engine.owning_hosts_by_domain())
     }
 
     fn identity(&self, host: &str) -> Option<IdentitySettings> {
@@ -204,13 +217,13 @@ impl Configuration for RouterConfiguration {
     }
 
     fn plugins(&self) -> vesta_plugins::Config {
-        self.last_applied_settings.lock().1.plugins.clone()
+        self.last_applied_settings.lock().effective.plugins.clone()
     }
 
     fn apply(&self, entries: &[Entry]) -> Result<(), String> {
         let effective = runtime::effective_settings(&self.file_settings, entries)?;
         let mut applied = self.last_applied_settings.lock();
-        if effective != *applied.1 {
+        if effective != *applied.effective {
             let engine = self.engine_builder.build(&effective).map_err(|error| error.to_string())?;
             let before = self.router.engine().clone();
             for collision in
@@ -222,7 +235,7 @@ impl Configuration for RouterConfiguration {
             self.router.replace_engine(engine);
             // Clear the caches if hosts or modules have changed: cached filter rules depend on the modules, and a
             // disabled service's data can change without its shard's leader noticing.
-            if effective.hosts != applied.1.hosts || effective.modules != applied.1.modules {
+            if effective.hosts != applied.effective.hosts || effective.modules != applied.effective.modules {
                 self.router.clear_caches();
             }
             self.engine_builder
@@ -234,7 +247,7 @@ impl Configuration for RouterConfiguration {
         if effective.account_pages.logo.is_none() {
             *self.logo.lock() = vesta_admin::account::Logo::from_settings(entries);
         }
-        *applied = (entries.to_vec(), Arc::new(effective));
+        *applied = AppliedSettings { entries: entries.to_vec(), effective: Arc::new(effective) };
         Ok(())
     }
 }

@@ -95,12 +95,14 @@ fn load_password_deny_list(config: &Authentication) -> Result<Arc<HashSet<String
 fn read_text(path: &Path) -> Result<String, String> {
     let mut bytes = Vec::new();
     let read = std::fs::File::open(path).and_then(|file| file.take(DENY_LIST_BYTES_MAX + 1).read_to_end(&mut bytes));
-    if read.map_err(|error| format!("{}: {error}", path.display()))? as u64 > DENY_LIST_BYTES_MAX {
+    let length = read.map_err(|error| format!("{}: {error}", path.display()))?;
+    if length as u64 > DENY_LIST_BYTES_MAX {
         return Err(format!("{}: the file is larger than 64 MiB", path.display()));
     }
     let utf16 = |unit: fn([u8; 2]) -> u16| {
         String::from_utf16_lossy(&Vec::from_iter(bytes[2..].as_chunks().0.iter().copied().map(unit)))
     };
+    // A UTF-16 file starts with a byte order mark of two bytes.
     Ok(match bytes[..] {
         [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
         [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
@@ -140,16 +142,20 @@ pub(super) fn configure_manager(manager: &mut Config, settings: &Settings, engin
         networks.allowed = config.allowed_networks.iter().map(|range| range.0).collect();
         networks.blocked = config.blocked_networks.iter().map(|range| range.0).collect();
         let login = &mut manager.features_by_host.entry(host.domain.clone()).or_default().login;
+        // A directory or a plug-in needs the password itself, which SCRAM does not send.
         let has_external_passwords = config.has(Provider::Ldap) || config.has(Provider::Plugin);
         login.scram = config.has(Provider::Internal) && !has_external_passwords;
         login.plain_tokens = config.has(Provider::Jwt);
         login.plain = config.has(Provider::Internal) || has_external_passwords || login.plain_tokens;
         login.scram &= config.password_mechanisms.contains(&PasswordMechanism::Scram);
         login.plain &= config.password_mechanisms.contains(&PasswordMechanism::Plain);
-        login.bearer = config
-            .has(Provider::Oidc)
-            .then(|| config.oidc.error_challenge())
-            .or_else(|| config.has(Provider::Jwt).then(|| jwt::ERROR_CHALLENGE.into()));
+        login.bearer = if config.has(Provider::Oidc) {
+            Some(config.oidc.error_challenge())
+        } else if config.has(Provider::Jwt) {
+            Some(jwt::ERROR_CHALLENGE.into())
+        } else {
+            None
+        };
         login.certificate = config.has(Provider::Certificate);
         login.anonymous = config.has(Provider::Anonymous);
         login.sasl2 = config.sasl2;

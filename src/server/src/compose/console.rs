@@ -93,6 +93,8 @@ pub(super) fn listener_limits(settings: &Settings) -> Limits {
     }
 }
 
+/// Binds the plain HTTP listener. A configured address must be available. Without one, a single process tries the
+/// default port, and starts without the listener if that fails.
 async fn listen(settings: &Settings, roles: Roles) -> Result<Option<TcpListener>, ComposeError> {
     match settings.console.http {
         _ if !settings.console.enabled => Ok(None),
@@ -100,10 +102,9 @@ async fn listen(settings: &Settings, roles: Roles) -> Result<Option<TcpListener>
         None if roles == Roles::All => {
             let subject = if settings.console.https.is_some() { "the console's plain listener" } else { "the console" };
             let warn_unavailable = |error: &_| tracing::warn!(%error, "{subject} is off, because its default port 9090 is unavailable; set console.http");
-            Ok(super::node::bind("console.http", SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT)))
-                .await
-                .inspect_err(warn_unavailable)
-                .ok())
+            let default_address = SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT));
+            let bound = super::node::bind("console.http", default_address).await;
+            Ok(bound.inspect_err(warn_unavailable).ok())
         }
         None => Ok(None),
     }

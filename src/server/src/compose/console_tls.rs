@@ -55,6 +55,7 @@ fn console_certificate_files(settings: &Settings) -> Result<Option<HostCertifica
     let Some((certificate, key)) = console.certificate.clone().zip(console.key.clone()) else { return Ok(None) };
     let public_host =
         console.public_url.as_ref().and_then(|url| Some(url::Url::parse(url).ok()?.host_str()?.to_owned()));
+    // A name with a colon is an IPv6 address, which needs brackets in a URL.
     let name_in_certificate =
         certificate_name(&certificate)?.map(|name| if name.contains(':') { format!("[{name}]") } else { name });
     let host = public_host.or(name_in_certificate).unwrap_or_else(|| settings.hosts[0].domain.clone());
@@ -87,10 +88,8 @@ impl Certificates {
         let settings = live.get();
         let mut config = super::manager::tls_config(&settings, data);
         let mut name = settings.hosts[0].domain.clone();
-        let source = match (
-            console_certificate_files(&settings).map_err(console_certificate_error)?,
-            manager_certificates,
-        ) {
+        let console_files = console_certificate_files(&settings).map_err(console_certificate_error)?;
+        let source = match (console_files, manager_certificates) {
             (Some(files), _) => {
                 name = files.host.clone();
                 config.certificates = vec![files];
@@ -183,6 +182,7 @@ impl HostCertificateUpdater {
         tokio::task::spawn_blocking(move || updated.set_hosts(&config, &names)).await??;
         let entries = Entry::read_all(&self.running_router.store).await?;
         certificates.set_uploaded_certificates(&super::domains::uploads_by_host(&entries));
+        // A host with configured certificate files needs no certificate from ACME.
         hosts.retain(|host| self.config.certificates.iter().all(|files| files.host != *host));
         self.installed_certificates.retain(|host, _| hosts.contains(host));
         let mut outcome = Ok(());
@@ -198,13 +198,17 @@ impl HostCertificateUpdater {
         else {
             return Ok(());
         };
-        if self.installed_certificates.get(&host).is_some_and(|(_, read_at)| read_at.elapsed() < RENEWAL_CHECK_INTERVAL)
-        {
+        let was_read_recently = self
+            .installed_certificates
+            .get(&host)
+            .is_some_and(|(_, read_at)| read_at.elapsed() < RENEWAL_CHECK_INTERVAL);
+        if was_read_recently {
             return Ok(());
         }
         let Some(value) = self.running_router.store.data(&entity, SHARED_STATE_KEY).await? else { return Ok(()) };
         let stored = Element::parse(&value)?.text();
-        if self.installed_certificates.get(&host).is_none_or(|(installed, _)| *installed != stored) {
+        let is_new = self.installed_certificates.get(&host).is_none_or(|(installed, _)| *installed != stored);
+        if is_new {
             let (chain, key) = AcmeConfig::split_chain_and_key(&stored).ok_or("the stored certificate has no key")?;
             certificates.install(&host, chain, key)?;
             tracing::info!(host, "the console uses a certificate from ACME");

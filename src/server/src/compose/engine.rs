@@ -87,9 +87,9 @@ impl EngineBuilder {
             config.archive.is_searchable = settings.storage.search_index;
             config.components.external = super::peers::components_of(settings, &host.domain);
             let mut modules = vesta_modules::enabled_modules(&config, self.started_at);
+            let host = Host { domain: host.domain.clone() };
             // Insert before the entity capabilities module, which must be last because it hashes the features of all
             // others.
-            let host = Host { domain: host.domain.clone() };
             let at = modules.len().saturating_sub(1);
             let server_modules: [Arc<dyn Module>; 6] = [
                 vesta_modules::disabled_modules(&config),
@@ -99,10 +99,8 @@ impl EngineBuilder {
                 self.bridge_reports.clone(),
                 plugins.clone(),
             ];
-            modules.splice(
-                at..at,
-                server_modules.into_iter().chain(crate::config::extensions::load_modules(settings, &host)?),
-            );
+            let extension_modules = crate::config::extensions::load_modules(settings, &host)?;
+            modules.splice(at..at, server_modules.into_iter().chain(extension_modules));
             hosts.push((host, modules));
         }
         let engine = vesta_engine::engine::Settings {
@@ -140,6 +138,7 @@ fn check_address_collisions(settings: &Settings, engine: &Engine) -> Result<(), 
     for collision in engine.domain_collisions() {
         let Some(host) = settings.hosts.iter().find(|host| host.domain == collision.host) else { continue };
         let config = load::host_modules_config(&settings.modules, host)?;
+        // The subdomains that the operator has chosen, as opposed to the defaults.
         let renamed =
             [(&config.muc.subdomain, &defaults.muc.subdomain), (&config.pubsub.subdomain, &defaults.pubsub.subdomain)];
         let mut chosen = renamed
@@ -151,7 +150,9 @@ fn check_address_collisions(settings: &Settings, engine: &Engine) -> Result<(), 
             vesta_xmpp::BareJid::parse(&format!("{name}.{}", host.domain))
                 .is_ok_and(|it| it.as_str() == collision.domain)
         });
-        if is_chosen || !matches!(collision.owner, DomainOwner::Host | DomainOwner::Component) {
+        let replaces_default_service =
+            !is_chosen && matches!(collision.owner, DomainOwner::Host | DomainOwner::Component);
+        if !replaces_default_service {
             return Err(ConfigError::Invalid {
                 key: "modules",
                 reason: format!("{collision}; choose another subdomain"),
@@ -170,10 +171,10 @@ pub fn plugins(settings: &Settings, roles: Roles, hub: Arc<PluginHub>) -> Result
     let invalid = |reason| ConfigError::Coded { key: "plugins", reason };
     if roles == Roles::ConnectionManager {
         config = vesta_plugins::Config { grpc: config.grpc, ..Default::default() };
-        config.grpc.iter_mut().for_each(|plugin| {
+        for plugin in &mut config.grpc {
             plugin.url = "http://unused".into();
             plugin.secret_file = None;
-        });
+        }
     }
     for entry in config.webhooks.iter().filter(|it| it.enabled) {
         webhook::Sender::new(entry, &config).map_err(|reason| invalid(entry_error("webhook", &entry.name, reason)))?;

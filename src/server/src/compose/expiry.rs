@@ -57,14 +57,12 @@ impl Collector for CertificateExpiry {
             "When a certificate in use expires, in seconds since 1970, by kind (host, console, node, ca) and domain.";
         let mut metric =
             encoder.encode_descriptor("vesta_certificate_expiry_timestamp_seconds", help, None, MetricType::Gauge)?;
-        let node = self
-            .node_tls
-            .get()
-            .map(NodeTls::expiry)
-            .into_iter()
-            .flat_map(|expiry| [("node", expiry.node_expires_at), ("ca", expiry.ca_expires_at)]);
-        for (kind, expires) in node.filter_map(|(kind, expires)| Some((kind, expires?))) {
-            ConstGauge::new(expires).encode(metric.encode_family(&[("kind", kind)])?)?;
+        if let Some(tls) = self.node_tls.get() {
+            let expiry = tls.expiry();
+            for (kind, expires) in [("node", expiry.node_expires_at), ("ca", expiry.ca_expires_at)] {
+                let Some(expires) = expires else { continue };
+                ConstGauge::new(expires).encode(metric.encode_family(&[("kind", kind)])?)?;
+            }
         }
         for (domain, expires) in self.host_expiry_reader.get().map(|expiries| expiries()).unwrap_or_default() {
             ConstGauge::new(expires).encode(metric.encode_family(&[("kind", "host"), ("domain", &domain)])?)?;
@@ -72,6 +70,7 @@ impl Collector for CertificateExpiry {
         for (domain, expires) in self.console_certificates.get().map(HttpsCertificates::expiries).unwrap_or_default() {
             ConstGauge::new(expires).encode(metric.encode_family(&[("kind", "console"), ("domain", &domain)])?)?;
         }
+
         let help =
             "When a certificate from ACME expires, in seconds since 1970, by domain. Absent once its renewal is due.";
         let mut metric =
@@ -81,6 +80,7 @@ impl Collector for CertificateExpiry {
             let expires = (report.validity.end / 1000) as i64;
             ConstGauge::new(expires).encode(metric.encode_family(&[("domain", report.name.as_str())])?)?;
         }
+
         let help =
             "Always 1. The fingerprint identifies the CAs and the certificate for new connections between nodes.";
         let mut metric = encoder.encode_descriptor(LOADED_METRIC, help, None, MetricType::Gauge)?;

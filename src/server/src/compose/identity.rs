@@ -43,10 +43,8 @@ pub async fn router_address(settings: &Settings, name: &str) -> String {
     // A name with more DNS labels than `pod.service.namespace[.svc…]` is not the pod's own. It may be a load
     // balancer's.
     let labels: Vec<_> = host.split('.').collect();
-    if !kubernetes::is_running_in_pod()
-        || labels[0] != own_host_name
-        || labels.get(3).is_some_and(|label| *label != "svc")
-    {
+    let is_name_of_this_pod = labels[0] == own_host_name && labels.get(3).is_none_or(|label| *label == "svc");
+    if !kubernetes::is_running_in_pod() || !is_name_of_this_pod {
         return address;
     }
     let is_reachable = |ip: &SocketAddr| !ip.ip().is_loopback() && (ip.is_ipv4() || cluster.listen.is_ipv6());

@@ -111,7 +111,8 @@ impl Collector for NodeState {
         let mut gauge = |name: &str, help: &str, value: u64| {
             ConstGauge::new(value).encode(encoder.encode_descriptor(name, help, None, MetricType::Gauge)?)
         };
-        gauge("vesta_ready", "1 if all readiness checks pass, 0 if not.", self.health.report(&[]).0.into())?;
+        let (is_ready, _) = self.health.report(&[]);
+        gauge("vesta_ready", "1 if all readiness checks pass, 0 if not.", is_ready.into())?;
         // A connection manager stores nothing, and a router's directory may not exist yet.
         if self.roles != Roles::ConnectionManager
             && let Ok(disk) = rustix::fs::statvfs(&self.data_directory)

@@ -107,13 +107,15 @@ impl Node {
             stop_token: CancellationToken::new(),
             tasks: TaskTracker::new(),
         };
+        // A readiness check returns the reason why the node is not ready, or `None` if the check passes.
         node.health.set("started", || Some("starting".into()));
         if let Err(error) = node.start_roles(roles, manager_metrics, router_metrics).await {
             // Stop the node before returning, so that the error is the last line of the log.
             node.stop().await;
             return Err(error);
         }
-        // Only now, so that a start that fails beside a running server does not replace that server's record.
+        // The configuration is recorded only after a successful start, so that a start that fails beside a running
+        // server does not replace that server's record.
         if roles != Roles::ConnectionManager {
             record::save(Record::new(&node.settings, data));
         }
@@ -190,9 +192,9 @@ impl Node {
         let listener = bind("cluster.listen", self.settings.cluster.listen).await?;
         let engine = self.engine_builder.build_initial(&self.settings)?;
         let raft = router::open_raft(&config)?;
-        let store = self
-            .report_opening(router::open_postgres(&self.settings, &self.data_directory, has_used_a_database(&raft)?))
-            .await?;
+        let expects_schema = has_used_a_database(&raft)?;
+        let store =
+            self.report_opening(router::open_postgres(&self.settings, &self.data_directory, expects_schema)).await?;
         let dialer = Arc::new(GrpcDialer::new(security.clone(), self.tasks.clone(), self.stop_token.clone()));
         let dialers = Dialers { raft: dialer.clone(), forward: dialer.clone(), cluster: dialer };
         let running_router = router::build(&self.settings, config, dialers, raft, store, engine, metrics).await?;

@@ -21,6 +21,7 @@ pub fn engine_settings(settings: &Settings, roles: Roles) -> Result<PeerSettings
             .is_enabled()
             .then(|| DomainFilter { allow: federation.allow.clone(), deny: federation.deny.clone() }),
         components: match roles {
+            // A connection manager needs only the components' domains, and gets empty secrets.
             Roles::ConnectionManager => {
                 settings.components.external.iter().map(|it| (it.domain.clone(), "".into())).collect()
             }
@@ -76,12 +77,12 @@ pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<Pee
         if modules.block_lists.enabled {
             block_list_domains.extend(modules.block_lists.sources.iter().map(|it| it.domain().to_owned()));
         }
-        let domains = modules.components.external.iter().map(|it| it.address.to_string());
-        greetings.extend(
-            domains.filter_map(|domain| {
-                Some((domain.clone(), permission_announcements(&modules, &host.domain, &domain)?))
-            }),
-        );
+        for component in &modules.components.external {
+            let domain = component.address.to_string();
+            if let Some(announcements) = permission_announcements(&modules, &host.domain, &domain) {
+                greetings.insert(domain, announcements);
+            }
+        }
     }
     let with_double_burst = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
     Ok(Some(PeersConfig {

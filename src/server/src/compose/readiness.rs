@@ -21,8 +21,8 @@ pub fn add_router_checks(health: &Health, running_router: &RunningRouter) {
     let router = running_router.router.clone();
     health.set("replicas", move || router.not_ready_reason());
 
-    // At start-up every shard needs a known leader. Later one suffices: no other router can serve a shard without
-    // quorum either.
+    // At start-up, every shard needs a known leader. Afterwards, the router stays ready while it can serve some shard,
+    // because no other router could serve a shard that has lost its quorum either.
     let router = running_router.router.clone();
     let all_leaders_seen = AtomicBool::new(false);
     health.set("leaders", move || {
@@ -31,9 +31,10 @@ pub fn add_router_checks(health: &Health, running_router: &RunningRouter) {
         if !leaders.is_empty() && known == leaders.len() {
             all_leaders_seen.store(true, Ordering::Relaxed);
         }
-        // A leader without a quorum still names itself.
+        // A leader without a quorum still names itself, so only another node counts here.
         let knows_other = leaders.iter().any(|leader| leader.node.is_some_and(|node| node != router.node_id()));
-        let serves = 2 * known > leaders.len() || knows_other || !router.active_shard_leaders().is_empty();
+        let knows_majority = 2 * known > leaders.len();
+        let serves = knows_majority || knows_other || !router.active_shard_leaders().is_empty();
         let passes = all_leaders_seen.load(Ordering::Relaxed) && serves;
         (!passes).then(|| format!("{known} of {} shards have a known leader", leaders.len()))
     });

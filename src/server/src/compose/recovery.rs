@@ -24,8 +24,8 @@ const HEARTBEAT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Writes the heartbeat until the router ends. To be started once the router is a member.
 pub async fn write_heartbeats(running_router: RunningRouter) {
     loop {
-        // The heartbeat in another cluster's database must be that cluster's alone. Readers only check whether the
-        // value changes, so clocks need not agree.
+        // Write only to a valid database: one that belongs to another cluster must show only that cluster's heartbeat.
+        // Readers only check whether the value changes, so clocks need not agree.
         if let DatabaseState::ValidFrom(_) = running_router.router.database_state()
             && let Err(error) =
                 running_router.store.set_deployment_secret(HEARTBEAT_KEY, &clock::now().0.to_be_bytes()).await
@@ -64,16 +64,19 @@ pub async fn release_abandoned_database(running_router: RunningRouter) {
 
 /// The last sign of life of the database's cluster, and when it was first seen.
 #[derive(Default)]
-pub struct ClusterSilence(Option<(ClusterLiveness, Instant)>);
+pub struct ClusterSilence {
+    last_seen: Option<(ClusterLiveness, Instant)>,
+}
 
 impl ClusterSilence {
-    /// Notes an observation, and returns the cluster's bootstrap marker if it has been silent for long enough. `None`
-    /// restarts the wait.
+    /// Notes an observation, and returns the cluster's bootstrap marker if it has been silent for long enough. The
+    /// wait restarts when `liveness` changes or is `None`, and after a marker has been returned.
     pub fn abandoned_marker(&mut self, liveness: Option<ClusterLiveness>) -> Option<Vec<u8>> {
-        if self.0.as_ref().map(|(before, _)| before) != liveness.as_ref() {
-            self.0 = liveness.map(|liveness| (liveness, Instant::now()));
+        let has_changed = self.last_seen.as_ref().map(|(before, _)| before) != liveness.as_ref();
+        if has_changed {
+            self.last_seen = liveness.map(|liveness| (liveness, Instant::now()));
         }
-        let (abandoned, _) = self.0.take_if(|(_, since)| since.elapsed() >= ABANDONED_CLUSTER_TIMEOUT)?;
+        let (abandoned, _) = self.last_seen.take_if(|(_, since)| since.elapsed() >= ABANDONED_CLUSTER_TIMEOUT)?;
         Some(abandoned.bootstrap_marker)
     }
 }

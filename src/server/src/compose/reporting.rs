@@ -30,6 +30,12 @@ const STARTUP_REPORT_INTERVAL: Duration = Duration::from_millis(100);
 /// The outcomes of logins that the server is to blame for, as in `deploy/monitoring/objectives.py`.
 const LOGIN_FAILURES: [&str; 3] = ["temporary-auth-failure", "resource-constraint", "internal-server-error"];
 
+/// The maximum number of bans in one report.
+const REPORTED_BANS_MAX: usize = 1_000;
+/// Stands in for the upper bound of a histogram's last bucket, which is infinite.
+const LATENCY_SECONDS_MAX: f64 = 60.0;
+
+/// A connection manager's task that reports to the routers and applies their answers.
 pub struct Reporter {
     /// In milliseconds since 1970.
     pub started_at: u64,
@@ -68,15 +74,17 @@ impl Reporter {
             let oldest = window.front().unwrap_or(&last);
             let messages = last.message_outcomes.since(oldest.message_outcomes);
             let logins = last.login_outcomes.since(oldest.login_outcomes);
+
             let mut extended = ExtendedReport::default();
             let statuses = self.control.acme_statuses().into_iter();
             extended.acme_errors.extend(statuses.filter_map(|(name, it)| Some((name, it.last_failure?.1))));
             extended.report = self.build_report(load, messages, logins, &hash);
             let answers = self.control.report_to_routers(serde_json::json!(extended).to_string().into()).await;
+
             let directives: Vec<Directive> =
                 answers.iter().flatten().filter_map(|it| serde_json::from_slice(it).ok()).collect();
-            let first = directives.iter().find(|it| !it.settings_hash.is_empty());
-            if let Some(Directive { settings_hash, settings: Some(new), .. }) = first {
+            let with_settings = directives.iter().find(|it| !it.settings_hash.is_empty());
+            if let Some(Directive { settings_hash, settings: Some(new), .. }) = with_settings {
                 if let Err(error) = self.apply_settings(new, &mut effective) {
                     tracing::error!(%error, "the run-time settings conflict with this node's configuration; correct them in the console");
                 }
@@ -85,7 +93,7 @@ impl Reporter {
                 hash = settings_hash.clone();
                 entries = Some(new.clone());
             }
-            if first.is_some() || answers.is_none() {
+            if with_settings.is_some() || answers.is_none() {
                 self.settings_received.cancel();
             }
             for (name, failed_at) in directives.iter().flat_map(|it| &it.acme_retries) {
@@ -115,7 +123,7 @@ impl Reporter {
             .control
             .bans()
             .into_iter()
-            .take(1_000)
+            .take(REPORTED_BANS_MAX)
             .map(|(network, remaining)| (network.to_string(), now() + remaining.as_millis() as u64));
         Report {
             version: env!("CARGO_PKG_VERSION").into(),
@@ -152,14 +160,16 @@ impl Reporter {
     }
 
     async fn apply_bans(&self, entries: &[Entry], before: Option<&[Entry]>) {
-        for entry in
-            entries.iter().filter(|entry| entry.key == BAN_KEY && before.is_none_or(|before| !before.contains(entry)))
-        {
-            let remaining = Duration::from_millis(entry.value.parse::<u64>().unwrap_or(0).saturating_sub(now()));
+        let is_start_up = before.is_none();
+        let is_new = |entry: &Entry| before.is_none_or(|before| !before.contains(entry));
+        for entry in entries.iter().filter(|entry| entry.key == BAN_KEY && is_new(entry)) {
+            let ends_at = entry.value.parse::<u64>().unwrap_or(0);
+            let remaining = Duration::from_millis(ends_at.saturating_sub(now()));
             // At start-up, a ban that ended long ago must not lift a newer automatic one.
-            if let Ok(network) = entry.scope.parse()
-                && (before.is_some() || !remaining.is_zero())
-            {
+            if is_start_up && remaining.is_zero() {
+                continue;
+            }
+            if let Ok(network) = entry.scope.parse() {
                 self.control.set_ban(network, remaining).await;
             }
         }
@@ -206,8 +216,8 @@ impl MetricTotals {
                     "stanza_errors" => totals.errors += count,
                     "delivery_duration_seconds" => {
                         for bucket in metric.histogram.iter().flat_map(|histogram| &histogram.bucket) {
-                            *totals.delivery_buckets.entry((bucket.upper_bound.min(60.0) * 1e6) as u64).or_default() +=
-                                bucket.cumulative_count;
+                            let bound_micros = (bucket.upper_bound.min(LATENCY_SECONDS_MAX) * 1e6) as u64;
+                            *totals.delivery_buckets.entry(bound_micros).or_default() += bucket.cumulative_count;
                         }
                     }
                     _ => {}
@@ -227,6 +237,7 @@ impl MetricTotals {
             .iter()
             .map(|(bound, count)| (*bound, count.saturating_sub(*earlier.delivery_buckets.get(bound).unwrap_or(&0))));
         let all = counts.clone().next_back().map_or(0, |(_, count)| count);
+        // The counts are cumulative, so the first bucket with 99% of all deliveries holds the 99th percentile.
         let percentile = counts.into_iter().find(|(_, count)| all > 0 && count * 100 >= all * 99);
         Load {
             sessions: 0,

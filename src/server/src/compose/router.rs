@@ -124,6 +124,7 @@ pub async fn build(
     engine: Arc<Engine>,
     metrics: Arc<RouterMetrics>,
 ) -> Result<RunningRouter, ComposeError> {
+    // A router that has joined under the default name of release 0.1.0 keeps that name.
     if settings.name.is_none() && stored_router_name(&raft)?.as_deref() == Some(identity::FORMER_DEFAULT_NAME) {
         config.name = identity::FORMER_DEFAULT_NAME.into();
         config.address = identity::router_address(settings, &config.name).await;

@@ -41,10 +41,10 @@ impl StatefulSet {
             sleep(POLL_INTERVAL).await;
             let Some(meta) = running_router.router.meta_group().filter(|meta| meta.is_leader_now()) else { continue };
             let error = match self.ordinals().await {
-                Ok(ordinals)
-                    if ordinals.is_empty()
-                        || meta.read(|machine| machine.0.desired_router_count()) == replica_count(&ordinals) =>
-                {
+                // The cluster is being stopped.
+                Ok(ordinals) if ordinals.is_empty() => None,
+                // The cluster has the right size already.
+                Ok(ordinals) if meta.read(|machine| machine.0.desired_router_count()) == replica_count(&ordinals) => {
                     None
                 }
                 Ok(ordinals) => {

@@ -15,12 +15,25 @@ use crate::program::program;
 /// Where packages and the image install the chat page.
 const SYSTEM_CHAT_DIRECTORY: &str = "/usr/share/vesta/chat";
 
-/// The listen addresses for HTTP and HTTPS, and whether they are the defaults.
-fn listen_addresses(settings: &Settings, roles: Roles) -> (Vec<SocketAddr>, Vec<SocketAddr>, bool) {
+const DEFAULT_HTTP_PORT: u16 = 7070;
+const DEFAULT_HTTPS_PORT: u16 = 7443;
+
+struct ListenAddresses {
+    http: Vec<SocketAddr>,
+    https: Vec<SocketAddr>,
+    /// Whether these are the defaults of `vesta serve`, because the configuration sets neither key.
+    is_default: bool,
+}
+
+fn listen_addresses(settings: &Settings, roles: Roles) -> ListenAddresses {
     let loopback = |port| vec![SocketAddr::from((Ipv4Addr::LOCALHOST, port))];
     match (settings.web.http.clone(), settings.web.https.clone()) {
-        (None, None) if roles == Roles::All => (loopback(7070), loopback(7443), true),
-        (http, https) => (http.unwrap_or_default(), https.unwrap_or_default(), false),
+        (None, None) if roles == Roles::All => {
+            ListenAddresses { http: loopback(DEFAULT_HTTP_PORT), https: loopback(DEFAULT_HTTPS_PORT), is_default: true }
+        }
+        (http, https) => {
+            ListenAddresses { http: http.unwrap_or_default(), https: https.unwrap_or_default(), is_default: false }
+        }
     }
 }
 
@@ -29,7 +42,8 @@ fn listen_addresses(settings: &Settings, roles: Roles) -> (Vec<SocketAddr>, Vec<
 /// # Errors
 /// The S3 secret cannot be read.
 pub fn config(settings: &Settings, data: &Path, roles: Roles) -> Result<WebConfig, ConfigError> {
-    let (http_addresses, https_addresses, is_default) = listen_addresses(settings, roles);
+    let ListenAddresses { http: http_addresses, https: https_addresses, is_default } =
+        listen_addresses(settings, roles);
     let has_listener = !http_addresses.is_empty() || !https_addresses.is_empty();
     let Settings { web, files, .. } = settings;
     let storage =
@@ -94,7 +108,7 @@ pub fn chat_page_config(settings: &Settings, data: &Path) -> Option<ChatConfig> 
 pub(super) fn chat_page_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
     // Without a public URL, the console's user is on the server's machine.
     let is_local = roles == Roles::All && settings.console.public_url.is_none();
-    let http = listen_addresses(settings, roles).0;
+    let http = listen_addresses(settings, roles).http;
     let local = if is_local { http.first().map(|http| format!("http://localhost:{}", http.port())) } else { None };
     if !settings.web.chat {
         return None;
@@ -129,7 +143,7 @@ fn is_localhost(domain: &str) -> bool {
 }
 
 fn listener_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
-    let (_, https, _) = listen_addresses(settings, roles);
+    let https = listen_addresses(settings, roles).https;
     let reachable = https.iter().find(|address| is_localhost(domain) || !address.ip().is_loopback());
     match (&settings.web.public_url, reachable) {
         (Some(url), _) => Some(url.clone()),
@@ -144,7 +158,7 @@ fn listener_url(settings: &Settings, roles: Roles, domain: &str) -> Option<Strin
 pub fn plain_http_upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
     let is_local = roles == Roles::All && is_localhost(domain) && settings.web.public_url.is_none();
     if is_local {
-        listen_addresses(settings, roles).0.first().map(|http| format!("http://localhost:{}/", http.port()))
+        listen_addresses(settings, roles).http.first().map(|http| format!("http://localhost:{}/", http.port()))
     } else {
         None
     }

@@ -24,6 +24,10 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_millis(700);
 /// Closes a connection whose data stays unacknowledged. After a network outage, TCP's backoff would otherwise keep it
 /// silent for about as long as the outage lasted.
 const TCP_USER_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often the cluster client retries a request, and the bounds of its wait before a retry.
+const CLUSTER_RETRIES: u32 = 2;
+const CLUSTER_RETRY_WAIT_MIN_MILLIS: u64 = 20;
+const CLUSTER_RETRY_WAIT_MAX_MILLIS: u64 = 100;
 
 /// A connection to a Redis primary or a Redis Cluster. Clones share it.
 #[derive(Clone)]
@@ -36,16 +40,25 @@ pub(super) enum Connection {
 type ConnectAttempt = Shared<BoxFuture<'static, RedisResult<Connection>>>;
 
 /// Connects to Redis on demand and caches the connection.
-pub(super) struct Connector(Mutex<(RedisTarget, Option<ConnectAttempt>)>);
+pub(super) struct Connector {
+    state: Mutex<State>,
+}
+
+struct State {
+    target: RedisTarget,
+    /// The latest attempt to connect, which holds the connection once it has succeeded. If this is `None`, the next
+    /// call starts a new attempt.
+    attempt: Option<ConnectAttempt>,
+}
 
 impl Connector {
     pub(super) fn new(target: RedisTarget) -> Self {
-        Self(Mutex::new((target, None)))
+        Self { state: Mutex::new(State { target, attempt: None }) }
     }
 
     /// Connects to `target` from the next call on.
     pub(super) fn set_target(&self, target: RedisTarget) {
-        *self.0.lock() = (target, None);
+        *self.state.lock() = State { target, attempt: None };
     }
 
     /// Runs `call`. After an error, including READONLY from a demoted primary, the next call looks for the primary
@@ -54,19 +67,33 @@ impl Connector {
     where
         F: Future<Output = RedisResult<T>>,
     {
-        let attempt = {
-            let (target, attempt) = &mut *self.0.lock();
-            attempt.get_or_insert_with(|| connect(target.clone()).boxed().shared()).clone()
-        };
+        let attempt = self.current_attempt();
         let outcome = match attempt.clone().await {
             Ok(cluster @ Connection::Cluster(_)) => return call(cluster).await,
             Ok(primary) => call(primary).await,
             Err(error) => Err(error),
         };
         if outcome.is_err() {
-            self.0.lock().1.take_if(|current| current.ptr_eq(&attempt) || current.peek().is_some());
+            self.forget_connection(&attempt);
         }
         outcome
+    }
+
+    /// Returns the cached attempt, or starts one.
+    fn current_attempt(&self) -> ConnectAttempt {
+        let State { target, attempt } = &mut *self.state.lock();
+        attempt.get_or_insert_with(|| connect(target.clone()).boxed().shared()).clone()
+    }
+
+    /// Makes the next call connect again, after a call that used the attempt `failed` has ended with an error.
+    ///
+    /// Concurrent calls fail together, so another caller may already have started a newer attempt. While that attempt
+    /// is still connecting, it stays, so that a late error does not restart it. Any other attempt is dropped.
+    fn forget_connection(&self, failed: &ConnectAttempt) {
+        self.state.lock().attempt.take_if(|current| {
+            let has_finished = current.peek().is_some();
+            current.ptr_eq(failed) || has_finished
+        });
     }
 }
 
@@ -83,14 +110,16 @@ async fn connect(target: RedisTarget) -> RedisResult<Connection> {
             Some(master) => {
                 attempts.push(connect_through_sentinel(seed, RedisConnectionInfo::default(), master).boxed());
                 if seed.redis_settings().password().is_some() {
-                    attempts
-                        .push(connect_through_sentinel(seed, seed.redis_settings().clone().set_db(0), master).boxed());
+                    // A sentinel has no databases to select, and 0 is the default.
+                    let login = seed.redis_settings().clone().set_db(0);
+                    attempts.push(connect_through_sentinel(seed, login, master).boxed());
                 }
             }
             None => attempts.push(connect_directly(seed, &target.seeds).boxed()),
         }
     }
-    Ok(select_ok(attempts).await?.0)
+    let (connection, _slower_attempts) = select_ok(attempts).await?;
+    Ok(connection)
 }
 
 async fn open_connection(client: Client) -> RedisResult<MultiplexedConnection> {
@@ -98,6 +127,8 @@ async fn open_connection(client: Client) -> RedisResult<MultiplexedConnection> {
     client.get_multiplexed_async_connection_with_config(&config.set_response_timeout(Some(RESPONSE_TIMEOUT))).await
 }
 
+/// Connects to `seed`, and asks it what kind of server it is. If it is a node of a Redis Cluster, connects to the
+/// cluster through `all` the servers in the URL.
 async fn connect_directly(seed: &ConnectionInfo, all: &[ConnectionInfo]) -> RedisResult<Connection> {
     let mut connection = open_connection(Client::open(seed.clone().set_tcp_settings(tcp_settings()))?).await?;
     let info: String = match redis::cmd("INFO").query_async(&mut connection).await {
@@ -107,23 +138,29 @@ async fn connect_directly(seed: &ConnectionInfo, all: &[ConnectionInfo]) -> Redi
         Err(error) => return Err(error),
     };
     let has = |ending: &str| info.lines().any(|line| line.ends_with(ending));
-    if has("cluster_enabled:1") {
+    let is_cluster_node = has("cluster_enabled:1");
+    // Redis calls this field `redis_mode`, and Valkey calls it `server_mode`.
+    let is_sentinel = has("_mode:sentinel");
+    let is_replica = has("role:slave");
+    if is_cluster_node {
         let builder = ClusterClientBuilder::new(all.to_vec())
             .tcp_settings(tcp_settings())
-            .retries(2)
-            .min_retry_wait(20)
-            .max_retry_wait(100);
+            .retries(CLUSTER_RETRIES)
+            .min_retry_wait(CLUSTER_RETRY_WAIT_MIN_MILLIS)
+            .max_retry_wait(CLUSTER_RETRY_WAIT_MAX_MILLIS);
         let client = builder.connection_timeout(CONNECT_TIMEOUT).response_timeout(RESPONSE_TIMEOUT).build()?;
         client.get_async_connection().await.map(Connection::Cluster)
-    } else if has("_mode:sentinel") {
+    } else if is_sentinel {
         Err((ErrorKind::InvalidClientConfig, "the server is a sentinel; use redis+sentinel://HOST/MASTER").into())
-    } else if has("role:slave") {
+    } else if is_replica {
         Err((ErrorKind::Client, "the server is a read-only replica").into())
     } else {
         Ok(Connection::Primary(connection))
     }
 }
 
+/// Logs in to the sentinel at `seed` with `login`, asks it for the primary named `master`, and connects to that
+/// primary.
 async fn connect_through_sentinel(
     seed: &ConnectionInfo,
     login: RedisConnectionInfo,
@@ -136,7 +173,8 @@ async fn connect_through_sentinel(
         node = node.set_tls_mode(if *insecure { TlsMode::Insecure } else { TlsMode::Secure });
     }
     let mut sentinel = Sentinel::build(vec![seed.clone().set_redis_settings(login)])?;
-    open_connection(sentinel.async_master_for(master, Some(&node)).await?).await.map(Connection::Primary)
+    let primary = sentinel.async_master_for(master, Some(&node)).await?;
+    open_connection(primary).await.map(Connection::Primary)
 }
 
 impl Connection {

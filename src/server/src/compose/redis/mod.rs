@@ -32,8 +32,11 @@ const BANS_KEY: &str = "bans";
 /// How long a connection manager's report stays valid unless it is renewed.
 const REPORT_TTL: Duration = Duration::from_secs(10);
 
-/// A script that stores one connection manager's report and returns the other managers' reports, the bans and the
-/// current time.
+/// A script that stores one connection manager's report and returns the current time, the other managers' reports
+/// and the bans. It deletes expired reports and bans.
+///
+/// Its keys are `CONNECTIONS_KEY` and `BANS_KEY`. Its arguments are the manager's name, the report's lifetime in
+/// milliseconds, and the report.
 const EXCHANGE_REPORTS_SCRIPT: &str = "
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
@@ -53,7 +56,7 @@ redis.call('PEXPIRE', KEYS[1], ARGV[2])
 redis.call('ZREMRANGEBYSCORE', KEYS[2], '-inf', now)
 return {now, others, redis.call('ZRANGE', KEYS[2], 0, -1, 'WITHSCORES')}";
 
-/// A script that bans an address, starting now.
+/// A script that bans an address, starting now. Its arguments are the address and the duration in milliseconds.
 const BAN_SCRIPT: &str = "
 local time = redis.call('TIME')
 redis.call('ZADD', KEYS[1], time[1] * 1000 + math.floor(time[2] / 1000) + ARGV[2], ARGV[1])";
@@ -133,8 +136,8 @@ impl ReputationStore for RedisReputation {
             let keys = failure_keys(&redis, address, account);
             redis.mget(&keys[..]).await
         });
-        let counts: (Option<u32>, Option<u32>) = call.await.map_err(unavailable_error)?;
-        Ok(LoginFailureCounts { per_account: counts.0.unwrap_or(0), per_address: counts.1.unwrap_or(0) })
+        let (per_account, per_address): (Option<u32>, Option<u32>) = call.await.map_err(unavailable_error)?;
+        Ok(LoginFailureCounts { per_account: per_account.unwrap_or(0), per_address: per_address.unwrap_or(0) })
     }
 
     async fn record_failure(&self, address: IpAddr, account: &BareJid) -> Result<LoginFailureCounts, StoreUnavailable> {

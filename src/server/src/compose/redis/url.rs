@@ -26,19 +26,20 @@ pub(super) fn parse(credentials: &Credentials) -> Result<RedisTarget, String> {
         Some((scheme, "cluster")) => (scheme, false),
         _ => (scheme, false),
     };
-    let (authority, mut path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    let (authority, mut path) = split_before_delimiter(rest);
     let (user, hosts) = authority.split_at(authority.rfind('@').map_or(0, |at| at + 1));
     let mut sentinel_master = None;
     if is_sentinel {
         let after_slash = path.strip_prefix('/').unwrap_or_default();
-        let name;
-        (name, path) = after_slash.split_at(after_slash.find(['/', '?', '#']).unwrap_or(after_slash.len()));
+        let (name, after_name) = split_before_delimiter(after_slash);
+        path = after_name;
         if name.is_empty() {
             return Err("a Sentinel URL must name the master: redis+sentinel://host:26379/MASTER".into());
         }
         sentinel_master = Some(percent_encoding::percent_decode_str(name).decode_utf8_lossy().into_owned());
     }
     let seed = |host: &str| {
+        // The last colon of an IPv6 address in brackets does not start a port.
         let has_port = host.rsplit_once(':').is_some_and(|(_, port)| !port.ends_with(']'));
         let port = if is_sentinel && !has_port { format!(":{SENTINEL_PORT}") } else { String::new() };
         parse_server(&format!("{scheme}://{user}{}{port}{path}", host.trim()), credentials)
@@ -46,11 +47,19 @@ pub(super) fn parse(credentials: &Credentials) -> Result<RedisTarget, String> {
     Ok(RedisTarget { seeds: hosts.split(',').map(seed).collect::<Result<_, _>>()?, sentinel_master })
 }
 
+/// Splits `text` before the first character that ends a URL's authority or a segment of its path.
+fn split_before_delimiter(text: &str) -> (&str, &str) {
+    text.split_at(text.find(['/', '?', '#']).unwrap_or(text.len()))
+}
+
+/// Parses the URL of one server. A password from a file replaces the one in the URL.
 fn parse_server(url: &str, credentials: &Credentials) -> Result<ConnectionInfo, String> {
     let info =
         url.into_connection_info().map_err(|error| format!("{error}. Expected redis://user:password@host:6379/0"))?;
-    let settings =
-        credentials.password.iter().fold(info.redis_settings().clone(), |settings, new| settings.set_password(new));
+    let mut settings = info.redis_settings().clone();
+    if let Some(password) = &credentials.password {
+        settings = settings.set_password(password);
+    }
     Ok(info.set_redis_settings(settings))
 }
 

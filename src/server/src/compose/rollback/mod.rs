@@ -93,7 +93,9 @@ impl RollbackWatch {
     async fn run(mut self) {
         while !self.is_restarting {
             sleep(BUSY_INTERVAL).await;
-            self.has_written |= timeout(IDLE_INTERVAL - BUSY_INTERVAL, self.node.store.wait_for_change()).await.is_ok();
+            // A write ends this wait early, so a busy process checks more often than an idle one.
+            let has_changed = timeout(IDLE_INTERVAL - BUSY_INTERVAL, self.node.store.wait_for_change()).await.is_ok();
+            self.has_written |= has_changed;
             self.check().await;
         }
         tracing::warn!("restarting after a rollback of the database; clients log in again");
@@ -117,6 +119,7 @@ impl RollbackWatch {
             return Ok(());
         };
         match self.witness.compare(&position) {
+            // This process may hold data from before the rollback, so it must restart.
             Verdict::RollbackRecorded if self.has_started => {
                 self.suspend(ROLLED_BACK);
                 self.is_restarting = self.advance(&position).await?;
@@ -142,6 +145,7 @@ impl RollbackWatch {
     /// about to create.
     async fn read_position(&self) -> Result<Option<Position>, StoreError> {
         let read = || self.node.store.position(&self.progress_key, BOOTSTRAP_MARKER_KEY);
+        // Usually the database is current, and one read suffices. Otherwise, check for a restore before reading again.
         if let DatabaseState::ValidFrom(_) = self.node.router.database_state() {
             match read().await {
                 Ok(position) if self.witness.compare(&position) == Verdict::Current => return Ok(Some(position)),

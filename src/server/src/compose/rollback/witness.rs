@@ -42,6 +42,7 @@ impl Witness {
         match (&self.bootstrap_marker, &database.bootstrap_marker) {
             (Some(own), Some(found)) if own != found => Verdict::Foreign,
             (Some(_), None) => Verdict::RolledBack,
+            // This router has written no progress yet, so it has nothing to compare.
             _ if self.progress == 0 => Verdict::Current,
             _ if database.rollback.is_some_and(|it| it.generation > self.generation) => Verdict::RollbackRecorded,
             _ if database.progress < self.progress => Verdict::RolledBack,
