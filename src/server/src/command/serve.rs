@@ -62,8 +62,9 @@ impl SettingsSource {
 
 /// Warns of the last start's domains that this one lacks, because their users and administrators would seem to be gone.
 fn warn_of_dropped_domains(settings: &Settings, data: &Path) {
-    // This start replaces an unreadable record.
-    let Some(last) = Record::read(data).ok().flatten().and_then(|it| it.settings(Vec::new()).ok()) else { return };
+    // An unreadable record needs no warning, because this start replaces it.
+    let Ok(Some(record)) = Record::read(data) else { return };
+    let Ok(last) = record.settings(Vec::new()) else { return };
     for domain in last.hosts.iter().map(|host| &host.domain) {
         if settings.hosts.iter().all(|host| host.domain != *domain) {
             tracing::warn!(

@@ -71,7 +71,10 @@ async fn serve(settings: &Settings, bridges: Vec<BridgeFuture>) -> Result<(), Fa
     let metrics = super::metrics_listener::serve(settings, registry);
     // The bridges run on a worker thread, so that their wake-ups do not cross threads.
     let mut running = tokio::task::JoinSet::new();
-    running.spawn(async { select_all(bridges).await.0 });
+    running.spawn(async {
+        let (first_error, _, _) = select_all(bridges).await;
+        first_error
+    });
     let outcome = tokio::select! {
         () = signals::wait_for_stop() => Ok(()),
         outcome = metrics => outcome,

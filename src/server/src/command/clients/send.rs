@@ -59,6 +59,7 @@ impl SendArguments {
             return Err(Failure::Usage("only the text or one option can use standard input".into()));
         }
         let mut received = Received::new(stdio::open_input()?, DEFAULT_DATA_DIRECTORY.as_ref())?;
+        // Files that other options name may be in the archive too. The one file that remains is the one for `-`.
         for (name, path) in named {
             if let Some(member) = received.member(path) {
                 *path = received.set_aside(&member, name)?;
@@ -90,7 +91,8 @@ impl SendArguments {
                     client.close().await;
                     outcome
                 };
-                tokio::join!(work, events.discard()).0
+                let (outcome, _) = tokio::join!(work, events.discard());
+                outcome
             };
             sent.await.map_err(|error| Failure::Unreachable(format!("cannot send: {error}")))
         })
@@ -154,8 +156,11 @@ impl SendArguments {
         if let Some(nick) = &self.nick {
             // Check that the room exists, because joining would create a mistyped one. A room that refuses discovery
             // may still allow a join.
-            if matches!(client.info(to.to_bare(), None).await, Err(Error::Refused(it)) if it.condition == Condition::ItemNotFound)
-            {
+            let is_missing = matches!(
+                client.info(to.to_bare(), None).await,
+                Err(Error::Refused(error)) if error.condition == Condition::ItemNotFound
+            );
+            if is_missing {
                 return Err(format!("the room {} does not exist", to.to_bare()).into());
             }
             client.join(&to.to_bare(), nick, Join::default()).await?;
@@ -166,9 +171,8 @@ impl SendArguments {
         match file {
             Some(file) if to.is_full() => client.send_file(to.clone(), file, &Options::default()).await?,
             Some(file) => {
-                client
-                    .send(message::attachment(kind, to.clone(), &client.upload(file, &Options::default()).await?))
-                    .await?
+                let uploaded = client.upload(file, &Options::default()).await?;
+                client.send(message::attachment(kind, to.clone(), &uploaded)).await?
             }
             None => {}
         }
@@ -179,6 +183,9 @@ impl SendArguments {
             return Err(error.into());
         }
         let bounce = futures_util::FutureExt::now_or_never(errors.next()).flatten();
-        bounce.as_ref().and_then(stanza::error).map_or(Ok(()), |error| Err(error.into()))
+        match bounce.as_ref().and_then(stanza::error) {
+            Some(error) => Err(error.into()),
+            None => Ok(()),
+        }
     }
 }

@@ -45,7 +45,8 @@ pub(crate) fn load_settings(config: Option<&Path>, data: &Path, access: FileAcce
     Ok(settings)
 }
 
-/// The server's user can write the record, so root does not use it for files that this user cannot access.
+/// Checks the paths in a recorded configuration. The server's user can write the record, so a command that runs as root
+/// must not follow it to files that this user cannot access.
 pub(crate) fn check_recorded_paths(record: &Record, access: FileAccess) -> Result<(), Failure> {
     let check =
         |table, key, access| record.path(table, key).map_or(Ok(()), |path| check_reference(&record.file, path, access));
@@ -76,12 +77,14 @@ fn guard_original(record: &Record, settings: &Settings, access: FileAccess, orig
     let variables = Vec::from_iter(environment().map(|(name, _)| name));
     let is_set = |prefix: &str| variables.iter().any(|name| name.starts_with(prefix));
     let Settings { storage, files, .. } = settings;
-    if (storage.url != "sqlite" || storage.url_file.is_some()) && !is_set("VESTA_STORAGE_URL") {
+    let uses_postgres = storage.url != "sqlite" || storage.url_file.is_some();
+    if uses_postgres && !is_set("VESTA_STORAGE_URL") {
         return refuse("PostgreSQL database");
     }
     let is_outside =
         files.s3_bucket.is_some() || files.directory.as_ref().is_some_and(|it| !it.starts_with(&record.data));
-    if is_outside && !is_set("VESTA_FILES_DIRECTORY") && !is_set("VESTA_FILES_S3_BUCKET") {
+    let is_overridden = is_set("VESTA_FILES_DIRECTORY") || is_set("VESTA_FILES_S3_BUCKET");
+    if is_outside && !is_overridden {
         match access {
             FileAccess::None => {}
             FileAccess::Read => {

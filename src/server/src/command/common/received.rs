@@ -57,6 +57,7 @@ impl Received {
         }
     }
 
+    /// The only file, as CSV. Without an end marker, its last line is checked for truncation.
     pub(crate) fn csv_file(&self) -> Result<PathBuf, Failure> {
         let path = self.only_file()?;
         if !self.has_end_marker {
@@ -101,6 +102,7 @@ impl Received {
     pub(crate) fn without_paths(&self, failure: Failure) -> Failure {
         let Failure::Migration(vesta_import_export::Error::Input(text)) = failure else { return failure };
         let root = self.spool.path().display().to_string();
+        // A single file is shown as `-`, and the files of an archive by their paths within it.
         let text = self.only_file().map_or(text.clone(), |file| text.replace(&*file.to_string_lossy(), "-"));
         vesta_import_export::Error::Input(text.replace(&format!("{root}/"), "").replace(&root, "-")).into()
     }

@@ -1,7 +1,11 @@
-//! Temporary directories for data that comes from or goes to a stream.
+//! Spools: temporary directories for data that a command reads from a stream or writes to one.
 //!
-//! A container has no shell to clean up with. A spool is therefore also removed at a signal, and a killed command's by
-//! the next command.
+//! A container has no shell with which an operator could delete leftover files. A spool is therefore removed in each of
+//! these cases:
+//!
+//! - The command drops the `Spool`.
+//! - The command gets SIGTERM or SIGINT. A watchdog thread then removes the spool and ends the process.
+//! - The command was killed. The next command that creates a spool in the same place removes the abandoned one.
 
 use std::fs::{File, Permissions};
 use std::io;
@@ -18,19 +22,23 @@ use vesta_import_export::backup::layout::SPOOL_PREFIX;
 use super::Failure;
 use crate::compose::ADMIN_SOCKET_FILE;
 
-/// The space that a spool leaves to a server on the same volume, or a tenth of a small volume.
+/// The free space that a spool leaves to a server on the same volume. On a small volume it leaves a tenth instead.
 const RESERVED_BYTES: u64 = 128 << 20;
 const SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 const LOCK_FILE: &str = "lock";
 
+/// The directories of this process's spools, for `exit` to remove.
 static DIRECTORIES: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+/// Whether the watchdog thread has been started.
 static IS_WATCHED: AtomicBool = AtomicBool::new(false);
 
 /// A private temporary directory.
 pub(crate) struct Spool {
+    /// The subdirectory for the command's files.
     content: PathBuf,
-    /// Tells other commands that this spool is in use.
+    /// A locked file, which tells other commands that this spool is in use. The lock ends with the process.
     _lock: File,
+    /// Removes the directory when it is dropped.
     _directory: TempDir,
 }
 
@@ -44,6 +52,7 @@ impl Spool {
         })
     }
 
+    /// Creates a spool in `parent`, after removing the abandoned spools there.
     pub(crate) fn new_in(parent: &Path) -> io::Result<Self> {
         remove_abandoned(parent);
         if !IS_WATCHED.swap(true, Ordering::Relaxed) {
@@ -54,8 +63,8 @@ impl Spool {
         let directory =
             tempfile::Builder::new().prefix(SPOOL_PREFIX).permissions(private).tempdir_in(parent.canonicalize()?)?;
         directories.push(directory.path().into());
-        // The file gets its name only when it is locked. On a file system without locks, the spool never counts as
-        // abandoned.
+        // Other commands remove a spool whose `LOCK_FILE` is unlocked, so the file gets that name only after it has
+        // been locked. On a file system without locks it never gets the name, and the spool never counts as abandoned.
         let lock = tempfile::NamedTempFile::new_in(&directory)?;
         let is_locked = lock.as_file().try_lock().is_ok();
         let lock = if is_locked { lock.persist(directory.path().join(LOCK_FILE))? } else { lock.into_file() };
@@ -71,13 +80,19 @@ impl Spool {
 
 /// Removes the spools of killed commands. Those of other users stay.
 pub(crate) fn remove_abandoned(parent: &Path) {
-    for entry in parent.read_dir().into_iter().flatten().flatten() {
+    let Ok(entries) = parent.read_dir() else { return };
+    for entry in entries.filter_map(Result::ok) {
         let is_spool = entry.file_name().to_string_lossy().starts_with(SPOOL_PREFIX);
-        let lock = || File::options().read(true).write(true).open(entry.path().join(LOCK_FILE));
-        if is_spool && lock().is_ok_and(|file| file.try_lock().is_ok()) {
+        if is_spool && is_abandoned(&entry.path()) {
             remove(&entry.path());
         }
     }
+}
+
+/// Whether a spool has a lock file that this user can open and that no process has locked.
+fn is_abandoned(spool: &Path) -> bool {
+    let lock_file = File::options().read(true).write(true).open(spool.join(LOCK_FILE));
+    lock_file.is_ok_and(|file| file.try_lock().is_ok())
 }
 
 fn remove(directory: &Path) {
@@ -92,7 +107,10 @@ fn remove(directory: &Path) {
 }
 
 impl Drop for Spool {
-    /// Waits while another thread is in [`exit`], so that the process does not end before the files are removed.
+    /// Unregisters the spool from `DIRECTORIES`. The `_directory` field then removes the files.
+    ///
+    /// A thread in `exit` holds the lock of `DIRECTORIES` until the process ends. This thread then blocks here, so it
+    /// cannot end the process while `exit` is still removing files.
     fn drop(&mut self) {
         DIRECTORIES.lock().retain(|directory| !self.content.starts_with(directory));
     }
@@ -133,9 +151,15 @@ async fn wait_for_full_volume() {
     }
 }
 
+/// Whether a spool shares a nearly full volume with a server. An admin socket next to the spool indicates a server.
 fn is_any_volume_full() -> bool {
     let directories = DIRECTORIES.lock();
     let beside_server = directories.iter().filter(|directory| directory.with_file_name(ADMIN_SOCKET_FILE).exists());
     let mut volumes = beside_server.filter_map(|directory| rustix::fs::statvfs(directory).ok());
-    volumes.any(|it| it.f_bavail * it.f_frsize < RESERVED_BYTES.min(it.f_blocks * it.f_frsize / 10))
+    volumes.any(|volume| {
+        let block_bytes = volume.f_frsize;
+        let free_bytes = volume.f_bavail * block_bytes;
+        let total_bytes = volume.f_blocks * block_bytes;
+        free_bytes < RESERVED_BYTES.min(total_bytes / 10)
+    })
 }

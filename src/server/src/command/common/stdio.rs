@@ -13,7 +13,10 @@ use super::{Failure, output, spool};
 
 const INPUT_REMEDY: &str = "redirect a file to it, and give `kubectl exec` or `docker exec` -i without -t";
 const BUFFER_BYTES: usize = 64 << 10;
-/// When `kubectl exec` disconnects, containerd stops reading but keeps the pipe open, and the image has no `kill`.
+/// How many bytes beyond a size limit are read, so that the caller can tell that the input is too large.
+const EXCESS_BYTES: u64 = 4;
+/// How long a write may block before the command ends itself. When `kubectl exec` disconnects, containerd stops reading
+/// but keeps the pipe open, and the image has no `kill` with which an operator could end the command.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) fn is_dash(path: &Path) -> bool {
@@ -51,14 +54,15 @@ pub(crate) fn read_input(limit: usize, is_csv: bool) -> Result<Vec<u8>, Failure>
         return Err(Failure::Usage("standard input is a tar archive; send the file itself".into()));
     }
     let mut bytes = Vec::new();
-    stream.by_ref().take(limit as u64 + 4).read_to_end(&mut bytes).map_err(input_failure)?;
+    stream.by_ref().take(limit as u64 + EXCESS_BYTES).read_to_end(&mut bytes).map_err(input_failure)?;
     if is_csv && !stream.is_compressed && bytes.len() <= limit {
         check_last_line(&bytes)?;
     }
     Ok(bytes)
 }
 
-/// CSV has no end marker. A row that a broken pipe has cut short would give an account a part of its password.
+/// Refuses piped CSV that does not end with a line break. CSV has no end marker, and a row that a broken pipe has cut
+/// short would give an account only a part of its password.
 pub(crate) fn check_last_line(text: &[u8]) -> Result<(), Failure> {
     let is_file =
         rustix::fs::fstat(io::stdin()).is_ok_and(|it| rustix::fs::FileType::from_raw_mode(it.st_mode).is_file());
@@ -122,6 +126,7 @@ impl Write for WatchedOutput {
     }
 }
 
+/// Ends the process if a write's second event does not follow its first within `STALL_TIMEOUT`.
 fn exit_on_stall(events: &Receiver<()>) {
     while events.recv().is_ok() {
         if events.recv_timeout(STALL_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
@@ -137,7 +142,7 @@ fn exit_on_stall(events: &Receiver<()>) {
 pub(crate) fn read_file(path: &Path, limit: usize) -> Result<Vec<u8>, Failure> {
     let mut bytes = Vec::new();
     std::fs::File::open(path)
-        .and_then(|file| file.take(limit as u64 + 4).read_to_end(&mut bytes))
+        .and_then(|file| file.take(limit as u64 + EXCESS_BYTES).read_to_end(&mut bytes))
         .map_err(super::io_failure(path))?;
     Ok(bytes)
 }

@@ -62,8 +62,9 @@ impl BanArguments {
                 output::print_line(format_args!("{network} is banned for {}.", String::from(*lasts)));
             }
             BanAction::List => {
-                let mut bans: Vec<_> =
-                    redis.sync_connection_counts(&[]).await.map_err(redis_failure)?.bans.into_iter().collect();
+                // Redis answers every report of connection counts with the bans, so send an empty report.
+                let answer = redis.sync_connection_counts(&[]).await.map_err(redis_failure)?;
+                let mut bans: Vec<_> = answer.bans.into_iter().collect();
                 bans.sort();
                 let rows = bans.into_iter().map(|(network, remaining)| {
                     let remaining = Period(Duration::from_secs(remaining.as_secs()));

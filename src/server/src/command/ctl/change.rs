@@ -1,5 +1,6 @@
-//! Sends the changes that the subcommands of release 0.1.0 make. They run the registry's commands, and keep that
-//! release's exit code and its ability to administer a router of that release.
+//! Sends the changes that the subcommands of release 0.1.0 make. Each change runs as a command of the registry. For
+//! compatibility, the subcommands keep the exit code of release 0.1.0, and can still administer a router of that
+//! release.
 
 use serde_json::{Value, json};
 use vesta_wire::administration::{AccountAction, AccountCommand, Administration, AdministrationError, ClusterCommand};

@@ -91,6 +91,7 @@ pub(super) async fn run(
             wait.wait_until(server, |status| status.routers.iter().all(|it| it.name != *router)).await
         }
         Action::Size { routers, wait } => {
+            // `any` is not a number, so it becomes `None`: no maximum.
             let size = routers.trim().parse::<u32>().ok();
             let has_size = |status: &ClusterStatus| size.is_none_or(|size| status.routers.len() == size as usize);
             wait.wait_until(server, |status| status.max_routers == size && has_size(status)).await
@@ -146,7 +147,8 @@ async fn send_and_print(server: &AdministrationClient, action: &Action) -> Resul
 /// The state of each connection manager that has rebalancing on, by its name.
 type RebalancingStates = BTreeMap<String, String>;
 
-/// Empty if the router does not tell, because the status must also work with an earlier release and in an outage.
+/// Returns no states if the router refuses or does not answer in time, because `cluster status` must also work with an
+/// earlier release and during an outage.
 async fn rebalancing_states(server: &AdministrationClient) -> RebalancingStates {
     let request = list_all_pages(server, "cluster.managers", json!({}));
     let Ok(Ok(managers)) = timeout(REBALANCING_STATES_TIMEOUT, request).await else { return BTreeMap::new() };
@@ -209,10 +211,9 @@ fn print_status(status: &ClusterStatus, rebalancing: &RebalancingStates) {
     let ClusterStatus { cluster, version, feature_level, .. } = status;
     output::print_line(format_args!("cluster {cluster} (Vesta {version}, feature level {feature_level})"));
     output::print_heading("routers");
-    status
-        .routers
-        .iter()
-        .for_each(|router| output::print_line(format_args!("  {}", format_router_line(router, status))));
+    for router in &status.routers {
+        output::print_line(format_args!("  {}", format_router_line(router, status)));
+    }
     output::print_line(format_args!("  {}", format_summary(status)));
     for router in &status.routers {
         if let Some(problem) = &router.problem {
@@ -225,7 +226,9 @@ fn print_status(status: &ClusterStatus, rebalancing: &RebalancingStates) {
         output::print_line(format_args!("  {:<20} {} sessions{state}", manager.name, manager.session_count));
     }
     output::print_heading("groups");
-    status.groups.iter().for_each(|group| output::print_line(format_args!("  {}", format_group_line(group))));
+    for group in &status.groups {
+        output::print_line(format_args!("  {}", format_group_line(group)));
+    }
     let state = if status.database.reachable { "answers" } else { "DOES NOT ANSWER" };
     output::print_heading(format_args!("database {state}: {}", status.database.description));
 }

@@ -19,8 +19,10 @@ pub(super) fn confirm(ctl: &ArgMatches) -> Result<(), Failure> {
     let Some((command, arguments)) = destructive_command(ctl) else { return Ok(()) };
     output::print_line(format!("{}. {}", command.title, command.details).trim_end());
     for id in arguments.ids().map(|id| id.as_str()) {
-        if let Some(name) = field_for_argument(command, id).map(|it| it.name.as_str()).or((id == "file").then_some(id))
-        {
+        let field_name = field_for_argument(command, id).map(|field| field.name.as_str());
+        // `--file` is not a field of the registry's command, but it names the affected accounts.
+        let file_option = (id == "file").then_some(id);
+        if let Some(name) = field_name.or(file_option) {
             output::print_line(format_args!("  {name}: {}", values_of(arguments, id).join(", ")));
         }
     }
@@ -37,5 +39,6 @@ fn destructive_command(ctl: &ArgMatches) -> Option<(&'static Command, &ArgMatche
     let (subject, verbs) = ctl.subcommand()?;
     let (verb, arguments) = verbs.subcommand()?;
     let command = command(&format!("{subject}.{verb}")).ok()?;
-    (command.effect == Effect::Destructive || REMOVING_COMMANDS.contains(&command.name)).then_some((command, arguments))
+    let is_destructive = command.effect == Effect::Destructive || REMOVING_COMMANDS.contains(&command.name);
+    is_destructive.then_some((command, arguments))
 }

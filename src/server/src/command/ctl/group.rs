@@ -16,6 +16,7 @@ use crate::command::common::{Failure, output, parse_account};
 const BATCH_SIZE: usize = 200;
 const INPUT_BYTES_MAX: usize = 64 * 1024;
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
+const BYTE_ORDER_MARK: char = '\u{feff}';
 
 #[derive(Debug, Subcommand)]
 pub enum Action {
@@ -38,7 +39,8 @@ pub enum Action {
     Delete(GroupArguments),
 }
 
-/// An error for missing accounts shows this, so it names the command that the user has probably meant.
+/// The usage text of `group add` and `group remove`. Clap shows it when the accounts are missing. The user has then
+/// probably meant to create or delete the group, so the text also names that command, `group_verb`.
 fn usage(verb: &str, group_verb: &str) -> String {
     format!(
         "vesta ctl group {verb} [OPTIONS] <DOMAIN> <NAME> [ACCOUNT]...\n\nTo {group_verb} a group, use `group {group_verb}`."
@@ -71,6 +73,7 @@ pub(super) async fn run(
     invocation: Option<CommandInvocation>,
 ) -> Result<(), Failure> {
     let needs_batches = matches!(action, Action::Add(members) | Action::Remove(members) if members.needs_batches());
+    // An invocation sends a single command. For batches, only its choice of output format is used.
     let is_json = match invocation {
         Some(invocation) if !needs_batches => return invocation.run(server).await,
         invocation => invocation.is_some_and(|it| it.is_json),
@@ -116,15 +119,15 @@ impl MemberArguments {
         let mut accounts = self.accounts.iter().map(|text| account(text)).collect::<Result<Vec<_>, _>>()?;
         if let Some(path) = &self.file {
             let text = read_text(path).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
-            for (line, number) in
-                text.trim_start_matches('\u{feff}').replace("\r\n", "\n").split(['\n', '\r']).map(str::trim).zip(1..)
-            {
-                if !line.is_empty() && !line.starts_with('#') {
-                    accounts.push(
-                        account(line)
-                            .map_err(|error| Failure::Usage(format!("{}, line {number}: {error}", path.display())))?,
-                    );
+            let text = text.trim_start_matches(BYTE_ORDER_MARK).replace("\r\n", "\n");
+            let lines = text.split(['\n', '\r']).map(str::trim);
+            for (line, number) in lines.zip(1..) {
+                if line.is_empty() || line.starts_with('#') {
+                    continue;
                 }
+                let parsed = account(line)
+                    .map_err(|error| Failure::Usage(format!("{}, line {number}: {error}", path.display())))?;
+                accounts.push(parsed);
             }
         }
         accounts.sort();
@@ -174,7 +177,8 @@ fn read_text(path: &Path) -> std::io::Result<String> {
     let source: Box<dyn Read> =
         if path == Path::new("-") { Box::new(std::io::stdin()) } else { Box::new(std::fs::File::open(path)?) };
     let mut bytes = Vec::new();
-    if source.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > FILE_BYTES_MAX {
+    let length = source.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    if length as u64 > FILE_BYTES_MAX {
         return Err(std::io::Error::other("the file is larger than 4 MiB"));
     }
     let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {

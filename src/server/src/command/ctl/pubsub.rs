@@ -77,10 +77,11 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
 }
 
 async fn show_node(server: &AdministrationClient, node: Value) -> Result<(), Failure> {
-    list_all_pages(server, "pubsub.show", node.clone())
-        .await?
-        .iter()
-        .for_each(|it| output::print_row([format_setting(it).as_str()]));
+    let settings = list_all_pages(server, "pubsub.show", node.clone()).await?;
+    for setting in &settings {
+        output::print_row([format_setting(setting).as_str()]);
+    }
+    // No item has a field with the empty name, so the first column of these tables is empty and indents the rows.
     output::print_heading("affiliations");
     print_rows(&list_all_pages(server, "pubsub.affiliations", node.clone()).await?, ["", "affiliation", "member"]);
     output::print_heading("subscriptions");

@@ -28,11 +28,14 @@ pub(super) fn field_for_argument<'a>(command: &'a Command, id: &str) -> Option<&
     if id == "key" {
         return None;
     }
-    let legacy = || command.input(LEGACY_ARGUMENT_NAMES.iter().find(|(old, _)| *old == id)?.1);
+    let legacy = || {
+        let (_, field_name) = LEGACY_ARGUMENT_NAMES.iter().find(|(old, _)| *old == id)?;
+        command.input(field_name)
+    };
     command.input(id.trim_start_matches(GENERATED_ID_PREFIX)).or_else(legacy)
 }
 
-/// An argument's values as text. Short names are whole addresses here.
+/// An argument's values as text. If `short_names` has completed a value, this returns the whole address.
 pub(super) fn values_of(matches: &ArgMatches, id: &str) -> Vec<String> {
     match matches.try_get_many::<String>(id) {
         Ok(values) => values.into_iter().flatten().cloned().collect(),
@@ -57,43 +60,50 @@ fn argument_for_field(field: &Field) -> Arg {
     }
 }
 
-pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
-    let group = |name: &'static str| {
-        let mut members = commands().iter().filter(|it| it.name.split('.').next() == Some(name));
-        let about = members.find_map(|it| it.group_description).unwrap_or("Commands of an extension");
-        clap::Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
-    };
-    commands().iter().filter(|command| command.download.is_none()).fold(ctl, |ctl, command| {
+/// Adds a subcommand `SUBJECT VERB` for each command of the registry, except downloads.
+pub(super) fn add_commands(mut ctl: clap::Command) -> clap::Command {
+    for command in commands().iter().filter(|command| command.download.is_none()) {
         let (subject, verb) = command.name.split_once('.').expect("a command's name has two words");
-        let ctl = if ctl.find_subcommand(subject).is_some() { ctl } else { ctl.subcommand(group(subject)) };
-        ctl.mut_subcommand(subject, |subject| {
-            // A password is read from the terminal or from standard input.
-            let fields = command.inputs.iter().filter(|field| field.format != "password" || !field.is_required);
-            let Some(legacy) = subject.find_subcommand(verb) else {
-                let about = if command.details.starts_with(&format!("{}s ", command.title)) {
-                    command.details.to_string()
-                } else {
-                    format!("{}. {}", command.title, command.details)
-                };
-                let marker =
-                    Arg::new(GENERATED_COMMAND_FLAG).long(GENERATED_COMMAND_FLAG).hide(true).action(ArgAction::SetTrue);
-                let about = about.trim_end_matches(['.', ' ']).to_owned();
-                return subject.subcommand(
-                    clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument_for_field)),
-                );
-            };
-            let known: Vec<_> = legacy
-                .get_arguments()
-                .filter_map(|it| field_for_argument(command, it.get_id().as_str()))
-                .map(|it| &it.name)
-                .collect();
-            let added: Vec<_> = fields
-                .filter(|field| !field.is_required && !known.contains(&&field.name))
-                .map(argument_for_field)
-                .collect();
-            subject.mut_subcommand(verb, |legacy| legacy.args(added))
-        })
-    })
+        if ctl.find_subcommand(subject).is_none() {
+            ctl = ctl.subcommand(new_subject(subject));
+        }
+        ctl = ctl.mut_subcommand(subject, |subject| add_verb(subject, verb, command));
+    }
+    ctl
+}
+
+/// The subcommand for a subject, such as `domain`, still without its verbs.
+fn new_subject(name: &'static str) -> clap::Command {
+    let mut members = commands().iter().filter(|it| it.name.split('.').next() == Some(name));
+    let about = members.find_map(|it| it.group_description).unwrap_or("Commands of an extension");
+    clap::Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
+}
+
+/// Generates the subcommand `verb`. If a hand-written one exists, adds only the optional fields that it lacks.
+fn add_verb(subject: clap::Command, verb: &'static str, command: &'static Command) -> clap::Command {
+    // A required password gets no argument, because it is read from the terminal or from standard input.
+    let fields = command.inputs.iter().filter(|field| field.format != "password" || !field.is_required);
+    let Some(legacy) = subject.find_subcommand(verb) else {
+        let details_repeat_title = command.details.starts_with(&format!("{}s ", command.title));
+        let about = if details_repeat_title {
+            command.details.to_string()
+        } else {
+            format!("{}. {}", command.title, command.details)
+        };
+        let about = about.trim_end_matches(['.', ' ']).to_owned();
+        let marker =
+            Arg::new(GENERATED_COMMAND_FLAG).long(GENERATED_COMMAND_FLAG).hide(true).action(ArgAction::SetTrue);
+        let generated = clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument_for_field));
+        return subject.subcommand(generated);
+    };
+    let known: Vec<_> = legacy
+        .get_arguments()
+        .filter_map(|it| field_for_argument(command, it.get_id().as_str()))
+        .map(|it| &it.name)
+        .collect();
+    let added: Vec<_> =
+        fields.filter(|field| !field.is_required && !known.contains(&&field.name)).map(argument_for_field).collect();
+    subject.mut_subcommand(verb, |legacy| legacy.args(added))
 }
 
 /// A parsed invocation of a registry command.
@@ -109,8 +119,13 @@ pub(super) fn parse_invocation(ctl: &ArgMatches, is_json: bool) -> Result<Option
     let Some((subject, matches)) = ctl.subcommand() else { return Ok(None) };
     let (verb, matches) = matches.subcommand().unwrap_or(("", matches));
     let Ok(command) = command(&format!("{subject}.{verb}")) else {
-        let has_json = !is_json || [subject, verb].contains(&"status");
-        return if has_json { Ok(None) } else { Err(Failure::Usage("this command has no --json".into())) };
+        // Of the subcommands without a command in the registry, only `status` and `cluster status` print JSON.
+        let supports_json = [subject, verb].contains(&"status");
+        return if !is_json || supports_json {
+            Ok(None)
+        } else {
+            Err(Failure::Usage("this command has no --json".into()))
+        };
     };
     // An omitted domain is supplied as a default value.
     let is_given = |id: &&str| matches.value_source(id) == Some(ValueSource::CommandLine) || DOMAIN_IDS.contains(id);
@@ -193,7 +208,8 @@ pub(super) async fn call(
 /// Replaces the names of files with their content.
 fn read_files(command: &Command, input: &mut Input) -> Result<(), Failure> {
     let fields = command.inputs.iter().filter(|field| field.is_file());
-    if fields.clone().filter(|field| input.get(&field.name).is_some_and(|value| value == "-")).count() > 1 {
+    let from_stdin = fields.clone().filter(|field| input.get(&field.name).is_some_and(|value| value == "-"));
+    if from_stdin.count() > 1 {
         return Err(Failure::Usage("only one file can be `-`; PEM files can be joined with `cat`".into()));
     }
     for field in fields {

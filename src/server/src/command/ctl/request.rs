@@ -43,9 +43,10 @@ pub(super) async fn call_with_notices(
 ) -> Result<Value, Failure> {
     // These subcommands exit with 1, not 64, if a room, group or node has refused a value.
     let is_refusal = |error: &Error| error.notice.argument("condition").is_some();
-    send_command(server, name, input.as_object().cloned().unwrap_or_default(), true).await?.map_err(|error| match error
-        .kind
-    {
+    let input = input.as_object().cloned().unwrap_or_default();
+    let with_notices = true;
+    let outcome = send_command(server, name, input, with_notices).await?;
+    outcome.map_err(|error| match error.kind {
         ErrorKind::Invalid if is_refusal(&error) => Failure::Unreachable(error.to_string()),
         _ => error.into(),
     })
@@ -63,7 +64,9 @@ pub(super) async fn list_all_pages(
     }
     loop {
         let mut page = call_command(server, name, input.clone()).await?;
-        items.append(page["items"].as_array_mut().unwrap_or(&mut Vec::new()));
+        if let Some(page_items) = page["items"].as_array_mut() {
+            items.append(page_items);
+        }
         input["cursor"] = page["next"].take();
         if input["cursor"].is_null() {
             return Ok(items);

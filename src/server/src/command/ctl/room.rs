@@ -155,6 +155,16 @@ fn print_note(answer: &Value) {
     }
 }
 
+/// A table of `room show` whose rows are sorted by role or affiliation.
+struct RankedList {
+    heading: &'static str,
+    command: &'static str,
+    /// The fields to print. The first one holds the rank.
+    columns: [&'static str; 3],
+    /// The ranks, in the order in which they are printed.
+    ranks: &'static [&'static str],
+}
+
 async fn show_room(server: &AdministrationClient, room: &str) -> Result<(), Failure> {
     let settings = match list_all_pages(server, "room.show", json!({ "room": room, "with_password": true })).await {
         // A server of release 0.1.1 rejects `with_password`, so retry without it.
@@ -166,15 +176,19 @@ async fn show_room(server: &AdministrationClient, room: &str) -> Result<(), Fail
     let newer_defaults = newer_default_lines();
     let is_shown = |line: &String| std::io::stdout().is_terminal() || !newer_defaults.contains(line);
     settings.iter().map(format_setting).filter(is_shown).for_each(output::print_line);
-    for (heading, command, [rank, first, second], ranks) in [
-        ("occupants", "room.occupants", ["role", "nick", "address"], &["moderator", "participant", "visitor"][..]),
-        (
-            "affiliations",
-            "room.affiliations",
-            ["affiliation", "member", "nick"],
-            &["owner", "admin", "member", "outcast"],
-        ),
-    ] {
+    let occupants = RankedList {
+        heading: "occupants",
+        command: "room.occupants",
+        columns: ["role", "nick", "address"],
+        ranks: &["moderator", "participant", "visitor"],
+    };
+    let affiliations = RankedList {
+        heading: "affiliations",
+        command: "room.affiliations",
+        columns: ["affiliation", "member", "nick"],
+        ranks: &["owner", "admin", "member", "outcast"],
+    };
+    for RankedList { heading, command, columns: [rank, first, second], ranks } in [occupants, affiliations] {
         output::print_heading(heading);
         let entries = list_all_pages(server, command, json!({ "room": room })).await?;
         let ranked = ranks.iter().flat_map(|name| entries.iter().filter(move |it| it[rank] == *name));

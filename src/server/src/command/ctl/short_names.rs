@@ -59,7 +59,9 @@ pub(crate) fn parse_arguments(definition: fn() -> Command) -> Result<ArgMatches,
         Err(error) => error.kind() == clap::error::ErrorKind::MissingRequiredArgument,
     };
     let any_domain = Completion { omitted_domain: Some(String::new()), ..Completion::default() };
-    let shifted = may_omit_domain.then(|| parse(&any_domain).ok()).flatten().filter(|it| !overwrites_with_nothing(it));
+    // The command line as it reads if a domain was omitted, which shifts the positional arguments by one.
+    let shifted = if may_omit_domain { parse(&any_domain).ok() } else { None };
+    let shifted = shifted.filter(|matches| !overwrites_with_nothing(matches));
     let with_short_name = written.as_ref().ok().filter(|it| arguments(it).iter().any(Argument::is_short_name));
     let parsed = match shifted.as_ref().or(with_short_name).and_then(|it| it.subcommand_matches("ctl")) {
         Some(ctl) => {
@@ -83,13 +85,15 @@ async fn complete(
     let domains = call_command(&server, "domain.list", json!({})).await?;
     let domains = Vec::from_iter(domains["items"].as_array().into_iter().flatten().map(|it| text_of(&it["name"])));
     let is_hosted = |argument: &Argument| domains.iter().any(|domain| argument.names_domain(domain));
+    // If an argument names one of the server's domains, the user has not omitted the domain.
     let shifted = shifted.filter(|arguments| !arguments.iter().any(is_hosted));
     let is_shifted = shifted.is_some();
     let mut names = shifted.or(written).unwrap_or_default();
     names.retain(|it| it.is_short_name() && !is_hosted(it));
     let [domain] = &domains[..] else {
         // `group add` completes its members' names with the group's domain.
-        if is_shifted || names.iter().any(|it| !it.text.contains('.') && it.id != "accounts") {
+        let has_incomplete_name = names.iter().any(|name| !name.text.contains('.') && name.id != "accounts");
+        if is_shifted || has_incomplete_name {
             let domains = domains.join(", ");
             output::print_error_line(format_args!(
                 "vesta: no domain is supplied, because there are several: {domains}"
@@ -98,7 +102,8 @@ async fn complete(
         return Ok(completion);
     };
     completion.omitted_domain = is_shifted.then(|| domain.clone());
-    // Among whole addresses, a bare name has always been a domain.
+    // A name without `@` in an address argument can mean an account only if the command line is abbreviated elsewhere
+    // too. If all other addresses are whole, it means a domain.
     let is_short_form = is_shifted || names.iter().any(|it| it.kind != Kind::Address);
     for name in names {
         if let Some(address) = name.whole_address(&server, domain, is_short_form).await? {
@@ -115,7 +120,8 @@ fn invoked_command(matches: &ArgMatches) -> Option<(&ArgMatches, Option<&'static
     Some((matches, registry::command(&format!("{subject}.{verb}")).ok()))
 }
 
-/// A bare `message motd` looks like a question, but would remove the message.
+/// Whether this is a command that sets a value, but without any argument. Such a command gets no domain supplied: a
+/// bare `message motd` looks like a question, but would remove the message.
 fn overwrites_with_nothing(matches: &ArgMatches) -> bool {
     let command = invoked_command(matches).and_then(|(_, command)| command);
     command.is_some_and(|it| matches!(it.method, "PUT" | "PATCH")) && arguments(matches).is_empty()
@@ -201,6 +207,7 @@ impl Completion {
     fn apply(&self, command: Command) -> Command {
         let complete = |argument: Arg| match (&self.omitted_domain, self.addresses.get(argument.get_id().as_str())) {
             (Some(domain), _) if is_omissible(&argument) => {
+                // As an option with a default, the domain no longer takes the first positional value.
                 argument.long("omitted-domain").required(false).default_value(domain)
             }
             (_, Some(addresses)) => {

@@ -124,16 +124,20 @@ impl SmokeTest {
             second.client.close().await;
             second = log_in(&accounts[1], &cuttable_relay).await?;
         }
-        let managers = (self.manager_of(server, &first).await?, self.manager_of(server, &second).await?);
+        let first_manager = self.manager_of(server, &first).await?;
+        let second_manager = self.manager_of(server, &second).await?;
         let name = |manager: &Option<String>| manager.clone().unwrap_or_else(|| "an unknown connection manager".into());
-        output::print_line(format_args!("Two accounts logged in, at {} and {}.", name(&managers.0), name(&managers.1)));
+        output::print_line(format_args!(
+            "Two accounts logged in, at {} and {}.",
+            name(&first_manager),
+            name(&second_manager)
+        ));
         check_message_delivery(&mut first, &mut second).await?;
         check_message_delivery(&mut second, &mut first).await?;
         output::print_line("Messages arrived in both directions.");
 
         if self.delete_pod {
-            let pod = managers
-                .1
+            let pod = second_manager
                 .ok_or_else(|| step_failure("deleting a pod", "the session's connection manager is unknown"))?;
             let deleted = async { Api::in_cluster()?.delete_pod(&pod).await };
             deleted.await.map_err(|error| step_failure("deleting a pod", error))?;

@@ -22,15 +22,16 @@ pub(super) fn arrange(command: Command) -> Command {
     let is_verb = |word: &&&str| command.find_subcommand(word).is_some();
     let mut aliases = Vec::new();
     for (words, verbs) in SYNONYMS {
-        // `group rm` could be either `remove` or `delete`.
-        if let Some(verb) = verbs.iter().find(is_verb)
-            && words.iter().filter(is_verb).count() < 2
-        {
+        let Some(verb) = verbs.iter().find(is_verb) else { continue };
+        // If two of the words are verbs already, an alias is ambiguous: `group rm` could be `remove` or `delete`.
+        let is_ambiguous = words.iter().filter(is_verb).count() >= 2;
+        if !is_ambiguous {
             aliases.extend(words.iter().filter(|word| !is_verb(word)).map(|word| (*verb, *word)));
         }
     }
     command.mut_subcommands(|subcommand| {
-        let own = Vec::from_iter(aliases.iter().filter(|(verb, _)| *verb == subcommand.get_name()).map(|it| it.1));
+        let own = aliases.iter().filter(|(verb, _)| *verb == subcommand.get_name());
+        let own = Vec::from_iter(own.map(|(_, alias)| *alias));
         // Clap sorts commands of the same order by name.
         arrange(subcommand.aliases(own).display_order(0))
     })

@@ -1,4 +1,4 @@
-//! Helpers for the commands that access the database directly, such, export and backup.
+//! Helpers for the commands that access the database directly, such as import, export and backup.
 
 use std::collections::BTreeMap;
 use std::io::IsTerminal;
@@ -36,12 +36,13 @@ impl Database {
         Self::open_with(settings, &arguments.data, create_if_missing)
     }
 
-    /// Opens the database for reading. Of a backup it opens a copy, because opening changes the file and so its
-    /// checksum.
+    /// Opens the database for reading. If the database is a backup, this opens a copy, because opening would change
+    /// the file and so its checksum.
     pub(super) fn open_to_read(arguments: &RunArguments) -> Result<Self, Failure> {
         let RunArguments { data, config } = arguments;
         let settings = load_settings(config.as_deref(), data, FileAccess::Read)?;
-        if !(is_snapshot(&data.join(SQLITE_FILE_NAME)) && compose::uses_sqlite(&settings)?) {
+        let is_backup = is_snapshot(&data.join(SQLITE_FILE_NAME)) && compose::uses_sqlite(&settings)?;
+        if !is_backup {
             return Self::open_with(settings, data, false);
         }
         let scratch = Scratch::new(&build_runtime(1)?, data)?;
@@ -86,9 +87,9 @@ impl Database {
     pub(super) fn check_not_in_use(&self, data: &Path, advice: &str) -> Result<(), Failure> {
         let others =
             self.store.as_ref().map_or(Ok(false), |store| self.runtime.block_on(store.is_used_by_other_processes()));
-        if others.map_err(|error: StoreError| ComposeError::from(error))?
-            || std::os::unix::net::UnixStream::connect(data.join(ADMIN_SOCKET_FILE)).is_ok()
-        {
+        let has_other_processes = others.map_err(|error: StoreError| ComposeError::from(error))?;
+        let admin_socket_answers = || std::os::unix::net::UnixStream::connect(data.join(ADMIN_SOCKET_FILE)).is_ok();
+        if has_other_processes || admin_socket_answers() {
             return Err(Failure::Usage(format!("a server is using this database; {advice}")));
         }
         Ok(())

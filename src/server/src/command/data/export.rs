@@ -55,9 +55,10 @@ fn write_new_file<T>(
         tempfile::NamedTempFile::new_in(path.parent().unwrap_or(Path::new(""))).map_err(io_failure(path))?,
     );
     let outcome = content(&mut file)?;
-    let saved =
-        file.into_inner().map_err(|error| error.into_error()).and_then(|file| Ok(file.persist_noclobber(path)?));
-    saved.and_then(|file| file.sync_all()).map(|()| outcome).map_err(io_failure(path))
+    let flushed = file.into_inner().map_err(|error| error.into_error()).map_err(io_failure(path))?;
+    let renamed = flushed.persist_noclobber(path).map_err(std::io::Error::from).map_err(io_failure(path))?;
+    renamed.sync_all().map_err(io_failure(path))?;
+    Ok(outcome)
 }
 
 impl ExportArguments {
@@ -108,9 +109,10 @@ impl ExportArguments {
 
     fn export_account(&self, database: &Database, exporter: &Exporter<'_>, account: &BareJid) -> Result<(), Failure> {
         let files = compose::open_upload_storage(&database.settings, &self.source.data);
-        match write_new_file(&self.output, |out| {
+        let unreadable_files = write_new_file(&self.output, |out| {
             personal::export(exporter, vesta_admin::registry::module_declarations(), &files, account, out)
-        })? {
+        })?;
+        match unreadable_files {
             0 => output::print_line(format_args!("Exported {account} to {}.", self.output_name())),
             count => {
                 return Err(Failure::Unreachable(format!(
@@ -130,7 +132,9 @@ impl ExportArguments {
         for domain in hosts.keys() {
             let (count, _) =
                 exporter.runtime.block_on(exporter.store.count_users(domain)).map_err(ComposeError::from)?;
-            empty.extend((count == 0).then(|| domain.clone()));
+            if count == 0 {
+                empty.push(domain.clone());
+            }
             total += count;
         }
         if total == 0 {
@@ -157,6 +161,7 @@ impl ExportArguments {
         } else {
             let content = |out: &mut dyn Write| {
                 hosts.keys().try_for_each(|domain| exporter.write_host(out, domain, &|| bar.advance(1)))?;
+                // An export for Prosody or ejabberd has only the accounts, and leaves out the services.
                 if self.reader.is_some() {
                     return Ok(());
                 }

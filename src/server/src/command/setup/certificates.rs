@@ -13,6 +13,10 @@ use vesta_wire::tls::{NodeIdentity, PemCertificateAndKey, Role, create_ca, issue
 use crate::clock;
 use crate::command::common::{Failure, output};
 
+/// The file modes of certificates and of keys.
+const READABLE_BY_ALL: u32 = 0o644;
+const READABLE_BY_OWNER: u32 = 0o600;
+
 /// The subcommands of `vesta certificates`.
 #[derive(Debug, Subcommand)]
 pub enum CertificatesAction {
@@ -111,7 +115,7 @@ impl CertificatesAction {
                 let issued =
                     issue_certificate(&ca, &identity, validity_period(days)).map_err(|error| refused(&error))?;
                 if !out.join("authority.pem").exists() {
-                    create_new_file(&out.join("authority.pem"), &ca.certificate, 0o644)?;
+                    create_new_file(&out.join("authority.pem"), &ca.certificate, READABLE_BY_ALL)?;
                 }
                 write_pem_files(&out, file_name, &issued)
             }
@@ -119,18 +123,23 @@ impl CertificatesAction {
     }
 }
 
-/// The key is created with the CA, because that is done once per cluster. Scripts read the standard output, so it is
-/// not listed there.
+/// Creates `secrets.key`. This is part of creating the CA, because both are done once per cluster. The file's path is
+/// not printed, because scripts read the standard output.
 fn create_secrets_key(directory: &Path) -> Result<(), Failure> {
     let path = directory.join(KEY_FILE_NAME);
     create_key_file(&path).map_err(|reason| Failure::Io { what: format!("cannot create {}", path.display()), reason })
 }
 
-/// The CA of an earlier release has no such key.
+/// Copies `secrets.key` from the CA's directory, unless `out` has one. An earlier release created no such key, so a
+/// missing one is no error.
 fn copy_secrets_key(ca: &Path, out: &Path) -> Result<(), Failure> {
     let from = ca.join(KEY_FILE_NAME);
     let to = out.join(KEY_FILE_NAME);
-    if from.exists() && !to.exists() { create_new_file(&to, &read_text_file(&from)?, 0o600) } else { Ok(()) }
+    if from.exists() && !to.exists() {
+        create_new_file(&to, &read_text_file(&from)?, READABLE_BY_OWNER)
+    } else {
+        Ok(())
+    }
 }
 
 /// A validity period that ends in `days` days. It starts one day ago, to allow for nodes whose clocks are behind.
@@ -147,7 +156,8 @@ fn read_text_file(path: &Path) -> Result<String, Failure> {
 
 /// Writes a key and its certificate, and prints their paths.
 fn write_pem_files(directory: &Path, name: &str, pem: &PemCertificateAndKey) -> Result<(), Failure> {
-    for (extension, content, mode) in [("key", &pem.key, 0o600), ("pem", &pem.certificate, 0o644)] {
+    for (extension, content, mode) in [("key", &pem.key, READABLE_BY_OWNER), ("pem", &pem.certificate, READABLE_BY_ALL)]
+    {
         let path = directory.join(format!("{name}.{extension}"));
         create_new_file(&path, content, mode)?;
         output::print_line(path.display());

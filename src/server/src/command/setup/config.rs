@@ -53,7 +53,11 @@ impl ConfigAction {
                 let file = file.or(config);
                 let settings = load_file_or_input(file.as_deref())?;
                 match role {
-                    Some(role) => role.start_errors(&settings).into_iter().next().map_or(Ok(()), Err)?,
+                    Some(role) => {
+                        if let Some(first_error) = role.start_errors(&settings).into_iter().next() {
+                            return Err(first_error);
+                        }
+                    }
                     None => check_for_any_role(&settings)?,
                 }
                 let export = crate::telemetry::ExportSettings::resolve(&settings.telemetry, environment())?;
@@ -78,6 +82,7 @@ fn load_file_or_input(file: Option<&Path>) -> Result<Settings, Failure> {
     Ok(load(Some(&received.only_file()?), environment())?)
 }
 
+/// Reads and checks everything that one of the roles reads at its start. The values themselves are discarded.
 fn check_for_any_role(settings: &Settings) -> Result<(), Failure> {
     check_certificates(settings)?;
     let url = secrets::storage_credentials(settings)?.url;

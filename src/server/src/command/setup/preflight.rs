@@ -92,9 +92,10 @@ impl Input {
     }
 }
 
+/// Whether a directory is unreadable, or has only the kubelet's own entries.
 fn is_empty(directory: &Path) -> bool {
-    let mut entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    entries.all(|entry| entry.file_name().as_encoded_bytes().starts_with(b".."))
+    let Ok(entries) = std::fs::read_dir(directory) else { return true };
+    entries.flatten().all(|entry| entry.file_name().as_encoded_bytes().starts_with(b".."))
 }
 
 /// The options of `vesta config preflight`.
@@ -118,7 +119,9 @@ impl PreflightArguments {
         let mut errors = self.configuration_errors();
         for input in self.inputs.iter().filter(|input| !input.skipped && !input.is_used()) {
             let Some(missing) = input.missing() else { continue };
-            if self.installed.exists() || input.used_marker.is_some() {
+            // Before the first installation, the pods wait for a missing input. No pod waits for one with a marker.
+            let must_exist_now = self.installed.exists() || input.used_marker.is_some();
+            if must_exist_now {
                 errors.insert(format!("{missing}. Create it first, or add its name to preflight.skip"));
             } else {
                 output::print_error_line(format_args!("vesta: warning: {missing}. The pods will wait for it"));

@@ -17,13 +17,17 @@ pub(crate) async fn print(settings: &Settings, data: &Path, node: &Node, is_firs
         format!("{} ctl --data {}", program(), data.display())
     };
     let mut text = headline(settings, node);
-    text.extend(cfg!(debug_assertions).then(|| format!("{DEBUG_BUILD_NOTICE}\n")));
-    text.extend(is_first_start.then(|| first_steps(settings, data, &ctl)));
-    text.extend(if is_stdout_logged() {
-        node.console_hint_without_link(&ctl).await
-    } else {
-        node.console_hint().await
-    });
+    if cfg!(debug_assertions) {
+        text.push_str(DEBUG_BUILD_NOTICE);
+        text.push('\n');
+    }
+    if is_first_start {
+        text.push_str(&first_steps(settings, data, &ctl));
+    }
+    // The set-up link is a secret, so it must not end up in a log.
+    let console_hint =
+        if is_stdout_logged() { node.console_hint_without_link(&ctl).await } else { node.console_hint().await };
+    text.extend(console_hint);
     text.extend(chat_page_hint(settings, data, node));
     let file_store_problem = node.manager().and_then(|manager| manager.control().file_store_problem());
     text.extend(file_store_problem.map(|problem| format!("The store for uploads is failing: {problem}\n")));
@@ -34,7 +38,8 @@ pub(crate) async fn print(settings: &Settings, data: &Path, node: &Node, is_firs
 /// Whether standard output may end up in a log. A container's runtime also logs a terminal, as with `tty: true`. The
 /// parent of a container's main process is 0, or an init process.
 pub(crate) fn is_stdout_logged() -> bool {
-    !std::io::stdout().is_terminal() || std::os::unix::process::parent_id() <= 1
+    let may_be_container_process = std::os::unix::process::parent_id() <= 1;
+    !std::io::stdout().is_terminal() || may_be_container_process
 }
 
 fn headline(settings: &Settings, node: &Node) -> String {

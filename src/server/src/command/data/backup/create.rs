@@ -67,10 +67,12 @@ impl BackupArguments {
     }
 
     fn destination_name(&self) -> String {
-        match stdio::is_dash(&self.destination) {
-            true if self.check => "standard input".into(),
-            true => "standard output".into(),
-            false => self.destination.display().to_string(),
+        if !stdio::is_dash(&self.destination) {
+            self.destination.display().to_string()
+        } else if self.check {
+            "standard input".into()
+        } else {
+            "standard output".into()
         }
     }
 
@@ -173,7 +175,7 @@ impl BackupArguments {
         if !created.read_errors.is_empty() || created.bucket_error.is_some() {
             return Some("some files cannot be read. Give this command access to them".into());
         }
-        // It must not displace the backups that have the key.
+        // In a series, a backup without the key file must not displace the older backups that have it.
         if created.key_fault.is_some() && self.keep.is_some() && !self.allow_missing_files {
             return Some(
                 "it lacks the key file. Restore that, or use --allow-missing-files if you keep it elsewhere".into(),

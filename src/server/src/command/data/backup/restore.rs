@@ -67,6 +67,7 @@ impl RestoreArguments {
         let options =
             RestoreOptions { dry_run, overwrite, allow_missing_files, discard_uploads, now: crate::clock::now() };
         restore(&backup, &mut target, &options)?.iter().for_each(output::print_error_line);
+        // If the configuration names another key file than the restored one, the store adopts the restored secrets.
         let restored_key = data.join(KEY_FILE_NAME);
         if !dry_run && directory.path.join(KEY_FILE_NAME).exists() && secrets::key_file(&settings, data) != restored_key
         {

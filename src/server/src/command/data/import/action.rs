@@ -15,6 +15,9 @@ use crate::command::data::database::{Database, ProgressDisplay, host_services};
 use crate::compose::authentication::password_rules;
 use crate::config::authentication::{Authentication, Provider};
 
+/// How much of the hash of an input's name identifies that input.
+const SOURCE_ID_BYTES: usize = 12;
+
 /// The sources of an import.
 #[derive(Debug, Subcommand)]
 pub enum ImportAction {
@@ -101,7 +104,7 @@ pub struct ImportOptions {
 impl ImportAction {
     pub(crate) fn run(mut self) -> Result<(), Failure> {
         if !cfg!(feature = "importers") && matches!(self, Self::Openfire { .. } | Self::Xep0227 { .. }) {
-            // Before standard input is read.
+            // This build lacks the importers, so `import_files` fails. Let it fail before standard input is read.
             return self.import_files();
         }
         self.reserve_output()?;
@@ -177,10 +180,9 @@ impl ImportOptions {
         read: impl FnOnce(&mut Importer) -> vesta_import_export::Result<T>,
     ) -> Result<(Report, T), Failure> {
         let name = self.stream_name.as_deref().unwrap_or(name);
+        let name_digest = vesta_xmpp::sasl::Hash::Sha256.compute_digest(name.as_bytes());
         let options = Options {
-            source_id: vesta_xmpp::sasl::encode_base64(
-                &vesta_xmpp::sasl::Hash::Sha256.compute_digest(name.as_bytes())[..12],
-            ),
+            source_id: vesta_xmpp::sasl::encode_base64(&name_digest[..SOURCE_ID_BYTES]),
             dry_run: self.dry_run,
             overwrite: self.overwrite,
             hosts: database.hosts()?,
@@ -220,9 +222,10 @@ impl ImportOptions {
 
     /// An empty report, which also writes the file of `--report`.
     pub(super) fn new_report(&self) -> Result<Report, Failure> {
-        self.report
-            .as_deref()
-            .map_or_else(|| Ok(Report::default()), |path| Report::with_file(path).map_err(io_failure(path)))
+        match self.report.as_deref() {
+            Some(path) => Report::with_file(path).map_err(io_failure(path)),
+            None => Ok(Report::default()),
+        }
     }
 
     fn finish_report_file(&self, report: &Report) -> Result<(), Failure> {
@@ -276,6 +279,7 @@ impl ImportOptions {
             }
             outcome => outcome,
         };
-        self.conclude(&self.import(&database, &absolute_path(file), read)?.0, None)
+        let (report, _) = self.import(&database, &absolute_path(file), read)?;
+        self.conclude(&report, None)
     }
 }

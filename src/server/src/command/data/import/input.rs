@@ -17,7 +17,8 @@ impl ImportAction {
         }
     }
 
-    /// How many arguments name standard input. `import sqlite` reads it like `vesta restore`.
+    /// How many arguments name standard input. For `import sqlite` this is 0, because that command reads standard input
+    /// itself, as `vesta restore` does.
     fn count_dashes(&mut self) -> usize {
         let count = match self {
             Self::Openfire { source, security_xml, .. } => {
@@ -43,9 +44,10 @@ impl ImportAction {
 
     /// Reserves standard output for the option that names it.
     pub(super) fn reserve_output(&mut self) -> Result<(), Failure> {
-        let has_config = matches!(self, Self::Openfire { write_config: Some(path), .. } if is_dash(path));
+        let prints_config = matches!(self, Self::Openfire { write_config: Some(path), .. } if is_dash(path));
         let options = self.options();
-        match usize::from(has_config) + usize::from(options.report.as_deref().is_some_and(is_dash)) {
+        let prints_report = options.report.as_deref().is_some_and(is_dash);
+        match usize::from(prints_config) + usize::from(prints_report) {
             0 => Ok(()),
             1 if !options.json => stdio::reserve_output(),
             _ => Err(Failure::Usage(
@@ -91,6 +93,8 @@ fn schema_suffix(source: &str) -> Option<&str> {
     source.strip_prefix('-').filter(|rest| rest.is_empty() || rest.starts_with('#'))
 }
 
+/// Resolves `--security-xml`. A name means that member of the received archive if there is one, and otherwise a local
+/// file. Without a name, the archive is searched. With `-`, the only received file is the fallback.
 fn find_security_xml(received: &Received, option: Option<PathBuf>) -> Result<Option<PathBuf>, Failure> {
     if let Some(name) = option.as_deref().filter(|name| !is_dash(name)) {
         return Ok(received.member(name).or(option));

@@ -25,6 +25,8 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions)
     let source_key = source_key_file(directory)?;
     let database = Database::open_with(target_settings(&common.target, url)?, directory, true)?;
     if !common.dry_run {
+        // Only the target database must be unused. No administration socket can exist below `/dev/null`, so this skips
+        // the check for a local server.
         database.check_not_in_use(Path::new("/dev/null"), "stop the cluster's routers first")?;
     }
     let Database { runtime, settings, .. } = &database;
@@ -41,7 +43,9 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions)
         report.record_skipped("changes", directory.display(), reason);
     }
     let copy = runtime.block_on(SqliteCopy::open(&scratch.snapshot()))?;
-    copy.tables.iter().for_each(|(table, rows)| report.record_imported(*table, *rows as usize));
+    for (table, rows) in &copy.tables {
+        report.record_imported(*table, *rows as usize);
+    }
     let bar = ProgressDisplay::new();
     bar.begin(copy.tables.iter().map(|(_, rows)| rows).sum());
     let store = database.existing_store(directory)?;
@@ -52,7 +56,8 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions)
     Ok(report)
 }
 
-/// A backup has the key under the default name. A server on PostgreSQL may have recorded the cluster's key file since.
+/// The key file of the SQLite database. A backup has it under the default name. A recorded configuration counts only if
+/// it uses SQLite, because a server on PostgreSQL may have run in this directory since and recorded the cluster's key.
 fn source_key_file(directory: &Path) -> Result<PathBuf, Failure> {
     let default = directory.join(KEY_FILE_NAME);
     if !directory.join(RECORDED_CONFIGURATION).exists() {
