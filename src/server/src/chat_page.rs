@@ -69,6 +69,7 @@ impl Release {
                 files.push((directory.join(path), content));
             }
         }
+        // `false` sorts first, so the main script comes last.
         files.sort_by_key(|(path, _)| path.ends_with("converse.min.js"));
         files.into_iter().try_for_each(|(path, content)| {
             path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
@@ -86,7 +87,9 @@ fn install_path(entry: &Path) -> Option<PathBuf> {
     }
     let name = path.to_str()?;
     let is_unused = [".map", ".ts", "/converse.js", "/converse.css"].iter().any(|end| name.ends_with(end));
-    (matches!(name, "LICENSE" | "COPYRIGHT") || (name.starts_with("dist/") && !is_unused)).then(|| path.into())
+    let is_licence = matches!(name, "LICENSE" | "COPYRIGHT");
+    let is_for_browsers = name.starts_with("dist/") && !is_unused;
+    (is_licence || is_for_browsers).then(|| path.into())
 }
 
 #[cfg(test)]
