@@ -38,13 +38,16 @@ impl ShardDelivery {
     /// session has a manager that can hasten the commit.
     pub fn await_commit(&self, key: SessionKey, sequence: Sequence) -> bool {
         let outcome = self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| {
-            mailbox.link.as_ref().filter(|it| it.protocol_version >= levels::DEFERRED_COMMITS)?;
-            if mailbox.resumption_fence.is_some() {
-                return None;
+            let can_hasten_commit =
+                mailbox.link.as_ref().is_some_and(|link| link.protocol_version >= levels::DEFERRED_COMMITS);
+            if !can_hasten_commit || mailbox.resumption_fence.is_some() {
+                return false;
             }
-            mailbox.inbox.as_mut().map(|it| it.await_commit(sequence))
+            let Some(inbox) = &mut mailbox.inbox else { return false };
+            inbox.await_commit(sequence);
+            true
         });
-        outcome.flatten().is_some()
+        outcome.unwrap_or(false)
     }
 
     pub fn mark_committed(&self, key: SessionKey, sequence: Sequence) {
@@ -60,6 +63,7 @@ impl ShardDelivery {
         self.read_mailbox(key, |mailbox| mailbox.inbox.as_ref().is_some_and(Inbox::has_all_retransmissions))
     }
 
+    /// Applies `advance` to a session's inbox. If it returns a sequence number, the progress is acked to the manager.
     fn advance_inbox(&self, number: u64, epoch: Epoch, advance: impl FnOnce(&mut Inbox) -> Option<Sequence>) {
         self.update_mailbox_in_epoch(number, epoch, |mailbox| {
             let inbox = mailbox.inbox.as_mut()?;

@@ -31,13 +31,14 @@ const HIBERNATING_ROOM_BYTES_MAX: usize = 16 << 10;
 /// Marks a room in the replicated record whose stanzas are dropped, and not just held.
 const DROPPED_PREFIX: char = '/';
 
-/// Why a room must remove the session, now or after a leader change.
+/// Why a room must remove the session, now or after a leader change. The variants are ordered by rising severity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Loss {
     /// Only this leader has some of the room's messages.
     IfLeaderFails,
     /// Only the previous leader had some, and it has not handed them over.
     WithPreviousLeader,
+    /// Some of the room's stanzas have been dropped.
     Dropped,
 }
 
@@ -83,7 +84,9 @@ impl SessionBacklogs {
                 Some(room) => (room, Loss::Dropped),
                 None => (line, Loss::WithPreviousLeader),
             };
-            backlogs.losses.extend(BareJid::parse(room).ok().map(|room| (room, loss)));
+            if let Ok(room) = BareJid::parse(room) {
+                backlogs.losses.insert(room, loss);
+            }
         }
         backlogs.replicated_version = Some(backlogs.version);
         backlogs
@@ -111,6 +114,7 @@ impl SessionBacklogs {
         self.version += 1;
     }
 
+    /// Notes that `version` of the record is replicated. Releases the waiting senders if that is the newest version.
     pub(super) fn mark_replicated(&mut self, version: u32) -> ReleasedGuards {
         self.replicated_version = Some(version);
         if self.is_replicated() { self.take_guards() } else { ReleasedGuards::new() }
@@ -151,6 +155,7 @@ impl SessionBacklogs {
         self.by_source.values().flat_map(Backlog::stanzas)
     }
 
+    /// Changes one source's backlog, keeps the totals correct, and removes the backlog if it becomes empty.
     pub(super) fn update<R>(&mut self, source: &BareJid, change: impl FnOnce(&mut Backlog) -> R) -> R {
         let backlog = self.by_source.entry(source.clone()).or_default();
         self.entry_count -= backlog.len();
@@ -170,6 +175,7 @@ impl SessionBacklogs {
         }
     }
 
+    /// Adds a stanza to its source's backlog, unless the stanzas of that room are being dropped.
     pub(super) fn hold(&mut self, source: &BareJid, stanza: Arc<Envelope>) {
         if is_room_traffic(&stanza) {
             if self.losses.get(source) == Some(&Loss::Dropped) && !is_removal_from_room(&stanza) {

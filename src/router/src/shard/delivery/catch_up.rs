@@ -65,6 +65,7 @@ impl Mailbox {
         self.link.is_some() && !self.is_detached && self.resumption_fence.is_none()
     }
 
+    /// Updates the times since when the client has stalled or kept up, and returns the action that is due, if any.
     fn next_action(&mut self, window: SendWindow, now: Instant) -> Option<CatchUpAction> {
         let is_connected = self.is_connected();
         let has_capacity = is_connected && self.outbox.has_capacity(window);
@@ -72,15 +73,17 @@ impl Mailbox {
         let backlogs = self.backlogs.as_mut().filter(|backlogs| !backlogs.is_step_queued)?;
 
         let may_stall = is_connected && !has_capacity;
-        let stalled = backlogs.stalled_since.filter(|(sequence, _)| *sequence == confirmed);
-        backlogs.stalled_since = may_stall.then(|| stalled.unwrap_or((confirmed, now)));
+        // A stall starts anew whenever the client confirms another stanza.
+        let ongoing_stall = backlogs.stalled_since.filter(|(sequence, _)| *sequence == confirmed);
+        backlogs.stalled_since = may_stall.then(|| ongoing_stall.unwrap_or((confirmed, now)));
         let timeout = if self.is_unresponsive { UNRESPONSIVE_STALL_TIMEOUT } else { STALL_TIMEOUT };
         if backlogs.stalled_since.take_if(|(_, since)| now >= *since + timeout).is_some() {
             return Some(CatchUpAction::GiveUp);
         }
 
         let has_work = !backlogs.is_empty() || backlogs.is_inherited;
-        backlogs.caught_up_since = (has_capacity && !has_work).then(|| backlogs.caught_up_since.unwrap_or(now));
+        let is_caught_up = has_capacity && !has_work;
+        backlogs.caught_up_since = is_caught_up.then(|| backlogs.caught_up_since.unwrap_or(now));
         let is_due = (has_capacity && has_work) || has_kept_up(backlogs, now) || !backlogs.is_replicated();
         backlogs.is_step_queued = is_due;
         is_due.then_some(CatchUpAction::Step)
@@ -114,7 +117,10 @@ impl ShardDelivery {
         self.watched_sessions.numbers.lock().retain(|number| {
             let Some(mailbox) = sessions.as_mut().and_then(|sessions| sessions.get_mut(number)) else { return false };
             let key = SessionKey { number: *number, epoch: mailbox.epoch.0 };
-            actions.extend(mailbox.next_action(self.window, now).map(|action| (key, action)));
+            if let Some(action) = mailbox.next_action(self.window, now) {
+                actions.push((key, action));
+            }
+            // The session stays watched while it is behind, and either has a client or waits for replication.
             mailbox.backlogs.as_ref().is_some_and(|backlogs| mailbox.is_connected() || !backlogs.is_replicated())
         });
         actions
@@ -147,8 +153,9 @@ impl ShardDelivery {
                 match mailbox.backlogs.as_mut()?.next(&mut page) {
                     Next::Deliver(stanza) => {
                         let entry = BroadcastEntry::from_envelope(&stanza);
-                        let is_duplicate = |entry| mailbox.is_late_broadcast(&stanza, entry);
-                        if !(is_stored_room_message(&stanza) && entry.is_some_and(is_duplicate)) {
+                        let is_duplicate = is_stored_room_message(&stanza)
+                            && entry.is_some_and(|entry| mailbox.is_late_broadcast(&stanza, entry));
+                        if !is_duplicate {
                             mailbox.enqueue_all([&stanza]);
                         }
                     }

@@ -25,11 +25,14 @@ pub trait SourceInfo: Send + Sync {
     fn all_routers_catch_up(&self) -> bool;
 }
 
+/// Where a stanza for a session goes.
 #[derive(Debug, PartialEq, Eq)]
 enum Placement {
+    /// The stanza enters the outbox now.
     Outbox,
-    /// The session's position is behind this range of the source's store.
+    /// The backlog keeps only this range of ids. The messages are read from the source's store later.
     Position(IdRange),
+    /// The backlog keeps the stanza in memory.
     Hold,
     /// The backlog already covers the message.
     Duplicate,
@@ -114,7 +117,9 @@ impl Mailbox {
                 return Placement::Duplicate;
             }
             let has_gap = position.zip(previous).is_some_and(|(position, previous)| position < previous);
-            let may_have_gap = self.inbox.is_none() && previous.is_some();
+            // The session's position is unknown until its manager has announced the session.
+            let is_announced = self.inbox.is_some();
+            let may_have_gap = !is_announced && previous.is_some();
             let is_postponed = (is_behind || may_have_gap) && sources.all_routers_catch_up();
             if (has_gap || has_range || is_postponed) && sources.replays_messages(from.domain()) {
                 let after = position.or(previous).unwrap_or(StoredId(id.0 - 1));
@@ -138,6 +143,7 @@ impl Mailbox {
 
     /// The session's newest message from the source of `entry`, if this leader knows it.
     pub(super) fn position_in(&self, entry: BroadcastEntry) -> Option<StoredId> {
+        // The high-water marks are incomplete until the manager's announcement has created the inbox.
         self.inbox.as_ref()?;
         self.high_water_marks.as_ref()?.newest_id(entry.sender_hash).map(StoredId)
     }

@@ -23,12 +23,12 @@ impl ShardDelivery {
 
     /// Whether a stanza is a room's retransmission of a message that the session has.
     pub fn is_known_duplicate(&self, key: SessionKey, stanza: &Envelope) -> bool {
-        stanza.flags.has(Flags::MAYBE_DELIVERED)
-            && !stanza.flags.has(Flags::JOIN_RESPONSE)
-            && self.read_mailbox(key, |mailbox| {
-                let (entry, _) = BroadcastEntry::from_envelope(stanza).zip(mailbox.inbox.as_ref())?;
-                Some(mailbox.high_water_marks.as_ref()?.newest_id(entry.sender_hash)? >= entry.stored_id)
-            }) == Some(true)
+        if !stanza.flags.has(Flags::MAYBE_DELIVERED) || stanza.flags.has(Flags::JOIN_RESPONSE) {
+            return false;
+        }
+        let Some(entry) = BroadcastEntry::from_envelope(stanza) else { return false };
+        let position = self.read_mailbox(key, |mailbox| mailbox.position_in(entry));
+        position.is_some_and(|newest| newest >= StoredId(entry.stored_id))
     }
 
     /// Whether the session's manager has told this leader its high-water marks.
@@ -51,6 +51,7 @@ impl ShardDelivery {
     pub fn feed_marks(&self, key: SessionKey) -> Option<FeedMarks> {
         let to_map = |marks: &HighWaterMarks| marks.0.iter().map(|it| (it.sender_hash, it.stored_id)).collect();
         self.read_mailbox(key, |mailbox| {
+            // A session without an inbox has not been announced or restored yet.
             mailbox.inbox.as_ref()?;
             let confirmed = if mailbox.outbox.is_incomplete() {
                 HighWaterMarks::default()

@@ -44,7 +44,8 @@ impl Mailbox {
         let inbox = self.inbox.as_ref()?;
         let (sent, confirmed) = self.outbox.last_sent_and_confirmed()?;
         // Routing a hibernating session's queue again would be slow, and would repeat its push notifications.
-        let unsent: Vec<_> = self.outbox.unsent_stanzas().take_while(|_| self.hibernation.is_some()).collect();
+        let unsent: Vec<_> =
+            if self.hibernation.is_some() { self.outbox.unsent_stanzas().collect() } else { Vec::new() };
         let last = Sequence(sent.0 + unsent.len() as u64);
         Some(MailboxSnapshot {
             key,
@@ -69,9 +70,11 @@ impl ShardDelivery {
         for (number, mut mailbox) in sessions {
             let key = SessionKey { number, epoch: mailbox.epoch.0 };
             mailbox.prepare_snapshot();
-            let snapshot = is_selected(key).then(|| mailbox.snapshot(key)).flatten();
+            let snapshot = if is_selected(key) { mailbox.snapshot(key) } else { None };
             let orphaned = mailbox.into_orphaned_stanzas(number, snapshot.is_some());
-            all_orphaned.extend(Some(orphaned).filter(|orphaned| !orphaned.stanzas.is_empty()));
+            if !orphaned.stanzas.is_empty() {
+                all_orphaned.push(orphaned);
+            }
             snapshots.extend(snapshot);
         }
         (all_orphaned, snapshots)
@@ -108,11 +111,8 @@ impl ShardDelivery {
         if is_new {
             released = self.attach(mailbox, key, None, progress);
             mailbox.outbox.restore(last, stanzas);
-            released.extend(
-                mailbox
-                    .outbox
-                    .resynchronise(Sequence(last.0.saturating_sub(unsent_count.into())), outbound_delivered_up_to),
-            );
+            let last_sent = Sequence(last.0.saturating_sub(unsent_count.into()));
+            released.extend(mailbox.outbox.resynchronise(last_sent, outbound_delivered_up_to));
         } else {
             mailbox.outbox.restore_missing(last, stanzas);
         }
@@ -120,13 +120,16 @@ impl ShardDelivery {
         // The earlier leader finished these frames, but its ack may not have reached the connection manager.
         let finished = (inbox.received_up_to().0 + 1..=inbound_accepted_up_to.0)
             .map(|sequence| (sequence, InboundEvent::Rejected(None)));
-        let unaccepted_frames = finished
+        let numbered_frames = finished
             .chain((inbound_accepted_up_to.0 + 1..).zip(unaccepted_frames))
             .map(|(sequence, frame)| (Sequence(sequence), frame));
-        let is_unprocessed = |(sequence, frame): &(Sequence, InboundEvent)| {
-            matches!(inbox.register_and_keep(*sequence, frame), FrameArrival::Next | FrameArrival::NextMaybeProcessed)
-        };
-        let unaccepted_frames = unaccepted_frames.filter(is_unprocessed).collect();
+        let mut to_process = Vec::new();
+        for (sequence, frame) in numbered_frames {
+            let arrival = inbox.register_and_keep(sequence, &frame);
+            if matches!(arrival, FrameArrival::Next | FrameArrival::NextMaybeProcessed) {
+                to_process.push((sequence, frame));
+            }
+        }
         if is_new && mailbox.hibernation.is_some() {
             mailbox.backlogs_mut().mark_handed_over();
             released.extend(self.empty_outbox_into_backlogs(key, mailbox));
@@ -134,6 +137,6 @@ impl ShardDelivery {
         mailbox.notify_progress();
         drop(guard);
         complete_guards(released);
-        unaccepted_frames
+        to_process
     }
 }

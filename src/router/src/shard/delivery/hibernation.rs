@@ -54,7 +54,9 @@ impl ShardDelivery {
             released.extend(self.empty_outbox_into_backlogs(key, mailbox));
             Some(released)
         });
-        released.flatten().map(complete_guards).is_some()
+        let Some(released) = released.flatten() else { return false };
+        complete_guards(released);
+        true
     }
 
     /// Moves a hibernating session's room traffic and unsent state from its outbox to the front of its backlogs.
@@ -65,7 +67,10 @@ impl ShardDelivery {
         let unsent = mailbox.outbox.take_unsent(is_deferrable);
         if let Some(marks) = &mut mailbox.high_water_marks {
             let stored = unsent.iter().filter(|stanza| is_stored_room_message(stanza));
-            stored.filter_map(|stanza| BroadcastEntry::from_envelope(stanza)).for_each(|it| marks.rewind_before(it));
+            // These messages leave the outbox unsent, so the high-water marks must no longer cover them.
+            for entry in stored.filter_map(|stanza| BroadcastEntry::from_envelope(stanza)) {
+                marks.rewind_before(entry);
+            }
         }
         for stanza in unsent {
             if !mailbox.try_defer(&stanza, BroadcastEntry::from_envelope(&stanza), self.window, &*self.sources) {

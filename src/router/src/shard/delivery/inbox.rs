@@ -71,7 +71,9 @@ impl Inbox {
     /// Marks a frame as done. Returns the highest sequence number up to which all frames are done, if that number has
     /// risen.
     pub fn finish(&mut self, sequence: Sequence) -> Option<Sequence> {
-        self.advance_finished_prefix(sequence).inspect(|_| self.drop_accepted_frames())
+        let finished_up_to = self.advance_finished_prefix(sequence)?;
+        self.drop_accepted_frames();
+        Some(finished_up_to)
     }
 
     /// Keeps a frame unaccepted until [`Inbox::mark_committed`].
@@ -101,14 +103,20 @@ impl Inbox {
     /// Notes that a retransmitted frame is being handled. It may finish much later.
     pub fn mark_replayed(&mut self, sequence: Sequence) {
         if sequence.0 >= self.last_inherited_sequence {
+            // That was the last retransmission, so no further frame counts as inherited.
             self.last_inherited_sequence = 0;
         }
     }
 
     fn drop_accepted_frames(&mut self) {
-        match self.received_up_to.saturating_sub(self.accepted_up_to().0) as usize {
-            0 => (self.frames, self.uncommitted) = Default::default(),
-            unaccepted => drop(self.frames.drain(..self.frames.len().saturating_sub(unaccepted))),
+        let unaccepted_count = self.received_up_to.saturating_sub(self.accepted_up_to().0) as usize;
+        if unaccepted_count == 0 {
+            // New collections, so that an idle inbox owns no heap memory.
+            self.frames = VecDeque::new();
+            self.uncommitted = Vec::new();
+        } else {
+            let accepted_count = self.frames.len().saturating_sub(unaccepted_count);
+            self.frames.drain(..accepted_count);
         }
     }
 
@@ -146,6 +154,7 @@ impl Inbox {
         self.accepted_up_to().0 == self.received_up_to
     }
 
+    /// The end of the finished prefix, or the frame before the first uncommitted one if that is earlier.
     pub fn accepted_up_to(&self) -> Sequence {
         Sequence(self.uncommitted.iter().fold(self.finished_up_to, |last, it| last.min(it - 1)))
     }

@@ -43,6 +43,7 @@ impl ShardDelivery {
             mailbox.slow_reader_marker = None;
         } else if mailbox.slow_reader_marker.is_none() {
             mailbox.slow_reader_marker = Some(self.slow_reader_marker.clone());
+            // Creates the backlogs, which track for how long the client has stalled.
             mailbox.backlogs_mut();
             self.watched_sessions.insert(number);
         }
@@ -78,9 +79,11 @@ impl ShardDelivery {
         let Some(sessions) = guard.as_mut() else { return false };
         let bytes: usize =
             account_sessions.iter().filter_map(|it| sessions.get(&it.number)).map(Mailbox::size_bytes).sum();
-        bytes > ACCOUNT_OUTBOX_BYTES_MAX
-            && sessions
-                .get_mut(&key.number)
-                .is_some_and(|mailbox| !std::mem::replace(&mut mailbox.is_overflowing, true))
+        if bytes <= ACCOUNT_OUTBOX_BYTES_MAX {
+            return false;
+        }
+        let Some(mailbox) = sessions.get_mut(&key.number) else { return false };
+        let was_overflowing = std::mem::replace(&mut mailbox.is_overflowing, true);
+        !was_overflowing
     }
 }

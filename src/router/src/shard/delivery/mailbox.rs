@@ -100,6 +100,7 @@ impl Mailbox {
     /// has, and those of a hibernating session that are in its snapshot or may be dropped.
     pub(super) fn into_orphaned_stanzas(self, number: u64, has_snapshot: bool) -> OrphanedStanzas {
         let (sent_count, mut stanzas) = match (self.link, self.checkpoint, self.hibernation) {
+            // With neither a manager nor a checkpoint, even the sent stanzas may exist only here.
             (None, CheckpointState::None, None) => (self.outbox.sent_stanzas().count(), self.outbox.into_unconfirmed()),
             _ => (0, self.outbox.into_unreceived()),
         };
@@ -114,6 +115,7 @@ impl Mailbox {
         stanzas.extend(buffered.into_iter().map(|stanza| UnconfirmedStanza {
             stanza,
             guard: AckGuard::none(),
+            // Any count above 0 means that this session is not responsible for rerouting the stanza.
             other_recipient_count: 1,
         }));
         OrphanedStanzas { key: SessionKey { number, epoch: self.epoch.0 }, stanzas, sent_count }
@@ -140,25 +142,22 @@ impl Mailbox {
     /// Whether the session is known to have received the stanza already. A carbon copy counts only once the client has
     /// it, because copies are not rerouted if the session ends.
     pub(super) fn has_received(&self, stanza: &Envelope, entry: Option<BroadcastEntry>) -> bool {
-        self.inbox.is_some()
-            && match entry {
-                Some(entry) => {
-                    self.high_water_marks.as_ref().is_none_or(|high_water_marks| high_water_marks.covers(entry))
-                }
-                None => {
-                    let was_announced = if stanza.flags.has(Flags::MAYBE_DELIVERED) {
-                        self.messages_received_at_announcement.contains(stanza.stored_id())
-                    } else {
-                        // Require this exact id, because an offline message may be older than many that the session has
-                        // received.
-                        self.messages_received_at_announcement.contains_explicitly(stanza.stored_id())
-                    };
-                    let is_known = was_announced || self.outbox.has_seen_stored_message(stanza.stored_id());
-                    is_known
-                        && (stanza.flags.has(Flags::SESSION_COPY)
-                            || !self.outbox.has_only_carbon_copy(stanza.stored_id()))
-                }
-            }
+        let is_session_announced = self.inbox.is_some();
+        if !is_session_announced {
+            return false;
+        }
+        if let Some(entry) = entry {
+            return self.high_water_marks.as_ref().is_none_or(|high_water_marks| high_water_marks.covers(entry));
+        }
+        let id = stanza.stored_id();
+        let was_announced = if stanza.flags.has(Flags::MAYBE_DELIVERED) {
+            self.messages_received_at_announcement.contains(id)
+        } else {
+            // Require this exact id, because an offline message may be older than many that the session has received.
+            self.messages_received_at_announcement.contains_explicitly(id)
+        };
+        let is_known = was_announced || self.outbox.has_seen_stored_message(id);
+        is_known && (stanza.flags.has(Flags::SESSION_COPY) || !self.outbox.has_only_carbon_copy(id))
     }
 
     pub(super) fn flush_csi_buffer(&mut self, id: SessionId) {

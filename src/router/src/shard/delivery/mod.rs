@@ -221,6 +221,7 @@ impl ShardDelivery {
         missed
     }
 
+    /// Aligns a mailbox with the `progress` that a manager, checkpoint or snapshot reports, and sets its link.
     fn attach(
         &self,
         mailbox: &mut Mailbox,
@@ -230,16 +231,17 @@ impl ShardDelivery {
     ) -> ReleasedGuards {
         // Record only the first announcement. This leader tracks later messages itself, and they may not have arrived
         // in id order.
-        if mailbox.inbox.is_none() {
+        let is_first_announcement = mailbox.inbox.is_none();
+        if is_first_announcement {
             mailbox.messages_received_at_announcement = progress.received_messages.clone();
         }
         let mut released = mailbox.outbox.apply_announcement(&progress.received_messages, &progress.high_water_marks);
-        progress
-            .high_water_marks
-            .0
-            .into_iter()
-            .for_each(|entry| mailbox.high_water_marks.get_or_insert_default().record(entry));
-        if let (Some(backlogs), Some(marks), None) = (&mut mailbox.backlogs, &mailbox.high_water_marks, &mailbox.inbox)
+        for entry in progress.high_water_marks.0 {
+            mailbox.high_water_marks.get_or_insert_default().record(entry);
+        }
+        if is_first_announcement
+            && let Some(backlogs) = &mut mailbox.backlogs
+            && let Some(marks) = &mailbox.high_water_marks
         {
             backlogs.start_at(marks);
         }
@@ -336,8 +338,13 @@ impl ShardDelivery {
     /// Puts the ack guard of a stanza that a manager refused back into the outbox, until the session is announced again
     /// or ends. Returns `false` if the leadership that sent it has ended.
     pub fn on_delivery_refused(&self, refused: &InFlightStanza) -> bool {
-        self.was_sent_in_this_term(refused)
-            && self.mailboxes.lock().as_mut().map(|sessions| restore_guard(sessions, refused)).is_some()
+        if !self.was_sent_in_this_term(refused) {
+            return false;
+        }
+        let mut guard = self.mailboxes.lock();
+        let Some(sessions) = guard.as_mut() else { return false };
+        restore_guard(sessions, refused);
+        true
     }
 
     /// Whether this leadership sent a stanza, rather than an earlier one on this router.
@@ -491,6 +498,7 @@ fn transfer_reroute_responsibility(
     }
 }
 
+/// Marks the guards as done. The caller must not hold the mailboxes' lock, because completing a guard may ack a frame.
 fn complete_guards(released: ReleasedGuards) {
     released.into_iter().for_each(AckGuard::mark_done);
 }

@@ -300,7 +300,9 @@ impl Outbox {
         let mut released = ReleasedGuards::new();
         for UnconfirmedStanza { stanza, guard, .. } in self.stanzas.drain(..confirmed) {
             self.usage.remove(&stanza);
-            released.extend(Some(guard).filter(AckGuard::is_awaited));
+            if guard.is_awaited() {
+                released.push(guard);
+            }
         }
         self.first_sequence = Some(first + confirmed as u64);
         self.sent_count -= confirmed;
@@ -318,12 +320,9 @@ impl Outbox {
         self.delivered_up_to = self.delivered_up_to.max(delivered.0.min(received.0));
         let kept = received.0.saturating_add(1).saturating_sub(first);
         self.sent_count = usize::try_from(kept).unwrap_or(usize::MAX).min(self.sent_count);
-        let received_stanzas = self
-            .stanzas
-            .iter_mut()
-            .take(self.sent_count)
-            .map(|received_stanzas| std::mem::take(&mut received_stanzas.guard));
-        released.extend(received_stanzas.filter(AckGuard::is_awaited));
+        let at_manager = self.stanzas.iter_mut().take(self.sent_count);
+        let guards = at_manager.map(|it| std::mem::take(&mut it.guard));
+        released.extend(guards.filter(AckGuard::is_awaited));
         self.remove_unsent_placeholders();
         released
     }
@@ -338,25 +337,28 @@ impl Outbox {
         if self.first_sequence.is_some() {
             return ReleasedGuards::new();
         }
-        let is_duplicate =
-            |stanza: &Envelope| match (BroadcastEntry::from_envelope(stanza), stanza.flags.has(Flags::MAYBE_DELIVERED))
-            {
-                _ if stanza.flags.has(Flags::JOIN_RESPONSE) => false,
-                (Some(entry), true) => high_water_marks.covers(entry),
-                (Some(entry), false) => high_water_marks.is_stale(stanza, entry),
-                (None, _) if let Some(dedup_key) = stanza.unstored_dedup_key() => {
-                    entries.unstored_dedup_keys().contains(dedup_key)
-                }
-                (None, true) => entries.contains(stanza.stored_id()),
-                (None, false) => stanza.flags.has(Flags::DELAY) && entries.contains_explicitly(stanza.stored_id()),
-            };
-        let (received_stanzas, remaining) =
+        let is_duplicate = |stanza: &Envelope| {
+            if stanza.flags.has(Flags::JOIN_RESPONSE) {
+                return false;
+            }
+            let is_retransmitted = stanza.flags.has(Flags::MAYBE_DELIVERED);
+            if let Some(entry) = BroadcastEntry::from_envelope(stanza) {
+                if is_retransmitted { high_water_marks.covers(entry) } else { high_water_marks.is_stale(stanza, entry) }
+            } else if let Some(dedup_key) = stanza.unstored_dedup_key() {
+                entries.unstored_dedup_keys().contains(dedup_key)
+            } else if is_retransmitted {
+                entries.contains(stanza.stored_id())
+            } else {
+                let is_offline_message = stanza.flags.has(Flags::DELAY);
+                is_offline_message && entries.contains_explicitly(stanza.stored_id())
+            }
+        };
+        let (duplicates, remaining): (VecDeque<UnconfirmedStanza>, _) =
             std::mem::take(&mut self.stanzas).into_iter().partition(|it| is_duplicate(&it.stanza));
         self.stanzas = remaining;
         self.usage = OutboxUsage::default();
         self.stanzas.iter().for_each(|it| self.usage.add(&it.stanza));
-        let received_stanzas: VecDeque<UnconfirmedStanza> = received_stanzas;
-        received_stanzas.into_iter().map(|received_stanzas| received_stanzas.guard).collect()
+        duplicates.into_iter().map(|duplicate| duplicate.guard).collect()
     }
 
     /// Whether this outbox or the manager is known to have had this stored message.
@@ -434,7 +436,9 @@ impl Outbox {
         let Some(first) = self.first_sequence else { return };
         let Some(overlap) = last.0.saturating_add(1).checked_sub(first) else { return };
         stanzas.truncate(stanzas.len().saturating_sub(overlap as usize));
-        stanzas.drain(..stanzas.len().saturating_sub((first - 1 - self.delivered_up_to) as usize));
+        // Of the stanzas before this outbox's first one, keep only those that the client does not have.
+        let missing_count = (first - 1 - self.delivered_up_to) as usize;
+        stanzas.drain(..stanzas.len().saturating_sub(missing_count));
         self.restore(Sequence(first - 1), stanzas);
     }
 

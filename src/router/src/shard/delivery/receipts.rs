@@ -13,6 +13,7 @@ impl ShardDelivery {
     /// Whether each message has reached the manager of at least one of its `recipients`. If all those sessions are
     /// detached and have no manager, one of the `eligible` sessions must be connected instead.
     pub async fn confirm_all_received(&self, eligible: &[SessionKey], recipients: &[Vec<SessionKey>]) -> bool {
+        // For each message that is not confirmed yet, the sessions that can confirm it.
         let mut pending: Vec<_> =
             recipients.iter().map(|sessions| self.reachable_sessions_or_fallback(sessions, eligible)).collect();
         let mut to_confirm = pending.concat();
@@ -36,7 +37,9 @@ impl ShardDelivery {
 
     /// Whether a session is detached and has no manager.
     fn is_abandoned(&self, key: SessionKey) -> bool {
-        !self.read_mailbox(key, |mailbox| mailbox.link.is_some() || !mailbox.is_detached)
+        // A session without a mailbox counts as abandoned.
+        let is_reachable = self.read_mailbox(key, |mailbox| mailbox.link.is_some() || !mailbox.is_detached);
+        !is_reachable
     }
 
     /// Waits until a session's manager has all its stanzas. Returns `false` if some exist only on this leader.

@@ -117,7 +117,7 @@ impl ShardDelivery {
     /// may have missed presence.
     pub fn attach_resumed(&self, key: SessionKey, link: Arc<ManagerHandle>, attempt: u64, delivered: Sequence) -> bool {
         let mut sessions = self.mailboxes.lock();
-        let Some(mailbox) = sessions.as_mut().and_then(|mailbox| mailbox.get_mut(&key.number)) else { return false };
+        let Some(mailbox) = sessions.as_mut().and_then(|all| all.get_mut(&key.number)) else { return false };
         mailbox.epoch = Epoch(key.epoch);
         mailbox.resume_attempt = attempt;
         mailbox.resumption_fence = None;
@@ -166,7 +166,7 @@ impl ShardDelivery {
     /// stale.
     pub fn mark_checkpoint_saved(&self, key: SessionKey) -> bool {
         let mut sessions = self.mailboxes.lock();
-        let Some(mailbox) = sessions.as_mut().and_then(|mailbox| mailbox.get_mut(&key.number)) else { return true };
+        let Some(mailbox) = sessions.as_mut().and_then(|all| all.get_mut(&key.number)) else { return true };
         if mailbox.link.is_none() {
             mailbox.checkpoint = CheckpointState::Saved;
         }

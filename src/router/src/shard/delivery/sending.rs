@@ -47,7 +47,7 @@ impl ShardDelivery {
             target_count: targets.len(),
             guard,
         };
-        let mut backlogged = DeliveryFollowUp::default();
+        let mut follow_up = DeliveryFollowUp::default();
         let mut frames = TargetsByManager::new();
         let mut searched_links = Vec::new();
         let mut sessions = self.mailboxes.lock();
@@ -67,9 +67,9 @@ impl ShardDelivery {
             }
             mailbox.flush_csi_buffer(self.id(key.number));
             if mailbox.has_backlog() {
-                backlogged.backlogged_sessions.push(*key);
+                follow_up.backlogged_sessions.push(*key);
             }
-            if self.try_defer(*key, mailbox, outgoing, &mut backlogged) {
+            if self.try_defer(*key, mailbox, outgoing, &mut follow_up) {
                 continue;
             }
             let has_room = mailbox.enqueue(stanza, targets.len() - 1);
@@ -79,14 +79,15 @@ impl ShardDelivery {
                 if let Some(entry) = outgoing.broadcast_entry {
                     mailbox.advance_high_water_mark(stanza, entry);
                 }
-                if !std::mem::replace(&mut mailbox.is_overflowing, true) {
-                    backlogged.overflowing_sessions.push(*key);
+                let was_overflowing = std::mem::replace(&mut mailbox.is_overflowing, true);
+                if !was_overflowing {
+                    follow_up.overflowing_sessions.push(*key);
                 }
                 continue;
             }
             if mailbox.hibernation.is_some() && guard.is_awaited() && MessageId::from_account_message(stanza).is_some()
             {
-                backlogged.hibernating_sessions.push(*key);
+                follow_up.hibernating_sessions.push(*key);
             }
             if let Some((link, target)) = assign_target(key.number, mailbox, outgoing) {
                 match frames.iter_mut().find(|(it, _)| Arc::ptr_eq(it, link)) {
@@ -97,7 +98,7 @@ impl ShardDelivery {
         }
         // Send under the lock, to keep each session's sequence numbers in order. Sending never blocks.
         self.send_frames(frames, sessions, outgoing);
-        Some(backlogged)
+        Some(follow_up)
     }
 
     /// Leaves a stanza to the session's backlogs if it must wait. Returns whether it does.
@@ -193,6 +194,7 @@ impl ShardDelivery {
         }
     }
 
+    /// Sends one frame over each link. If a link refuses its frame, those sessions keep the stanza as unsent, and lag.
     fn send_frames(
         &self,
         frames: TargetsByManager,
@@ -290,6 +292,7 @@ fn assign_target<'a>(
     }
     let link = if mailbox.is_lagging { None } else { mailbox.link.as_ref() };
     let Some(link) = link else {
+        // A sender waits for a detached session only if the message can be replicated, which releases the sender.
         if !mailbox.is_detached || MessageId::from_account_message(stanza).is_some() {
             mailbox.outbox.set_last_guard(guard.clone());
         }

@@ -43,9 +43,12 @@ impl ShardDelivery {
                 buffer.stanzas.retain(|it| !is_placeholder(it));
             }
             if let Some(backlogs) = &mut mailbox.backlogs {
-                let replacement = |stanza: Arc<Envelope>| Some(erased.replacement(&stanza).unwrap_or(stanza));
-                backlogs
-                    .update_all(|_, backlog| backlog.replace(|it| replacement(it).filter(|it| !is_placeholder(it))));
+                // These stanzas were never sent, so they need no placeholders.
+                let erase_or_keep = |stanza: Arc<Envelope>| {
+                    let remainder = erased.replacement(&stanza).unwrap_or(stanza);
+                    if is_placeholder(&remainder) { None } else { Some(remainder) }
+                };
+                backlogs.update_all(|_, backlog| backlog.replace(erase_or_keep));
             }
             mailbox.outbox.replace(|it| erased.replacement(it))
         }));

@@ -19,16 +19,16 @@ const IDS_PER_PROPOSAL: usize = 10_000;
 
 /// The leading non-empty redeliveries that fit into one proposal.
 fn first_batch(redeliveries: impl Iterator<Item = Redelivery>) -> Vec<Redelivery> {
-    let mut entries = 0;
-    let has_capacity = |redelivery: &Redelivery| {
-        let has_capacity = entries < IDS_PER_PROPOSAL;
-        entries += redelivery.to_add.len() + redelivery.to_remove.len();
-        has_capacity
-    };
-    redeliveries
-        .filter(|redelivery| !redelivery.to_add.is_empty() || !redelivery.to_remove.is_empty())
-        .take_while(has_capacity)
-        .collect()
+    let mut batch = Vec::new();
+    let mut id_count = 0;
+    for redelivery in redeliveries.filter(|it| !it.to_add.is_empty() || !it.to_remove.is_empty()) {
+        if id_count >= IDS_PER_PROPOSAL {
+            break;
+        }
+        id_count += redelivery.to_add.len() + redelivery.to_remove.len();
+        batch.push(redelivery);
+    }
+    batch
 }
 
 impl Failover {
@@ -56,14 +56,14 @@ impl Failover {
     /// The ids of the stored messages that a resumed session must get again: those after `delivered`. Only this leader
     /// holds them until the new manager has them.
     pub fn stored_ids_to_redeliver(&self, key: SessionKey, delivered: Sequence) -> Vec<StoredId> {
-        let delivered_entries = self.delivery.delivered_messages(key, delivered);
-        let mut pending_entries = self.delivery.undelivered_ids(key, delivered);
+        let delivered_messages = self.delivery.delivered_messages(key, delivered);
+        let mut pending_ids = self.delivery.undelivered_ids(key, delivered);
         // Redeliveries that an earlier leader recorded may not be in the outbox yet.
-        pending_entries
-            .extend(self.pending_redelivery_ids(key).into_iter().filter(|entry| !delivered_entries.contains(entry.0)));
-        pending_entries.sort_unstable();
-        pending_entries.dedup();
-        pending_entries
+        pending_ids
+            .extend(self.pending_redelivery_ids(key).into_iter().filter(|entry| !delivered_messages.contains(entry.0)));
+        pending_ids.sort_unstable();
+        pending_ids.dedup();
+        pending_ids
     }
 
     /// Proposes to remove the pending redeliveries that their sessions have received.

@@ -45,21 +45,24 @@ impl Failover {
 
     /// Saves checkpoints for all unlinked managers, before a leadership transfer.
     pub async fn save_all_checkpoints(self: &Arc<Self>) {
-        let absent: Vec<_> = self.state.read(|state| {
+        let unlinked_sessions: Vec<_> = self.state.read(|state| {
             let managers = state.session_counts_by_manager().map(|(name, _)| name);
-            let absent: Vec<_> =
+            let unlinked_managers: Vec<_> =
                 managers.filter(|name| self.router.managers.link(name, self.state.shard).is_none()).collect();
-            match absent[..] {
-                [] => Vec::new(),
-                _ => state.all_records().filter(|it| absent.contains(&&it.manager)).map(|it| it.session.key).collect(),
+            if unlinked_managers.is_empty() {
+                return Vec::new();
             }
+            let records = state.all_records().filter(|it| unlinked_managers.contains(&&it.manager));
+            records.map(|it| it.session.key).collect()
         });
         // A session's presence frame stays in progress until its echo is delivered, so release the echo's ack guard.
         // The next leader refreshes presence.
-        absent.iter().for_each(|key| self.delivery.release_guards(*key, |stanza| stanza.is_ephemeral()));
-        self.save_checkpoints(&absent).await;
+        unlinked_sessions.iter().for_each(|key| self.delivery.release_guards(*key, |stanza| stanza.is_ephemeral()));
+        self.save_checkpoints(&unlinked_sessions).await;
     }
 
+    /// A new checkpoint for a resumable session. `None` if the session has one already, hibernates, has a manager or
+    /// frames in progress, or has too many unacked stanzas.
     fn checkpoint_of(&self, key: SessionKey) -> Option<Checkpoint> {
         let needs_checkpoint =
             |record: &&ReplicatedSession| record.resumption.as_deref().is_some_and(|it| it.checkpoint.is_empty());
@@ -183,6 +186,7 @@ impl Failover {
         is_without_manager
     }
 
+    /// Restores a session's mailbox from the frames of a checkpoint. Returns whether it was restored.
     fn replay_checkpoint(&self, key: SessionKey, frames: impl IntoIterator<Item = Bytes>) -> bool {
         let mut is_restored = false;
         for frame in frames {

@@ -48,6 +48,7 @@ impl DedupWindow {
         Timestamp(clock::now().0.max(self.min_timestamp.load(Ordering::Relaxed)))
     }
 
+    /// Whether the window must advance now. If so, also schedules the next advance.
     fn is_advance_due(&self, now: Instant) -> bool {
         let mut next_advance_at = self.next_advance_at.lock();
         let is_due = now >= *next_advance_at;
@@ -68,11 +69,16 @@ impl Failover {
         }
         let DedupWindowStart { latest_advance_at, .. } = self.state.read(|state| state.dedup_window_start());
         let time = clock::now();
-        let at = match latest_advance_at {
-            Timestamp(0) => Timestamp(time.0.saturating_sub(ROTATION_INTERVAL.as_millis() as u64)),
-            latest_advance_at if is_due || time < latest_advance_at => time,
-            _ => return,
+        let has_never_advanced = latest_advance_at == Timestamp(0);
+        let has_clock_jumped_back = time < latest_advance_at;
+        let at = if has_never_advanced {
+            Timestamp(time.0.saturating_sub(ROTATION_INTERVAL.as_millis() as u64))
+        } else if is_due || has_clock_jumped_back {
+            time
+        } else {
+            return;
         };
+        // A later time applies to new ids at once. An earlier time applies only after it has been replicated.
         if at >= latest_advance_at {
             self.dedup_window.min_timestamp.store(at.0, Ordering::Relaxed);
         }

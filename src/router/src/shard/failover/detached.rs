@@ -43,6 +43,7 @@ pub(super) struct DetachedSessions {
 
 impl Failover {
     /// When a detached session expires. Each new leader restarts the timer.
+    /// The first call for a session starts its timer.
     pub(super) fn expiry_deadline(&self, key: SessionKey, resumption: &Resumption, now: Instant) -> Instant {
         let deadline = now + Duration::from_secs(resumption.timeout_seconds.into());
         *self.detached_sessions.expiry_deadlines.lock().entry(key.number).or_insert(deadline)
@@ -64,6 +65,8 @@ impl Failover {
         self.with_leader(|leader| leader.on_session_reattached(account));
     }
 
+    /// The sessions that need an `ExpiryAction`. All sessions are checked in a full scan, or if a lost manager may have
+    /// sessions that do not hibernate. Otherwise only those with an overdue timer are.
     pub(super) fn expired_sessions(&self, now: Instant, is_full_scan: bool) -> Vec<SessionKey> {
         self.state.read(|state| {
             let lost = state.session_counts_by_manager().filter(|(name, _)| self.is_manager_lost(name, now));
@@ -83,8 +86,8 @@ impl Failover {
     }
 
     fn have_only_hibernating_sessions(&self, lost: &[ManagerName]) -> bool {
-        let dormant = self.detached_sessions.hibernating_only_managers.lock();
-        lost.iter().all(|name| dormant.contains(name))
+        let hibernating_only = self.detached_sessions.hibernating_only_managers.lock();
+        lost.iter().all(|name| hibernating_only.contains(name))
     }
 
     /// Replicates the stanzas of detached sessions without a manager, so that their senders can be released.
@@ -96,11 +99,12 @@ impl Failover {
             let lost: Vec<_> = lost.cloned().collect();
             let is_not_hibernating = |record: &ReplicatedSession| !self.delivery.is_hibernating(record.session.key);
             if is_full_scan {
-                let mut dormant = lost.clone();
-                state
-                    .all_records()
-                    .for_each(|record| dormant.retain(|name| *name != record.manager || !is_not_hibernating(record)));
-                *self.detached_sessions.hibernating_only_managers.lock() = dormant;
+                // Start with all lost managers, and remove each one that has a session that does not hibernate.
+                let mut hibernating_only = lost.clone();
+                for record in state.all_records() {
+                    hibernating_only.retain(|name| *name != record.manager || !is_not_hibernating(record));
+                }
+                *self.detached_sessions.hibernating_only_managers.lock() = hibernating_only;
             }
             let is_only_on_leader = |record: &&ReplicatedSession| {
                 record.resumption_if_detached().is_some()
@@ -181,6 +185,7 @@ impl Failover {
         now.saturating_duration_since(self.active_since()) > ANNOUNCE_TIMEOUT
     }
 
+    /// Detaches a session, and retries later if the proposal fails.
     pub async fn detach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
         if !self.try_detach(account, key).await {
             self.enqueue_later(account, FailoverEvent::Detach(key));
@@ -199,6 +204,7 @@ impl Failover {
                 }
                 self.state.read(|state| {
                     if let Some(resumption) = state.record(key).and_then(ReplicatedSession::resumption_if_detached) {
+                        // Starts the expiry timer.
                         self.expiry_deadline(key, resumption, clock::monotonic_now());
                     }
                 });

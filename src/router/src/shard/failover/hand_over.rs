@@ -43,18 +43,15 @@ impl Failover {
             while sessions.peek().is_some() {
                 let mut batch = Vec::new();
                 let mut bytes = 0;
+                // The first session of a batch is taken whatever its size.
                 while let Some(session) =
                     sessions.next_if(|it| batch.is_empty() || bytes + encoded_size(it) <= BYTES_PER_CALL)
                 {
                     bytes += encoded_size(&session);
                     batch.push(session);
                 }
-                self.send_hand_over(SessionHandOver {
-                    shard: self.state.shard,
-                    term: self.state.term(),
-                    sessions: batch,
-                })
-                .await?;
+                let hand_over = SessionHandOver { shard: self.state.shard, term: self.state.term(), sessions: batch };
+                self.send_hand_over(hand_over).await?;
             }
             Ok(())
         };
@@ -110,11 +107,13 @@ fn encoded_size(session: &HandedOverSession) -> usize {
     session.frames.iter().map(Bytes::len).sum()
 }
 
+/// The inverse of `Failover::encode_snapshot`. `None` if a frame cannot be decoded, or the first is no `Announce`.
 fn decode_snapshot(
     HandedOverSession { session_number: number, frames, unsent_count }: HandedOverSession,
 ) -> Option<MailboxSnapshot> {
     let mut frames = frames.into_iter().map(ToRouter::from_bytes);
-    let ToRouter::Announce {
+    let first_frame = frames.next()?;
+    let Some(ToRouter::Announce {
         epoch,
         last_received: received,
         last_delivered: delivered,
@@ -123,7 +122,7 @@ fn decode_snapshot(
         received_messages,
         high_water_marks,
         ..
-    } = frames.next()??
+    }) = first_frame
     else {
         return None;
     };
@@ -196,6 +195,7 @@ impl Failover {
         for number in numbers {
             match self.state.read(|state| state.record_by_number(number).map(|record| record.session.key)) {
                 Some(key) => self.restore_handed_over_session(key),
+                // The session has ended meanwhile.
                 None => drop(self.handed_over_sessions.0.lock().remove(&number)),
             }
         }

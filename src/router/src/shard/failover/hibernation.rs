@@ -91,11 +91,11 @@ impl Failover {
         self.replicate_and_release_senders(&[key]).await;
         // No sender waits on the message that made the outbox overflow, so its id is replicated separately.
         let to_add = self.delivery.unsent_stored_ids(key);
-        let redeliveries = (!to_add.is_empty()).then(|| vec![Redelivery { key, to_add, to_remove: Vec::new() }]);
-        if let Some(redeliveries) = redeliveries
-            && self.state.propose(Command::TrackRedeliveries { redeliveries }).await.is_err()
-        {
-            return false;
+        if !to_add.is_empty() {
+            let redeliveries = vec![Redelivery { key, to_add, to_remove: Vec::new() }];
+            if self.state.propose(Command::TrackRedeliveries { redeliveries }).await.is_err() {
+                return false;
+            }
         }
         if self.delivery.has_checkpoint(key) || !self.delivery.is_hibernating(key) {
             return true;
@@ -109,13 +109,13 @@ impl Failover {
     /// Tells a manager to drop a hibernating session, if the leader's checkpoint supersedes the manager's copy. Returns
     /// whether the manager was told.
     pub fn drop_from_manager(&self, key: SessionKey, link: &ManagerHandle) -> bool {
-        let is_replaced = self.delivery.supersedes_manager_state(key);
-        if is_replaced {
+        let is_superseded = self.delivery.supersedes_manager_state(key);
+        if is_superseded {
             let error = StreamError::new(StreamCondition::ConnectionTimeout)
                 .with_text("The client has stopped acknowledging stanzas. It can resume the session.");
             link.close_session(self.state.shard, key, error);
         }
-        is_replaced
+        is_superseded
     }
 
     /// Takes over the earlier leaders' hibernating sessions when a leadership begins.
@@ -154,10 +154,13 @@ impl Failover {
             {
                 this.replicate_and_release_senders(&keys).await;
                 keys.retain(|key| this.delivery.is_hibernating(*key) && this.delivery.has_waiting_sender(*key));
-                // A session that is already in the set has a newer message. For the others the proposal failed, so
-                // pause before the retry.
-                keys.retain(|key| this.hibernating_sessions.unreplicated.lock().get_or_insert_default().insert(*key));
-                if !keys.is_empty() {
+                // These sessions still have waiting senders, so they go back into the set. One that is there already
+                // has a newer message. For any other the proposal has failed, so pause before the retry.
+                let mut has_failed = false;
+                for key in keys {
+                    has_failed |= this.hibernating_sessions.unreplicated.lock().get_or_insert_default().insert(key);
+                }
+                if has_failed {
                     tokio::time::sleep(RETRY_DELAY).await;
                 }
             }

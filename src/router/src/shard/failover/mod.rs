@@ -117,19 +117,17 @@ impl Failover {
     ) -> Self {
         let dedup_window =
             deduplication::DedupWindow::new(state.shard, state.read(ShardState::dedup_window_start), dedup_table);
-        let (detached_sessions, handed_over_sessions, hibernating_sessions, resumptions, unacked_sessions) =
-            Default::default();
         Self {
             router,
             state,
             delivery,
             leader,
-            detached_sessions,
-            handed_over_sessions,
-            hibernating_sessions,
+            detached_sessions: Default::default(),
+            handed_over_sessions: Default::default(),
+            hibernating_sessions: Default::default(),
             invalidated_sessions: Default::default(),
-            resumptions,
-            unacked_sessions,
+            resumptions: Default::default(),
+            unacked_sessions: Default::default(),
             dedup_window,
         }
     }
@@ -139,7 +137,9 @@ impl Failover {
         self.sweep_handed_over_sessions(now);
         self.end_invalidated_sessions();
         for key in self.expired_sessions(now, is_full_scan) {
-            self.state.account_of(key).inspect(|account| self.end_session(account, key, None));
+            if let Some(account) = self.state.account_of(key) {
+                self.end_session(&account, key, None);
+            }
         }
         self.replicate_abandoned_sessions(now, is_full_scan);
         if is_full_scan {
@@ -151,17 +151,21 @@ impl Failover {
 
     /// Whether a session is detached, inactive or active.
     pub fn session_activity(&self, key: SessionKey) -> Activity {
-        match self.state.is_presumed_lost(key) {
-            true => Activity::Detached,
-            false if self.delivery.is_inactive(key) => Activity::Inactive,
-            false => Activity::Active,
+        if self.state.is_presumed_lost(key) {
+            Activity::Detached
+        } else if self.delivery.is_inactive(key) {
+            Activity::Inactive
+        } else {
+            Activity::Active
         }
     }
 
     /// Reports a change in a session's activity to the modules, if any of them observes activity.
     pub fn report_activity(&self, key: SessionKey, activity: Activity) {
-        if self.router.engine().observes_activity() {
-            self.state.account_of(key).inspect(|account| self.enqueue(account, FailoverEvent::Activity(key, activity)));
+        if self.router.engine().observes_activity()
+            && let Some(account) = self.state.account_of(key)
+        {
+            self.enqueue(&account, FailoverEvent::Activity(key, activity));
         }
     }
 

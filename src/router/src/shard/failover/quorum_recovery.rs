@@ -38,7 +38,8 @@ pub fn state_from_disk(host: &RaftHost, group: GroupId) -> Option<ShardState> {
     let log_unreadable = |error: &dyn std::fmt::Display| {
         tracing::error!(group = group.0, %error, "cannot read the surviving replica of a lost shard; recovering it without sessions");
     };
-    let surviving = host.read_closed_replica_state(group).inspect_err(|error| log_unreadable(error)).ok()??;
+    let stored = host.read_closed_replica_state(group).inspect_err(|error| log_unreadable(error)).ok()?;
+    let surviving = stored?;
     let state = match surviving.snapshot {
         Some(snapshot) => ShardState::decode(&snapshot).inspect_err(|error| log_unreadable(error)).ok()?,
         None => ShardState::default(),
@@ -131,10 +132,8 @@ impl Failover {
         let has_survived =
             |state: &ShardState| state.record_by_number(key.number).is_some() || state.departed_session(key).is_some();
         let is_recovered = self.state.fence.generation > self.state.bootstrap_generation;
-        if !is_recovered
-            || key.number > self.state.max_session_of_earlier_generations()
-            || self.state.read(|state| has_survived(state))
-        {
+        let is_from_this_generation = key.number > self.state.max_session_of_earlier_generations();
+        if !is_recovered || is_from_this_generation || self.state.read(|state| has_survived(state)) {
             return None;
         }
         Some(as_available(Session::new(key, jid.clone(), clock::now())))

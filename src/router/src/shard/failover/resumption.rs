@@ -260,7 +260,8 @@ impl Failover {
                 // Delay restoring a hibernating session's checkpoint while the previous leader may still hand the
                 // session over, because that leader also has the stanzas that came later.
                 let is_early = self.expects_hand_over(clock::monotonic_now());
-                if !(is_early && self.delivery.is_hibernating(key)) && self.restore_checkpoint(key) {
+                let awaits_hand_over = is_early && self.delivery.is_hibernating(key);
+                if !awaits_hand_over && self.restore_checkpoint(key) {
                     continue;
                 }
                 if !is_early && self.is_without_manager(key) {
@@ -329,6 +330,7 @@ impl Failover {
         }
     }
 
+    /// Completes a committed resumption: answers the request, then retransmits the stanzas after `last_delivered`.
     fn attach_new_stream(
         self: &Arc<Self>,
         key: SessionKey,
@@ -339,13 +341,13 @@ impl Failover {
         let Some(jid) = self.state.session(key).map(|session| session.jid.clone()) else { return };
         let now = clock::monotonic_now();
         let remaining = self.expiry_deadline(key, resumption, now).saturating_duration_since(now);
-        let age = match resumption.detached_at {
+        let time_detached = match resumption.detached_at {
             Some(since) if self.delivery.is_hibernating(key) => {
                 Duration::from_millis(clock::now().0.saturating_sub(since.0))
             }
             _ => Duration::from_secs(resumption.timeout_seconds.into()).saturating_sub(remaining),
         };
-        self.router.metrics.detached_duration.observe(age);
+        self.router.metrics.detached_duration.observe(time_detached);
         self.clear_detached(&jid.to_bare(), key);
         self.unacked_sessions.insert(key);
         self.router.metrics.sessions_resumed.inc();

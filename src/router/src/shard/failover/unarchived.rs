@@ -35,12 +35,16 @@ fn may_be_only_copy(message: &Envelope) -> bool {
 
 /// Encodes the leading messages that fit into `REPLICATED_BYTES_PER_SESSION_MAX`.
 fn encode_up_to_limit(messages: &[Arc<Envelope>]) -> Vec<Bytes> {
+    let mut encoded = Vec::new();
     let mut bytes = 0;
-    let has_capacity = |message: &&Arc<Envelope>| {
+    for message in messages {
         bytes += message.estimated_size();
-        bytes <= REPLICATED_BYTES_PER_SESSION_MAX
-    };
-    messages.iter().take_while(has_capacity).cloned().map(stanza_to_bytes).collect()
+        if bytes > REPLICATED_BYTES_PER_SESSION_MAX {
+            break;
+        }
+        encoded.push(stanza_to_bytes(message.clone()));
+    }
+    encoded
 }
 
 fn replicated_messages(record: &ReplicatedSession) -> &[Bytes] {
@@ -116,6 +120,7 @@ impl Failover {
     /// Drops the replicated messages that managers have received.
     pub fn drop_confirmed_messages(self: &Arc<Self>) {
         let mut sessions = Vec::new();
+        // Collects the sessions that still have replicated data, and stops tracking the others.
         self.unacked_sessions.0.lock().retain(|number| {
             let key_of = |record: &ReplicatedSession| has_replicated_data(record).then_some(record.session.key);
             let key = self.state.read(|state| state.record_by_number(*number).and_then(key_of));
@@ -133,8 +138,8 @@ impl Failover {
                 join_all(sessions.iter().map(|key| timeout(RECEIPT_TIMEOUT, delivery.confirm_received(*key)))).await;
             // A session that is being resumed is about to leave its manager.
             let stays_attached = |key| delivery.has_manager_link(key) && !delivery.is_fenced(key);
-            let received =
-                answers.into_iter().flatten().filter(|(key, is_received)| *is_received && stays_attached(*key));
+            let answers_in_time = answers.into_iter().flatten();
+            let received = answers_in_time.filter(|(key, is_received)| *is_received && stays_attached(*key));
             let keys: Vec<_> = received.map(|(key, _)| key).collect();
             if !keys.is_empty() {
                 // The next sweep retries a failure.

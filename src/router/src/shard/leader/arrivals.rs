@@ -50,6 +50,7 @@ impl ShardLeader {
                     true
                 }
                 Err(NotLeading) => {
+                    // If a lane still holds the broadcast, dropping the guard makes that lane retransmit it.
                     if !broadcast.guard.will_be_retransmitted() {
                         self.router.queue_forward(self.shard, ForwardItem::Broadcast(broadcast));
                     }
@@ -59,6 +60,7 @@ impl ShardLeader {
         }
     }
 
+    /// Adds a stanza to its recipient's queue, or bounces it. Returns `false` if it must go to the next leader instead.
     fn accept_stanza(self: &Arc<Self>, routed: RoutedStanza) -> bool {
         let Some(to) = self.router.engine().recipient(&routed.stanza) else {
             // The route was removed while the stanza was on its way.

@@ -81,12 +81,13 @@ impl ShardLeader {
         self.delivery.drop_rooms_in_doubt(key, self.possible_rooms(&session));
         let read = self.deliver_pages(account, &session).await;
 
-        let replicated = session.slots.get(Slot::BEHIND);
+        let replicated_record = session.slots.get(Slot::BEHIND);
         let is_joined = |room: &BareJid| has_joined(&session, room);
         let StepOutcome { lost_rooms, record, version } =
-            self.delivery.finish_step(key, replicated.is_some(), is_joined, clock::monotonic_now());
+            self.delivery.finish_step(key, replicated_record.is_some(), is_joined, clock::monotonic_now());
         self.leave_rooms(&session, lost_rooms);
-        let is_replicated = record.as_ref() == replicated
+        // Replicate the record only if it has changed.
+        let is_replicated = record.as_ref() == replicated_record
             || self.change_session(key, SessionChange::Slot(Slot::BEHIND, record), None).await.is_ok();
         if is_replicated && let Some(version) = version {
             self.delivery.mark_record_replicated(key, version);
@@ -109,6 +110,7 @@ impl ShardLeader {
         occupants.map(|occupant| occupant.to_bare())
     }
 
+    /// Delivers a session's backlogs until its outbox has no capacity, reading at most `PAGES_PER_STEP` pages.
     async fn deliver_pages(self: &Arc<Self>, account: &mut Account, session: &Session) -> Result<(), StoreError> {
         let mut to_read = self.delivery.advance_backlogs(session.key, None);
         for _ in 0..PAGES_PER_STEP {

@@ -22,6 +22,8 @@ use crate::shard::state::{Command, DepartedSession};
 
 /// How long the removal of a departed session waits for another command to share an entry with.
 const FORGET_DELAY: Duration = Duration::from_secs(2);
+/// How often to check whether accounts have finished their events.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The departed sessions being processed, and whether their contacts have been notified. Bounded by the replicated
 /// state.
@@ -126,8 +128,9 @@ impl ShardLeader {
             );
         }
         for (account, key) in sessions {
-            while self.state.session(key).is_some() || !self.queues.may_bypass_queue(account.as_str(), |_| true) {
-                tokio::time::sleep(Duration::from_millis(5)).await;
+            let is_account_idle = || self.queues.may_bypass_queue(account.as_str(), |_| true);
+            while self.state.session(key).is_some() || !is_account_idle() {
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         }
     }
@@ -135,7 +138,7 @@ impl ShardLeader {
     /// Waits until no account has an event or a write in progress.
     pub async fn wait_until_idle(&self) {
         while !self.queues.are_idle() {
-            tokio::time::sleep(Duration::from_millis(5)).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -171,7 +174,9 @@ impl ShardLeader {
             let is_notified = self.departures.0.lock().get_mut(&key).map(std::mem::take);
             match is_notified {
                 Some(true) => notified.push(key),
+                // The notification of the contacts, or the session's removal, is in progress.
                 Some(false) => {}
+                // This leader has not handled the session's end yet.
                 None => self.handle_departed_session(key, None),
             }
         }
@@ -181,7 +186,8 @@ impl ShardLeader {
         let leader = self.clone();
         self.spawn(async move {
             let command = Command::ForgetDeparted { keys: notified.clone() };
-            if leader.state.propose_within(FORGET_DELAY, command).await.await.is_ok() {
+            let committed = leader.state.propose_within(FORGET_DELAY, command).await;
+            if committed.await.is_ok() {
                 for key in notified {
                     leader.delivery.discard_late_stanzas(key);
                     leader.departures.0.lock().remove(&key);

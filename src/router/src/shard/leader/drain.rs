@@ -110,10 +110,10 @@ impl ShardLeader {
     }
 
     fn is_drained(&self) -> bool {
-        self.state
-            .read(|state| state.is_draining() && state.is_empty() && state.all_departed_sessions().next().is_none())
-            && self.queues.are_idle()
-            && self.router.lanes.pending_count() == 0
+        let have_all_sessions_ended = self
+            .state
+            .read(|state| state.is_draining() && state.is_empty() && state.all_departed_sessions().next().is_none());
+        have_all_sessions_ended && self.queues.are_idle() && self.router.lanes.pending_count() == 0
     }
 
     async fn end_all_sessions(self: &Arc<Self>) {
@@ -131,6 +131,7 @@ impl ShardLeader {
         stream::iter(accounts).for_each_concurrent(CONCURRENT_ACCOUNTS, |account| self.drain_account(account)).await;
     }
 
+    /// Asks the clients for acks, so that the messages that they already have are not stored again.
     async fn collect_acks(&self) {
         for _ in 0..ACK_REQUESTS_MAX {
             for link in self
@@ -149,6 +150,7 @@ impl ShardLeader {
         }
     }
 
+    /// Stores the unacked messages of an account's sessions, and then ends those sessions.
     async fn drain_account(self: &Arc<Self>, account: BareJid) {
         wait_until(|| self.bound_sessions(&account).iter().all(|it| self.failover.gather_unacked(it.key))).await;
         // A new leader's redeliveries reach the outboxes through the account's queue.
@@ -260,11 +262,15 @@ fn split_into_batches(stanzas: Vec<UnconfirmedStanza>) -> Vec<Vec<UnconfirmedSta
 
 /// The encoded chunks of records from `offset` on that fit into one reply.
 fn record_chunks(state: &ShardState, offset: usize) -> Vec<Bytes> {
+    let mut chunks = Vec::new();
     let mut bytes = 0;
-    let has_capacity = |chunk: &Bytes| {
-        let has_capacity = bytes < REPLY_BYTES;
+    for command in quorum_recovery::record_commands(state).skip(offset) {
+        if bytes >= REPLY_BYTES {
+            break;
+        }
+        let chunk = command.encode();
         bytes += chunk.len();
-        has_capacity
-    };
-    quorum_recovery::record_commands(state).skip(offset).map(|it| it.encode()).take_while(has_capacity).collect()
+        chunks.push(chunk);
+    }
+    chunks
 }

@@ -23,7 +23,8 @@ impl ShardLeader {
     pub fn sessions_if_restored(&self) -> Option<Vec<SessionKey>> {
         let keys = self.state.read(|state| Vec::from_iter(state.all_records().map(|it| it.session.key)));
         let is_new = clock::monotonic_now() < Leader::active_since(self) + RESTORE_TIMEOUT;
-        (!is_new || keys.iter().all(|key| self.delivery.has_complete_state(*key))).then_some(keys)
+        let is_restoring = is_new && keys.iter().any(|key| !self.delivery.has_complete_state(*key));
+        if is_restoring { None } else { Some(keys) }
     }
 
     /// The stanzas that this leader or a later one could send to a session. A stanza can occur more than once.

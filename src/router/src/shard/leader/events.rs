@@ -84,7 +84,9 @@ impl ShardLeader {
         }
         let divisor = if self.router.lanes.is_congested() { CONGESTED_CREDIT_DIVISOR } else { 1 };
         let limit = self.router.config.queue_limits.entity_credits.div_ceil(divisor);
-        self.credits.try_take(jid, limit, clock::monotonic_now()).map(|credit| guard.hold_credit(credit)).is_some()
+        let Some(credit) = self.credits.try_take(jid, limit, clock::monotonic_now()) else { return false };
+        guard.hold_credit(credit);
+        true
     }
 
     pub fn queue_level(&self) -> vesta_telemetry::QueueLevel {
@@ -131,18 +133,18 @@ impl ShardLeader {
     /// Delivers a stanza, and closes the sessions that overflow and cannot hibernate. Returns `false` if the leadership
     /// has ended.
     pub fn deliver(self: &Arc<Self>, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> bool {
-        let Some(backlogged) = self.delivery.deliver(targets, stanza, guard) else { return false };
+        let Some(follow_up) = self.delivery.deliver(targets, stanza, guard) else { return false };
         if self.router.inspection.stanza_tracer.is_active() {
             for session in targets.iter().filter_map(|key| self.state.session(*key)) {
                 self.router.inspection.stanza_tracer.record(&session.jid, false, stanza);
             }
         }
-        if !backlogged.hibernating_sessions.is_empty() {
-            self.failover.replicate_hibernating_messages(&backlogged.hibernating_sessions);
+        if !follow_up.hibernating_sessions.is_empty() {
+            self.failover.replicate_hibernating_messages(&follow_up.hibernating_sessions);
         }
         let over_account_limit =
-            backlogged.backlogged_sessions.into_iter().filter(|key| self.exceeds_account_outbox_limit(*key));
-        for key in backlogged.overflowing_sessions.into_iter().chain(over_account_limit) {
+            follow_up.backlogged_sessions.into_iter().filter(|key| self.exceeds_account_outbox_limit(*key));
+        for key in follow_up.overflowing_sessions.into_iter().chain(over_account_limit) {
             self.give_up_on(key);
         }
         true
@@ -162,11 +164,13 @@ async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut
                 let is_early = leader.awaits_retransmissions(&jid, &work);
                 if is_early || !leader.try_take_credit(&jid, &mut work) {
                     leader.queues.put_back(&jid, work);
-                    leader.router.metrics.backpressure_waits.inc_by((!is_early).into());
+                    let lacks_credit = !is_early;
+                    leader.router.metrics.backpressure_waits.inc_by(lacks_credit.into());
                     tokio::time::sleep(CREDIT_POLL_INTERVAL).await;
                     continue;
                 }
                 let caches = account.get_or_insert_with(|| Box::new(Account::new(jid.clone())));
+                // Keeps a clone of the guard, so that the stanza can be bounced and acked if its handler panics.
                 let stanza = work.stanza_and_guard();
                 let outcome =
                     slice.track(pin!(catch_panic("an account's event", process_event(&leader, caches, work)))).await;
@@ -217,6 +221,7 @@ impl FrameOwner for ShardLeader {
             {
                 Arc::make_mut(&mut answer).set_dedup_key(dedup_key);
             }
+            // A new guard keeps the frame unaccepted until the manager has the answer. This method then runs again.
             if must_wait {
                 let guard = AckGuard::for_session(&self, ingress, Trace::NONE);
                 self.deliver(&[key], &answer, &guard);

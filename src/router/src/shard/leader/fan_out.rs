@@ -41,6 +41,7 @@ enum DeliveryTargets {
 }
 
 impl ShardLeader {
+    /// Delivers a broadcast to its recipients in this shard.
     pub fn broadcast(self: &Arc<Self>, broadcast: &Broadcast) -> Result<(), NotLeading> {
         if self.queues.phase() != LeadershipPhase::Active {
             return Err(NotLeading);
@@ -116,6 +117,7 @@ impl ShardLeader {
         }
     }
 
+    /// Delivers a stanza directly to the sessions that allow it, and through the account's queue to other recipients.
     fn deliver_broadcast(
         self: &Arc<Self>,
         stanza: &Arc<Envelope>,
@@ -168,12 +170,14 @@ impl ShardLeader {
     }
 
     fn delivery_targets(&self, stanza: &Envelope, recipients: &[Jid]) -> Vec<DeliveryTargets> {
+        // Selects the sessions that get a stanza for a bare JID. With `None`, the engine chooses them.
         let accepts: Option<fn(&Session) -> bool> = match stanza.kind {
             StanzaType::Message(MessageType::Headline) => Some(Session::accepts_messages),
             StanzaType::Presence(_) if stanza.is_ephemeral() => Some(|session| session.available.is_some()),
             _ => None,
         };
         let targets = |state: &ShardState, recipient: &Jid| match (recipient.as_bare(), accepts) {
+            // The recipient is a full JID.
             (None, _) => state
                 .record_by_jid(recipient)
                 .map_or(DeliveryTargets::Account, |it| DeliveryTargets::Sessions(smallvec![it.session.key])),
@@ -215,6 +219,7 @@ impl ShardLeader {
             && (!is_watched || sessions.iter().all(|key| self.failover.session_activity(*key) == Activity::Active))
     }
 
+    /// For each recipient, the session that is bound to exactly that JID.
     fn sessions_of(&self, recipients: &[Jid]) -> Vec<Option<SessionKey>> {
         let key = |state: &ShardState, jid| state.record_by_jid(jid).map(|record| record.session.key);
         self.state.read(|state| recipients.iter().map(|jid| key(state, jid)).collect())

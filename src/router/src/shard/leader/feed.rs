@@ -35,6 +35,7 @@ impl Default for WatcherPermits {
 impl ShardLeader {
     pub(super) fn deliver_feed(self: &Arc<Self>, broadcast: &Broadcast) -> Result<(), NotLeading> {
         let Broadcast { stanza, recipients, guard, .. } = broadcast;
+        // The list has the subscribers' bare JIDs, followed by the full JIDs of the sessions to leave out.
         let (accounts, except) = recipients.split_at(recipients.partition_point(|it| !it.is_full()));
         let mut direct = SmallVec::<[SessionKey; 16]>::new();
         let mut queued = Vec::new();
@@ -94,6 +95,7 @@ impl ShardLeader {
             && self.delivery.is_ready_for(session.key, stanza)
     }
 
+    /// Queues a feed message for the modules that may watch these accounts, except the accounts that are `is_notified`.
     fn notify_watchers(
         self: &Arc<Self>,
         Broadcast { stanza, guard, .. }: &Broadcast,
@@ -104,6 +106,7 @@ impl ShardLeader {
         for account in
             self.queues.select_by_cache(accounts, |jid, cache| engine.may_be_watched(jid, cache) && !is_notified(jid))
         {
+            // Without a free permit, the event holds a clone of the ack guard instead, so that the sender waits.
             let permit = self.watcher_permits.0.clone().try_acquire_owned().map_err(|_| guard.clone());
             self.submit_or_refuse(account, AccountEvent::FeedWatched { stanza: stanza.clone(), permit });
         }

@@ -22,6 +22,7 @@ use crate::shard::delivery::UnconfirmedStanza;
 use crate::shard::failover::FailoverEvent;
 
 impl ShardLeader {
+    /// Disposes of an event that this leadership will not process, so that its work continues at the next leader.
     pub fn forward_to_next_leader(&self, work: AccountEvent) {
         match work {
             // Dropping the ack guard makes the forwarding queue retransmit the stanza, in order.
@@ -83,13 +84,16 @@ impl ShardLeader {
 
     /// Rejects an event because its account's queue is full.
     pub fn refuse_event(&self, work: AccountEvent) {
-        self.router.metrics.count_refused_event(match work {
+        let event_label = match work {
             AccountEvent::Inbound(routed) => {
                 self.router.fail_stanza(routed, &account_overloaded_error());
                 "stanza"
             }
             AccountEvent::FeedWatched { permit, .. } => {
-                permit.map_or_else(AckGuard::mark_done, drop);
+                match permit {
+                    Ok(permit) => drop(permit),
+                    Err(guard) => guard.mark_done(),
+                }
                 "stanza"
             }
             AccountEvent::Bind { manager, request, .. } => {
@@ -115,7 +119,8 @@ impl ShardLeader {
             AccountEvent::Administer { .. } => "administer",
             // The next sweep retries the end of a lost session. No other event is ever refused.
             _ => "session",
-        });
+        };
+        self.router.metrics.count_refused_event(event_label);
     }
 
     /// Sends a session's unsent stanzas to the next leader, addressed to its full JID because other sessions have them.
@@ -123,15 +128,18 @@ impl ShardLeader {
         let Some(session) = self.state.session(key) else { return };
         let mut to_probe = BTreeSet::new();
         for UnconfirmedStanza { stanza, guard, .. } in stanzas.into_iter().filter(|it| !is_server_push(&it.stanza)) {
-            // A carbon copy is not requeued, because it is made again when its original is retransmitted.
             let is_join_response = stanza.flags.has(Flags::JOIN_RESPONSE);
-            if guard.is_awaited() && (is_join_response || !stanza.flags.has(Flags::SESSION_COPY)) {
+            // A carbon copy is not requeued, because it is made again when its original is retransmitted.
+            let is_copy = stanza.flags.has(Flags::SESSION_COPY) && !is_join_response;
+            if guard.is_awaited() && !is_copy {
                 self.router.requeue_unconfirmed(self.shard, stanza, guard);
                 continue;
             }
             match stanza.kind {
                 StanzaType::Presence(PresenceType::Available | PresenceType::Unavailable) => {
-                    to_probe.extend(stanza.from.as_ref().map(|from| self.probe_target(from)));
+                    if let Some(from) = &stanza.from {
+                        to_probe.insert(self.probe_target(from));
+                    }
                     if !is_join_response {
                         continue;
                     }

@@ -42,6 +42,7 @@ impl PendingInspections {
         }
     }
 
+    /// Registers a stanza as the newest one from `sender` to `to`, and returns its release token.
     fn add(&self, sender: &Jid, to: &Option<BareJid>) -> Arc<CancellationToken> {
         let mut release_tokens = self.release_tokens.lock();
         let token = Arc::<CancellationToken>::default();
@@ -50,6 +51,7 @@ impl PendingInspections {
         token
     }
 
+    /// Lets the stanzas that wait for `token` proceed. Unregisters the token, unless a newer one has replaced it.
     fn release(&self, sender: &Jid, to: &Option<BareJid>, token: &Arc<CancellationToken>) {
         let mut release_tokens = self.release_tokens.lock();
         if let Some(own) =
@@ -87,18 +89,15 @@ impl ShardLeader {
 
     /// Submits a session's end once the plug-ins have decided on all its earlier stanzas.
     pub fn submit_after_inspections(self: &Arc<Self>, sender: &Jid, work: AccountEvent) {
-        match self.inspections.predecessors(sender, None) {
-            predecessors if predecessors.is_empty() => self.submit_or_refuse(sender, work),
-            predecessors => self.run_after_predecessors(
-                sender.clone(),
-                None,
-                predecessors,
-                std::future::ready(work),
-                Self::submit_or_refuse,
-            ),
+        let predecessors = self.inspections.predecessors(sender, None);
+        if predecessors.is_empty() {
+            return self.submit_or_refuse(sender, work);
         }
+        let ready_work = std::future::ready(work);
+        self.run_after_predecessors(sender.clone(), None, predecessors, ready_work, Self::submit_or_refuse);
     }
 
+    /// Calls `proceed` with the result of `pending` once all `predecessors` are released, unless the leadership ends.
     fn run_after_predecessors<T: Send + 'static>(
         self: &Arc<Self>,
         sender: Jid,

@@ -82,6 +82,7 @@ const SUSPENSION_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long an ending leadership waits for its tasks.
 const TASK_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// One leadership of a shard. Each private field from `queues` on is the state of one submodule.
 pub struct ShardLeader {
     pub router: Arc<RouterCore>,
     pub shard: ShardId,
@@ -102,6 +103,7 @@ pub struct ShardLeader {
     pub peers: PeerQueues,
 }
 
+/// Tracks a leadership's quorum, its tasks, and the steps of its end.
 struct Lifecycle {
     /// The time since which a quorum has responded without interruption.
     has_quorum_since: Mutex<Instant>,

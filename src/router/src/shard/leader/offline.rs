@@ -70,9 +70,10 @@ impl ShardLeader {
                     let answer = leader.state.leadership_ended.run_until_cancelled(leader.router.store.ping()).await;
                     if matches!(answer, Some(Ok(()))) {
                         let deferred = std::mem::take(&mut *leader.deferred_flushes.awaiting_store.lock());
-                        return deferred
-                            .iter()
-                            .for_each(|account| leader.submit_or_refuse(account, AccountEvent::FlushOffline));
+                        for account in &deferred {
+                            leader.submit_or_refuse(account, AccountEvent::FlushOffline);
+                        }
+                        return;
                     }
                 }
             });
@@ -93,8 +94,12 @@ impl ShardLeader {
             return false;
         }
         self.deferred_flushes.awaiting_resumption.lock().insert(account.clone());
-        // A session may have been resumed just before the insert.
-        are_detached() || !self.deferred_flushes.awaiting_resumption.lock().remove(account)
+        if are_detached() {
+            return true;
+        }
+        // A session was resumed meanwhile. If the entry is gone, `resume_offline_flush` has already queued the flush.
+        let was_still_deferred = self.deferred_flushes.awaiting_resumption.lock().remove(account);
+        !was_still_deferred
     }
 
     /// Continues a deferred flush, because a session was resumed, has ended or has changed its presence.

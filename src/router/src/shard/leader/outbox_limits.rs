@@ -32,8 +32,9 @@ impl ShardLeader {
         let is_queued_for = |session: &Session| {
             let is_addressed = stanza.to.as_ref().is_none_or(|to| !to.is_full() || *to == *session.jid);
             let has_joined = || session.directed.iter().any(|to| Some(to.bare_str()) == sender);
-            let has_backlog = is_room_traffic(stanza) && (stanza.flags.has(Flags::FEED) || has_joined());
-            is_addressed && !has_backlog && !(may_wait_in_store && session.accepts_messages())
+            let waits_in_backlog = is_room_traffic(stanza) && (stanza.flags.has(Flags::FEED) || has_joined());
+            let waits_in_store = may_wait_in_store && session.accepts_messages();
+            is_addressed && !waits_in_backlog && !waits_in_store
         };
         let mut sessions: Vec<_> = self.state.read(|state| {
             let sessions = state.records_of_account(account).map(|record| &record.session);

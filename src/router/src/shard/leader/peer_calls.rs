@@ -41,6 +41,7 @@ impl PeerQueueLeader for ShardLeader {
     }
 
     fn read_page(self: Arc<Self>, room: &BareJid, range: IdRange) -> BoxFuture<'_, Result<Page, StoreError>> {
+        // Calls the inherent method of the same name.
         Box::pin(async move { ShardLeader::read_page(&self, room, range).await })
     }
 
@@ -49,17 +50,23 @@ impl PeerQueueLeader for ShardLeader {
     }
 
     fn forward_to_next_leader(&self, arrived: RoutedStanza) {
-        self.forward_to_next_leader(AccountEvent::Inbound(arrived));
+        // Calls the inherent method of the same name, which takes any event of an account.
+        let event = AccountEvent::Inbound(arrived);
+        self.forward_to_next_leader(event);
     }
 }
 
 impl ShardLeader {
+    /// This leader as the trait object on which the federation code is implemented.
     pub fn as_federation_leadership(self: &Arc<Self>) -> Arc<dyn PeerQueueLeader> {
         self.clone()
     }
 
+    /// Serves a connection manager's call about the peer whose queue has the address `queue`.
     pub fn handle_peer_call(self: &Arc<Self>, queue: &BareJid, caller: PendingManagerCall, call: PeerCall) {
-        if let Some((caller, stanzas)) = self.as_federation_leadership().serve_manager_call(queue, caller, call) {
+        // The federation code answers every call itself, except one that submits stanzas. It returns those for routing.
+        let submission = self.as_federation_leadership().serve_manager_call(queue, caller, call);
+        if let Some((caller, stanzas)) = submission {
             self.receive_from_peer(caller, stanzas);
         }
     }
@@ -70,7 +77,8 @@ impl ShardLeader {
             return caller.redirect(&self.peers);
         }
         let (done, completion) = oneshot::channel();
-        let guard = AckGuard::for_peer(self, done);
+        // Each stanza gets a clone of this guard. `completion` succeeds once the guard and all its clones are done.
+        let batch_guard = AckGuard::for_peer(self, done);
         let engine = self.router.engine().clone();
         self.router.metrics.peers.count_stanzas("received", stanzas.len());
         for (ingress, stanza) in stanzas {
@@ -79,29 +87,35 @@ impl ShardLeader {
                 matches!(engine.routes().kind(from.domain()), Some(DomainKind::Remote | DomainKind::Component))
             };
             let Some(sender) = stanza.from.clone().filter(is_peer) else {
-                // The manager answers a stanza that it has refused in the name of that stanza's recipient.
-                if stanza.kind.is_error() && stanza.to.as_ref().is_some_and(is_peer) {
+                // When the manager refuses a peer's stanza, it creates the error reply itself and submits it here. That
+                // reply is from the local recipient and to the peer. Any other stanza not from a peer is dropped.
+                let is_error_for_peer = stanza.kind.is_error() && stanza.to.as_ref().is_some_and(is_peer);
+                if is_error_for_peer {
                     self.router.send_generated(stanza);
                 }
                 continue;
             };
-            let guard = guard.clone();
+            let stanza_guard = batch_guard.clone();
             self.inspect_stanza(&sender, stanza, move |leader, _, decision| match decision {
                 Decision::Pass(stanza) => {
                     let stanza = with_dedup_key(&leader.router, stanza, ingress);
-                    leader.router.route(RoutedStanza { stanza, ingress: Some(ingress), guard });
+                    leader.router.route(RoutedStanza { stanza, ingress: Some(ingress), guard: stanza_guard });
                 }
                 Decision::Stop(answer) => {
-                    answer.into_iter().for_each(|answer| leader.router.send_generated(answer));
-                    guard.mark_done();
+                    if let Some(answer) = answer {
+                        leader.router.send_generated(answer);
+                    }
+                    stanza_guard.mark_done();
                 }
             });
         }
-        guard.mark_done();
+        // This ends only the work of the loop above. The stanzas' clones keep the batch pending.
+        batch_guard.mark_done();
         let leader = self.clone();
         self.spawn(async move {
             match leader.state.leadership_ended.run_until_cancelled(completion).await {
                 Some(Ok(())) => caller.reply(PeerReply::default()),
+                // The leadership has ended, or a guard was dropped unfinished. The manager must submit the batch again.
                 _ => caller.redirect(&leader.peers),
             }
         });

@@ -42,6 +42,7 @@ const CAPACITY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a flush waits for a manager's receipt before the account's other events continue.
 const RECEIPT_TIMEOUT: Duration = Duration::from_millis(250);
 
+/// The engine's access to a shard's leader while it handles one event.
 pub struct ShardPorts<'a> {
     leader: &'a Arc<ShardLeader>,
     guard: AckGuard,
@@ -187,12 +188,14 @@ impl SessionPorts for ShardPorts<'_> {
         key: SessionKey,
         change: SessionChange,
     ) -> Result<Option<Arc<Session>>, OutcomeUnknown> {
+        // A change that an older router could not read is ignored.
         if matches!(change, SessionChange::Slot(slot, _) if slot != LEGACY_FLAG_SLOT)
             && self.leader.router.feature_level() < levels::SESSION_SLOTS
         {
             return Ok(self.leader.state.session(key));
         }
         let is_presence = matches!(change, SessionChange::Presence(_));
+        // The session's own frame that causes the change. A session's end has a frame id but no `ingress`.
         let frame = self.ingress.and(self.client_frame_id).filter(|it| it.session.number == key.number);
         let session =
             self.check_leadership(self.leader.change_session(key, change, frame.map(|it| it.sequence)).await)?;
@@ -254,9 +257,13 @@ impl RoutingPorts for ShardPorts<'_> {
 
     fn route(&self, class: DeliveryClass, stanza: Arc<Envelope>) {
         let router = &self.leader.router;
+        if self.has_newer_leader.load(Ordering::Relaxed) {
+            return;
+        }
+        if self.guard.capture_bounce(&stanza, stanza.to.as_slice()) {
+            return;
+        }
         match class {
-            _ if self.has_newer_leader.load(Ordering::Relaxed) => {}
-            _ if self.guard.capture_bounce(&stanza, stanza.to.as_slice()) => {}
             DeliveryClass::BestEffort => router.route_best_effort(stanza),
             // The sender retransmits until the guard is done. The recipient's shard derives the delivery class from the
             // stanza.
@@ -310,7 +317,10 @@ impl RoutingPorts for ShardPorts<'_> {
     }
 
     fn fan_out_to_domain(&self, stanza: &Envelope, domain: &str, except: &[Jid]) -> bool {
-        let (Ok(domain), false) = (Jid::parse(domain), self.has_routers_before_version_7()) else { return false };
+        let Ok(domain) = Jid::parse(domain) else { return false };
+        if self.has_routers_before_version_7() {
+            return false;
+        }
         if !self.has_newer_leader.load(Ordering::Relaxed) {
             let term = self.leader.state.term();
             let guard = self.guard.clone_for_routing();
@@ -349,6 +359,7 @@ impl RoutingPorts for ShardPorts<'_> {
     fn shard_addresses(&self, domain: &str) -> Vec<BareJid> {
         let count = self.leader.router.shard_count();
         let mut addresses = BTreeMap::new();
+        // Tries numbered addresses until each shard has one.
         for address in (0u64..).map(|number| format!("shard-{number}@{domain}")) {
             addresses.entry(shard_of(&address, count).0).or_insert(address);
             if addresses.len() >= count as usize {

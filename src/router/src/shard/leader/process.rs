@@ -47,6 +47,7 @@ pub async fn process_event(leader: &Arc<ShardLeader>, account: &mut Account, wor
 async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account, work: AccountEvent) {
     let engine = leader.router.engine();
     match work {
+        // `process_event` handles these.
         AccountEvent::Outbound { .. } | AccountEvent::Inbound(_) | AccountEvent::WriteCompleted(_) => {}
         AccountEvent::Rejected { session, answer, guard } => {
             let is_answered = |answer: &Arc<Envelope>| leader.deliver(&[session], answer, &guard);
@@ -97,7 +98,10 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
         }
         AccountEvent::FeedWatched { stanza, permit } => {
             engine.notify_feed_watchers(account, &stanza, &ShardPorts::new(leader)).await;
-            permit.map_or_else(AckGuard::mark_done, drop);
+            match permit {
+                Ok(permit) => drop(permit),
+                Err(guard) => guard.mark_done(),
+            }
         }
         AccountEvent::CatchUp(number) => leader.catch_up(account, number).await,
         AccountEvent::Unresponsive(key) => {
@@ -123,8 +127,12 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
         }
         AccountEvent::StreamEnded { session_number: session, epoch, reason, reported_by } => {
             let key = SessionKey { number: session, epoch: epoch.0 };
-            // The sweep may have checked the session while it was being bound or resumed.
-            match reported_by.is_some().then_some(ExpiryAction::End).or_else(|| leader.failover.expiry_action(key)) {
+            // An end that no manager has reported comes from the sweep. It is checked again, because the sweep may have
+            // seen the session while it was being bound or resumed.
+            let action =
+                if reported_by.is_some() { Some(ExpiryAction::End) } else { leader.failover.expiry_action(key) };
+            match action {
+                // A session that cannot hibernate ends in the next arm.
                 Some(ExpiryAction::Hibernate)
                     if leader.failover.begin_hibernation(key) || leader.delivery.is_hibernating(key) => {}
                 Some(ExpiryAction::End | ExpiryAction::Hibernate) => {
@@ -260,9 +268,9 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
     }
     let dedup_id = ingress.map(|ingress| (dedup_key_of(leader, &account.jid, &stanza, ingress), ingress.sequence.0));
     let ports = ShardPorts::for_stanza(leader, &guard, ingress);
-    if dedup_id.is_some_and(|(dedup_key, sequence)| {
-        is_duplicate_or_superseded(leader, &account.jid, &stanza, dedup_key, sequence)
-    }) {
+    if let Some((dedup_key, sequence)) = dedup_id
+        && is_duplicate_or_superseded(leader, &account.jid, &stanza, dedup_key, sequence)
+    {
         leader.router.metrics.duplicates_dropped.inc();
         // The first copy's ack guard may be lost by now, so make this duplicate wait until the managers have the first
         // copy.
@@ -498,6 +506,7 @@ async fn reroute_undelivered(
     session: &Arc<Session>,
     undelivered: Vec<UnconfirmedStanza>,
 ) {
+    // Finds the indexes in `undelivered` of the messages that have been retracted or deleted meanwhile.
     let messages = undelivered
         .iter()
         .map(|it| it.stanza.clone())

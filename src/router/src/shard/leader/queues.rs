@@ -106,6 +106,7 @@ impl AccountQueues {
     pub fn push_from_sender(&self, jid: &Jid, work: AccountEvent, party: impl FnOnce(&Jid) -> String) -> PushOutcome {
         let mut inner = self.inner.lock();
         let Inner { phase, queues_by_account, offline_cache } = &mut *inner;
+        // If the account's task is running, the event is queued instead, and that task forwards it in order.
         if phase.should_forward(&work) && queues_by_account.get(jid.bare_str()).is_none_or(|slot| !slot.is_running) {
             return PushOutcome::Forward(Box::new(work));
         }
@@ -307,7 +308,8 @@ impl AccountQueue {
             (Some(sender), Some(party)) => matches_quota_key(sender, party),
             (sender, party) => sender.is_none() && party.is_none(),
         };
-        self.queued_events.iter().filter(is_own).count() + self.queued_events.len() < 2 * QUEUED_EVENTS_PER_SENDER_MAX
+        let own_count = self.queued_events.iter().filter(is_own).count();
+        own_count + self.queued_events.len() < 2 * QUEUED_EVENTS_PER_SENDER_MAX
     }
 
     fn is_in_use(&self) -> bool {

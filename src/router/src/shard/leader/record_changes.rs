@@ -51,21 +51,22 @@ impl ShardLeader {
         records.into_iter().collect()
     }
 
-    /// Waits for the commit only if nobody would retransmit the event, or if the entity may have no committed record.
-    /// Its cache and its removal depend on that.
+    /// Proposes changes to an entity's records. Waits for the commit only if nobody would retransmit the event, or if
+    /// the entity may have no committed record, because the entity's cache and its removal depend on having one.
     pub(super) async fn change_records(
         self: &Arc<Self>,
         entity: &BareJid,
         changes: Vec<RecordChange>,
         guard: &AckGuard,
     ) -> Result<(), OutcomeUnknown> {
-        let earlier = self.pipelines.0.lock().get(entity).map(|it| count_removals(&it.uncommitted));
-        let may_be_empty = self.state.read(|state| state.entities().record_count(entity))
-            <= earlier.unwrap_or(0) + count_removals(&changes);
+        // `None` if the entity has no pipeline.
+        let pending_removals = self.pipelines.0.lock().get(entity).map(|it| count_removals(&it.uncommitted));
+        let committed_count = self.state.read(|state| state.entities().record_count(entity));
+        let may_be_empty = committed_count <= pending_removals.unwrap_or(0) + count_removals(&changes);
         let must_wait = may_be_empty || !guard.is_awaited() || self.router.config.is_single_node();
         let command = Command::ChangeRecords { entity: entity.clone(), changes: changes.clone() };
         let committed = self.state.propose_within(Duration::ZERO, command).await;
-        if must_wait && earlier.is_none() {
+        if must_wait && pending_removals.is_none() {
             return committed.await.map(drop);
         }
         let guard = guard.clone();
@@ -91,6 +92,7 @@ impl ShardLeader {
         self.pipelines.0.lock().get_key_value(sender.bare_str()).map(|(entity, _)| entity.clone())
     }
 
+    /// Calls `send` once the entity's earlier changes are committed and its earlier stanzas are sent.
     pub(super) fn send_after_commit(
         self: &Arc<Self>,
         entity: BareJid,
@@ -107,6 +109,7 @@ impl ShardLeader {
         self.push_step(entity, Vec::new(), Box::pin(step));
     }
 
+    /// Appends a step to an entity's pipeline, and starts the pipeline's task if it is new.
     fn push_step(self: &Arc<Self>, entity: BareJid, changes: Vec<RecordChange>, step: Step) {
         let mut pipelines = self.pipelines.0.lock();
         let is_new = !pipelines.contains_key(&entity);
@@ -126,6 +129,7 @@ impl ShardLeader {
         let mut outcome = Ok(0);
         let mut slice = TimeSlice::default();
         while let Some(mut step) = self.next_step(&entity, outcome) {
+            // After a failure, the remaining steps are dropped without running, and so are their ack guards.
             if outcome.is_ok() {
                 outcome = slice.track(Pin::new(&mut step)).await;
                 slice.yield_if_expired().await;
@@ -133,6 +137,7 @@ impl ShardLeader {
         }
     }
 
+    /// Records the `previous` step's outcome and takes the next step. An empty pipeline is removed, unless it failed.
     fn next_step(&self, entity: &BareJid, previous: Result<usize, OutcomeUnknown>) -> Option<Step> {
         let mut pipelines = self.pipelines.0.lock();
         let pipeline = pipelines.get_mut(entity)?;

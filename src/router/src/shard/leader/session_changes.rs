@@ -35,11 +35,17 @@ impl ShardLeader {
         change: SessionChange,
         frame: Option<Sequence>,
     ) -> Result<Option<Arc<Session>>, OutcomeUnknown> {
-        let frame = frame.filter(|it| !self.router.config.is_single_node() && self.delivery.await_commit(key, *it));
-        let delay = frame.map_or(Duration::ZERO, |_| COMMIT_DELAY);
+        // The commit may be deferred only if the frame stays unaccepted until then, which `await_commit` arranges.
+        let held_frame = match frame {
+            Some(sequence) if !self.router.config.is_single_node() && self.delivery.await_commit(key, sequence) => {
+                Some(sequence)
+            }
+            _ => None,
+        };
+        let delay = if held_frame.is_some() { COMMIT_DELAY } else { Duration::ZERO };
         let committed = self.state.propose_within(delay, Command::Change { key, change: change.clone() }).await;
-        let frame = if self.state.leadership_ended.is_cancelled() { None } else { frame };
-        let Some(sequence) = frame else {
+        let held_frame = if self.state.leadership_ended.is_cancelled() { None } else { held_frame };
+        let Some(sequence) = held_frame else {
             committed.await?;
             // The account's earlier changes are committed too, but their tasks may not have run yet.
             if let Some(session) = self.state.session(key) {
@@ -105,6 +111,7 @@ impl ShardLeader {
             && self.is_catching_up(account)
     }
 
+    /// Whether this leader is new, and still waits for the account's managers to retransmit frames.
     pub(super) fn is_catching_up(&self, account: &Jid) -> bool {
         if !self.lifecycle.is_new.load(Ordering::Relaxed) {
             return false;

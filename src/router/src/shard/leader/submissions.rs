@@ -28,6 +28,7 @@ pub(super) async fn start_step(
     reply: AdminReply,
 ) -> Option<RoutedStanza> {
     let id = message.id.as_deref().unwrap_or_default();
+    // The ingress id derives from the message's id, so that a repeated submission is deduplicated.
     let ingress = peer_ingress_id(digest128(&[b"submission", id.as_bytes()]) as u64, 1);
     let stanza = with_dedup_key(&leader.router, Arc::new(message), ingress);
     let (done, completion) = oneshot::channel();
@@ -36,8 +37,9 @@ pub(super) async fn start_step(
     let ended = leader.state.leadership_ended.clone();
     leader.spawn(async move {
         let completed = ended.run_until_cancelled(tokio::time::timeout(STEP_TIMEOUT, completion)).await;
+        let is_done_in_time = matches!(completed, Some(Ok(Ok(()))));
         // An ended leadership may have forwarded the message to the next leader, whose bounce would not reach the slot.
-        let outcome = if matches!(completed, Some(Ok(Ok(())))) && !ended.is_cancelled() {
+        let outcome = if is_done_in_time && !ended.is_cancelled() {
             Ok(slot.bounce().map(submission::refusal))
         } else {
             Err(OutcomeUnknown.into())

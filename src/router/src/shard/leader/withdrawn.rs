@@ -44,7 +44,9 @@ fn presence_of_departed(stanzas: &[Arc<Envelope>]) -> Vec<usize> {
     let mut indexes = Vec::new();
     for (index, stanza) in stanzas.iter().enumerate().rev().filter(|(_, it)| !it.flags.has(Flags::JOIN_RESPONSE)) {
         match stanza.kind {
-            StanzaType::Presence(PresenceType::Unavailable) => _ = departed.insert(&stanza.from),
+            StanzaType::Presence(PresenceType::Unavailable) => {
+                departed.insert(&stanza.from);
+            }
             StanzaType::Presence(PresenceType::Available) if departed.contains(&stanza.from) => indexes.push(index),
             _ => {}
         }

@@ -100,6 +100,7 @@ pub enum AccountEvent {
         session: Arc<Session>,
         undelivered: Vec<UnconfirmedStanza>,
     },
+    /// An administrator's command for the account.
     Administer {
         command: AdminCommand,
         reply: crate::routing::AdminReply,
@@ -120,11 +121,12 @@ impl AccountEvent {
             AccountEvent::Inbound(routed) if routed.is_retransmitted_message() => false,
             // Backpressure bounds a room's traffic while its senders wait.
             AccountEvent::Inbound(RoutedStanza { stanza, guard, .. }) => {
-                !(guard.is_awaited()
-                    && matches!(
-                        stanza.kind,
-                        StanzaType::Message(MessageType::Groupchat) | StanzaType::Presence(PresenceType::Unavailable)
-                    ))
+                let may_be_room_traffic = matches!(
+                    stanza.kind,
+                    StanzaType::Message(MessageType::Groupchat) | StanzaType::Presence(PresenceType::Unavailable)
+                );
+                let is_bounded = may_be_room_traffic && guard.is_awaited();
+                !is_bounded
             }
             AccountEvent::FeedWatched { .. }
             | AccountEvent::Unresponsive(_)
@@ -175,6 +177,7 @@ impl AccountEvent {
         }
     }
 
+    /// The stanza that this event processes, if any, with a new clone of its ack guard that the caller must complete.
     pub fn stanza_and_guard(&self) -> Option<(Arc<Envelope>, AckGuard)> {
         match self {
             AccountEvent::Outbound { stanza, guard, .. }

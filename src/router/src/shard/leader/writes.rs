@@ -80,8 +80,8 @@ impl ShardLeader {
             self.spawn(queue_completed_writes(self.clone(), receiver));
             sender
         });
-        // Weak, so that the store does not keep an ended leadership alive.
         let sender = sender.clone();
+        // Weak, so that the store does not keep an ended leadership alive.
         let leader = Arc::downgrade(self);
         let runtime = Handle::current();
         let owner = account.clone();
@@ -99,6 +99,7 @@ impl ShardLeader {
             span.end("database write", error, &[]);
             let write = Box::new(CompletedWrite { continuation, outcome, ingress, guard });
             let completion = Completion { account: owner, write, repeatable_changes };
+            // The channel is closed once the leadership has ended.
             if let Err(mpsc::error::SendError(Completion { write, .. })) = sender.send(completion)
                 && let Some(leader) = leader.upgrade()
             {
@@ -129,6 +130,7 @@ async fn queue_completed_writes(leader: Arc<ShardLeader>, mut receiver: mpsc::Un
     }
 }
 
+/// Lets the engine continue after a write, and completes the ack guard unless a newer leader must repeat the work.
 pub async fn process_completed_write(leader: &Arc<ShardLeader>, account: &mut Account, write: CompletedWrite) {
     let CompletedWrite { continuation, outcome, ingress, guard } = write;
     let stanza = continuation.inbound_stanza().cloned();

@@ -52,7 +52,13 @@ impl EntityRecords {
     /// The number of service entities (such as rooms) in `domain`, and of their records (such as occupants).
     pub fn entity_and_record_counts(&self, domain: &str) -> (usize, usize) {
         let of_domain = self.0.iter().filter(|(entity, _)| entity.domain() == domain);
-        of_domain.fold((0, 0), |(entities, all), (_, records)| (entities + 1, all + records.len()))
+        let mut entity_count = 0;
+        let mut record_count = 0;
+        for (_, records) in of_domain {
+            entity_count += 1;
+            record_count += records.len();
+        }
+        (entity_count, record_count)
     }
 
     /// Each service entity with the number of its records.

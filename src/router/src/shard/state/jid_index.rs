@@ -6,12 +6,14 @@ use std::ops::Bound::{Included, Unbounded};
 
 use vesta_xmpp::FullJid;
 
+/// The sessions of each domain.
 #[derive(Clone, Debug, Default)]
 pub struct JidIndex(BTreeMap<String, DomainSessions>);
 
 /// The sessions of one domain.
 #[derive(Clone, Debug, Default)]
 pub struct DomainSessions {
+    /// The session number of each bound JID.
     numbers: BTreeMap<FullJid, u64>,
     pub account_count: usize,
 }

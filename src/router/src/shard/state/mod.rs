@@ -97,6 +97,7 @@ pub struct DepartedSession {
     pub was_replaced: bool,
 }
 
+/// One replica's copy of a shard's sessions and service records, with indexes over them.
 #[derive(Clone, Debug, Default)]
 pub struct ShardState {
     last_session_number: u64,
@@ -159,8 +160,9 @@ impl ShardState {
             }
             Command::DropUnacked { keys } => {
                 for key in keys {
-                    self.update_resumption(key, |it| {
-                        (it.unacked_messages, it.last_resume_checkpoint) = Default::default()
+                    self.update_resumption(key, |resumption| {
+                        resumption.unacked_messages = Vec::new();
+                        resumption.last_resume_checkpoint = Bytes::new();
                     });
                 }
                 Outcome::Changed
@@ -183,8 +185,8 @@ impl ShardState {
             Command::End { key } => self.end_session(key),
             Command::ForgetDeparted { keys } => {
                 for key in keys {
-                    if let Some(departed_sessions) = self.departed_sessions.remove(&key.number) {
-                        self.departed_by_account.remove(&departed_index_key(&departed_sessions));
+                    if let Some(departed) = self.departed_sessions.remove(&key.number) {
+                        self.departed_by_account.remove(&departed_index_key(&departed));
                     }
                 }
                 Outcome::Changed
@@ -200,7 +202,7 @@ impl ShardState {
             }
             Command::Inherit { last_session_number, window_start, records, departed_sessions } => {
                 self.restore_recovered_state(last_session_number, window_start, records);
-                departed_sessions.into_iter().for_each(|departed_sessions| self.insert_departed(departed_sessions));
+                departed_sessions.into_iter().for_each(|departed| self.insert_departed(departed));
                 Outcome::Changed
             }
         }
@@ -266,7 +268,8 @@ impl ShardState {
         login: &[u8],
     ) -> Outcome {
         let Some(record) = self.sessions.get_mut(&key.number) else { return Outcome::Unknown };
-        if record.manager == manager && record.stream == stream {
+        let is_repeated_command = record.manager == manager && record.stream == stream;
+        if is_repeated_command {
             return Outcome::Resumed { session: record.session.key };
         }
         if record.session.key != key {
@@ -279,6 +282,7 @@ impl ShardState {
         resumption.pending_redelivery_ids = pending_entries;
         resumption.last_resume_checkpoint = checkpoint;
         resumption.checkpoint = Vec::new();
+        // Discard the session's uncommitted changes.
         if let Some(committed) = self.committed_sessions.remove(&key.number) {
             record.session = committed;
         }
@@ -311,6 +315,7 @@ impl ShardState {
         sessions_max: usize,
     ) -> Outcome {
         let account = jid.to_bare();
+        // A repeated command finds the session that the stream has already bound.
         if let Some(record) = self.records_of_account(&account).find(|it| it.manager == manager && it.stream == stream)
         {
             return Outcome::Bound { session: record.session.key, replaced_session: None };

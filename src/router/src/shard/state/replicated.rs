@@ -155,5 +155,7 @@ pub fn max_session_before(generation: u64) -> u64 {
 /// by which other servers deduplicate are derived from them. The cluster's id is random for each bootstrap, and the
 /// time covers Raft logs that were restored too. At least a quarter of the generation's numbers remain.
 pub fn session_number_offset(cluster: ClusterId, now: Timestamp) -> u64 {
-    cluster.0 % (SESSIONS_PER_GENERATION / 4) + now.0 / 1_000 % (SESSIONS_PER_GENERATION / 2)
+    let cluster_part = cluster.0 % (SESSIONS_PER_GENERATION / 4);
+    let time_part = now.0 / 1_000 % (SESSIONS_PER_GENERATION / 2);
+    cluster_part + time_part
 }

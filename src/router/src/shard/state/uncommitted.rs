@@ -38,7 +38,9 @@ impl ShardState {
         let Some(record) = self.sessions.get_mut(&key.number).filter(|it| it.session.key == key) else {
             return Outcome::Unknown;
         };
-        Arc::make_mut(self.committed_sessions.get_mut(&key.number).unwrap_or(&mut record.session)).apply(change);
+        // While the session has uncommitted changes, its committed version is in `committed_sessions`.
+        let committed = self.committed_sessions.get_mut(&key.number).unwrap_or(&mut record.session);
+        Arc::make_mut(committed).apply(change);
         Outcome::Changed
     }
 

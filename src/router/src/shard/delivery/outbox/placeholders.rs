@@ -25,6 +25,7 @@ fn is_groupchat(stanza: &Envelope) -> bool {
 
 /// Replaces the stanzas that are not kept with placeholders.
 fn with_placeholders(mut stanzas: Vec<Arc<Envelope>>, is_kept: impl Fn(&Envelope) -> bool) -> Vec<Arc<Envelope>> {
+    // The rooms that the session joins later in the queue. Placeholders do not name their earlier messages.
     let mut joined_later = BTreeSet::new();
     for stanza in stanzas.iter_mut().rev().filter(|it| !is_placeholder(it)) {
         let entry = if stanza.flags.has(Flags::FEED) { None } else { BroadcastEntry::from_envelope(stanza) };
@@ -54,7 +55,9 @@ impl Outbox {
             let Some(new) = replacement(&it.stanza) else { continue };
             self.usage.remove(&it.stanza);
             self.usage.add(&new);
-            released.extend(is_placeholder(&new).then(|| std::mem::take(&mut it.guard)));
+            if is_placeholder(&new) {
+                released.push(std::mem::take(&mut it.guard));
+            }
             it.stanza = new;
         }
         self.remove_unsent_placeholders();
@@ -70,9 +73,12 @@ impl Outbox {
     pub(super) fn remove_unsent_placeholders(&mut self) {
         if self.usage.placeholder_count > 0 {
             let count_before = self.stanzas.len();
-            let mut indices = 0..;
-            self.stanzas
-                .retain(|it| indices.next().is_some_and(|at| at < self.sent_count) || !is_placeholder(&it.stanza));
+            let mut index = 0;
+            self.stanzas.retain(|it| {
+                let is_sent = index < self.sent_count;
+                index += 1;
+                is_sent || !is_placeholder(&it.stanza)
+            });
             self.usage.placeholder_count -= count_before - self.stanzas.len();
         }
     }
@@ -80,6 +86,7 @@ impl Outbox {
     /// The sent stanzas for a checkpoint of at most `bytes_max` bytes, with placeholders for the least important ones.
     /// `None` if even the messages to the account exceed that size.
     pub fn essential_sent_stanzas(&self, bytes_max: usize) -> Option<Vec<Arc<Envelope>>> {
+        // Each level keeps fewer stanzas than the one before. The first level that fits is used.
         let levels: [fn(&Envelope) -> bool; 3] = [
             |stanza| !stanza.is_ephemeral() && (!is_groupchat(stanza) || stanza.flags.has(Flags::FEED)),
             |stanza| !stanza.is_ephemeral() && !is_groupchat(stanza),

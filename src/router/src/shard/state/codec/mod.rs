@@ -288,6 +288,7 @@ impl Outcome {
 
 impl ShardState {
     pub fn encode(&self) -> Bytes {
+        // A snapshot holds the committed version of each session.
         let records = self
             .all_records()
             .map(|it| SessionRecordMessage::from(self.committed_record(it).as_ref().unwrap_or(it)))
