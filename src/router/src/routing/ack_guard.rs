@@ -48,9 +48,16 @@ impl RoutedStanza {
 /// If a clone is dropped without being marked as done, the frame is not acked, and the connection manager or router
 /// that sent it retransmits it to the next leader.
 #[derive(Clone, Debug, Default)]
-pub struct AckGuard(Option<Arc<PendingFrame>>, Option<Arc<Credit>>);
+pub struct AckGuard {
+    /// `None` if nothing waits for this guard, or if this clone has been marked as done.
+    frame: Option<Arc<PendingFrame>>,
+    /// Held only so that the credit is returned when the last clone is dropped.
+    credit: Option<Arc<Credit>>,
+}
 
+/// The state that all clones of an ack guard share. Dropping it reports the outcome to the frame's origin.
 struct PendingFrame {
+    /// One of the `OUTCOME_` constants.
     outcome: AtomicU8,
     origin: FrameOrigin,
     /// The response that the session gets when the frame is done.
@@ -100,15 +107,9 @@ pub trait FrameOwner: Send + Sync {
 /// be recursive, and the compiler would take minutes to prove that futures are `Send`.
 enum FrameOrigin {
     /// A client's session. The reference is weak, so that a frame in flight does not keep an ended leadership alive.
-    Session {
-        leader: Weak<dyn FrameOwner>,
-        ingress: IngressId,
-    },
-    Router {
-        replies: Arc<ForwardReplies>,
-        frame_number: u64,
-        shard: ShardId,
-    },
+    Session { leader: Weak<dyn FrameOwner>, ingress: IngressId },
+    /// Another router, which has forwarded the frame.
+    Router { replies: Arc<ForwardReplies>, frame_number: u64, shard: ShardId },
     /// A batch from another server or a component, or a command's message. `done_sender` is dropped if it must be
     /// submitted again.
     Peer {
@@ -155,15 +156,13 @@ impl AckGuard {
     fn with_origin(origin: FrameOrigin, trace: Trace) -> Self {
         let outcome = AtomicU8::new(OUTCOME_NONE_DROPPED);
         let span = Span::child_of(trace);
-        Self(
-            Some(Arc::new(PendingFrame { outcome, origin, response: OnceLock::new(), span, error: OnceLock::new() })),
-            None,
-        )
+        let frame = PendingFrame { outcome, origin, response: OnceLock::new(), span, error: OnceLock::new() };
+        Self { frame: Some(Arc::new(frame)), credit: None }
     }
 
     /// The trace context for work that this frame causes.
     pub fn trace(&self) -> Trace {
-        match self.0.as_deref() {
+        match self.frame.as_deref() {
             Some(PendingFrame { origin: FrameOrigin::Joined(all), .. }) => {
                 all.first().map_or(Trace::NONE, AckGuard::trace)
             }
@@ -174,7 +173,7 @@ impl AckGuard {
 
     /// Marks the frame's span as failed.
     pub fn record_error(&self, condition: Condition) {
-        if let Some(frame) = &self.0 {
+        if let Some(frame) = &self.frame {
             frame.error.get_or_init(|| condition);
         }
     }
@@ -187,7 +186,7 @@ impl AckGuard {
     }
 
     fn bounce_slot(&self) -> Option<&BounceSlot> {
-        match &self.0.as_deref()?.origin {
+        match &self.frame.as_deref()?.origin {
             FrameOrigin::Peer { bounce_slot, .. } => bounce_slot.as_deref(),
             _ => None,
         }
@@ -209,27 +208,31 @@ impl AckGuard {
 
     /// A guard that nothing waits for.
     pub fn none() -> Self {
-        Self(None, None)
+        Self { frame: None, credit: None }
     }
 
     /// Keeps a credit for as long as this guard or a later clone of it exists.
     pub fn hold_credit(&mut self, credit: Credit) {
-        self.1 = Some(Arc::new(credit));
+        self.credit = Some(Arc::new(credit));
     }
 
+    /// Whether a sender waits for this guard's frame to be acked.
     pub fn is_awaited(&self) -> bool {
-        self.0.is_some()
+        self.frame.is_some()
     }
 
     /// Whether the frame came from a router that already has many unanswered frames. Holding more of them would take
     /// the queue capacity that it needs for messages.
     pub fn is_from_congested_router(&self) -> bool {
-        matches!(self.0.as_deref(), Some(PendingFrame { origin: FrameOrigin::Router { replies, .. }, .. }) if replies.is_congested())
+        match self.frame.as_deref().map(|frame| &frame.origin) {
+            Some(FrameOrigin::Router { replies, .. }) => replies.is_congested(),
+            _ => false,
+        }
     }
 
     /// Joins a duplicate frame's guard to this one, so that both frames are done when this guard's work is done.
     pub fn join(&mut self, other: &AckGuard) {
-        match self.0.as_mut().and_then(Arc::get_mut) {
+        match self.frame.as_mut().and_then(Arc::get_mut) {
             // Keep the list flat, because dropping thousands of nested guards would overflow the stack.
             Some(PendingFrame { origin: FrameOrigin::Joined(all), .. }) => all.push(other.clone()),
             _ => *self = Self::with_origin(FrameOrigin::Joined(vec![std::mem::take(self), other.clone()]), Trace::NONE),
@@ -244,7 +247,7 @@ impl AckGuard {
     }
 
     fn unblock_lane(&self) {
-        match self.0.as_deref() {
+        match self.frame.as_deref() {
             Some(PendingFrame { origin: FrameOrigin::Lane(ticket), .. }) => ticket.mark_non_blocking(),
             Some(PendingFrame { origin: FrameOrigin::Joined(all), .. }) => all.iter().for_each(AckGuard::unblock_lane),
             _ => {}
@@ -253,7 +256,7 @@ impl AckGuard {
 
     /// Removes the stanza from this router's forwarding queue, and returns the guard that it was queued with.
     pub fn remove_from_lane(self) -> Self {
-        let original = match self.0.as_deref().map(|frame| &frame.origin) {
+        let original = match self.frame.as_deref().map(|frame| &frame.origin) {
             Some(FrameOrigin::Lane(ticket)) => ticket.take_original_guard(),
             _ => return self,
         };
@@ -263,7 +266,7 @@ impl AckGuard {
 
     /// Whether a forwarding queue still holds the stanza and will retransmit it, in order.
     pub fn will_be_retransmitted(&self) -> bool {
-        match self.0.as_deref().map(|frame| &frame.origin) {
+        match self.frame.as_deref().map(|frame| &frame.origin) {
             Some(FrameOrigin::Router { .. } | FrameOrigin::Lane(_)) => true,
             Some(FrameOrigin::Joined(all)) => all.iter().any(AckGuard::will_be_retransmitted),
             Some(FrameOrigin::Session { .. } | FrameOrigin::Peer { .. }) | None => false,
@@ -273,7 +276,7 @@ impl AckGuard {
     /// Whether the frame came from a session or peer whose shard leadership has ended. The connection manager then
     /// retransmits it.
     pub fn has_origin_leader_ended(&self) -> bool {
-        match self.0.as_deref().map(|frame| &frame.origin) {
+        match self.frame.as_deref().map(|frame| &frame.origin) {
             Some(FrameOrigin::Session { leader, .. } | FrameOrigin::Peer { leader, .. }) => {
                 leader.upgrade().is_none_or(|it| it.has_ended())
             }
@@ -285,7 +288,7 @@ impl AckGuard {
     /// Whether the shard leader that received the frame has been continuously active for at least `time`. Also `true`
     /// if that leadership has ended, or if the frame did not come from a session or peer.
     pub fn has_origin_been_active_for(&self, time: Duration, now: Instant) -> bool {
-        match self.0.as_deref().map(|frame| &frame.origin) {
+        match self.frame.as_deref().map(|frame| &frame.origin) {
             Some(FrameOrigin::Session { leader, .. } | FrameOrigin::Peer { leader, .. }) => {
                 leader.upgrade().is_none_or(|leader| leader.has_been_active_for(time, now))
             }
@@ -297,7 +300,7 @@ impl AckGuard {
     /// The ingress id of a client's frame, if this router still leads the session's shard. In that case nobody
     /// retransmits the frame.
     pub fn session_ingress_id(&self) -> Option<IngressId> {
-        match self.0.as_deref()?.origin {
+        match self.frame.as_deref()?.origin {
             FrameOrigin::Session { ref leader, ingress } => {
                 leader.upgrade().filter(|it| !it.has_ended()).map(|_| ingress)
             }
@@ -310,7 +313,7 @@ impl AckGuard {
     /// or already has a response.
     pub fn defer_response(&self, session: SessionKey, answer: &Arc<Envelope>) -> bool {
         let Some(PendingFrame { origin: FrameOrigin::Session { ingress, .. }, response: response_slot, .. }) =
-            self.0.as_deref()
+            self.frame.as_deref()
         else {
             return false;
         };
@@ -320,12 +323,13 @@ impl AckGuard {
 
     /// Marks this clone's work as done.
     pub fn mark_done(mut self) {
-        self.0.take();
+        // Without its frame, this clone's `drop` does not record `OUTCOME_DROPPED`.
+        self.frame.take();
     }
 
     /// Counts the frame as done, because it cannot be processed even if it is retransmitted.
     pub fn abandon(mut self) {
-        if let Some(frame) = self.0.take() {
+        if let Some(frame) = self.frame.take() {
             frame.outcome.store(OUTCOME_ABANDONED, Ordering::Relaxed);
         }
     }
@@ -333,7 +337,7 @@ impl AckGuard {
 
 impl Drop for AckGuard {
     fn drop(&mut self) {
-        if let Some(frame) = &self.0 {
+        if let Some(frame) = &self.frame {
             // `OUTCOME_ABANDONED` is not overwritten.
             let _ = frame.outcome.compare_exchange(
                 OUTCOME_NONE_DROPPED,

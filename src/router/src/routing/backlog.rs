@@ -27,7 +27,9 @@ const EAGER_COMPACTION_ENTRIES_MAX: usize = 16;
 
 #[derive(Debug)]
 enum Entry {
+    /// Messages that must be read from the source's store.
     Stored(IdRange),
+    /// A stanza that is held in memory.
     Stanza(Arc<Envelope>),
 }
 
@@ -76,7 +78,7 @@ pub fn is_removal_from_room(stanza: &Envelope) -> bool {
     if stanza.kind != StanzaType::Presence(PresenceType::Unavailable) {
         return false;
     }
-    // Avoids parsing the departures of other occupants.
+    // Status code 110 marks the recipient's own presence. Searching for it avoids parsing other occupants' departures.
     if !stanza.content.windows(3).any(|bytes| bytes == b"110") {
         return false;
     }
@@ -161,6 +163,7 @@ impl Backlog {
     /// Drops the state that newer stanzas supersede.
     pub fn compact(&mut self) {
         let mut seen = HashSet::default();
+        // One flag for each held stanza, newest first. `replace` visits the oldest first, and so pops from the end.
         let mut superseded = Vec::new();
         for entry in self.entries.iter().rev() {
             let Entry::Stanza(stanza) = entry else { continue };
@@ -180,7 +183,11 @@ impl Backlog {
         for entry in old.entries {
             match entry {
                 Entry::Stored(range) => self.push_range(range),
-                Entry::Stanza(stanza) => replacement(stanza).into_iter().for_each(|stanza| self.hold(stanza)),
+                Entry::Stanza(stanza) => {
+                    if let Some(kept) = replacement(stanza) {
+                        self.hold(kept);
+                    }
+                }
             }
         }
         self.length_after_compaction = self.len();
@@ -231,6 +238,7 @@ impl Backlog {
                     range.after = StoredId(message.stored_id());
                     return Some(message.clone());
                 }
+                // The page has no further message in this range, so skip the ids that the page covers.
                 None => range.after = range.up_to.min(page.range.up_to),
             }
         }

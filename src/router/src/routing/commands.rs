@@ -94,7 +94,8 @@ impl RouterCore {
             ));
         }
         let shard = shard_of(account.as_str(), self.shard_count());
-        let leader = self.local_leader(shard, true).ok_or(AdministrationError::NoLeader)?;
+        let active_only = true;
+        let leader = self.local_leader(shard, active_only).ok_or(AdministrationError::NoLeader)?;
         let (reply, outcome) = oneshot::channel();
         leader.administer(&account, command, reply)?;
         match outcome.await {
@@ -120,6 +121,7 @@ impl RouterCore {
 
 /// Converts the engine's error. An `explanation` of an error from which the handler has recovered is ignored.
 pub(crate) fn to_administration_error(error: AdminError, explanation: Option<Notice>) -> AdministrationError {
+    // Keeps the explanation only if the error's text ends with it, which shows that it belongs to this error.
     let explain = |text: &str| {
         explanation.filter(|it| text.ends_with(it.english())).unwrap_or_default().reworded(|_| text.into())
     };

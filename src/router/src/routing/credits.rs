@@ -31,6 +31,7 @@ struct Usage {
     stalled_since: Option<Instant>,
 }
 
+/// One credit of an entity. Dropping it returns the credit.
 #[derive(Debug)]
 pub struct Credit {
     credits: Credits,
@@ -38,11 +39,13 @@ pub struct Credit {
 }
 
 impl Credits {
+    /// Takes a credit, unless the entity already uses `limit` credits and has waited for less than `STALL_TIMEOUT`.
     pub fn try_take(&self, entity: &BareJid, limit: usize, now: Instant) -> Option<Credit> {
         let mut all = self.0.lock();
         let usage = all.entry(entity.clone()).or_default();
         if usage.taken - usage.overdue >= limit {
-            if now < *usage.stalled_since.get_or_insert(now) + STALL_TIMEOUT {
+            let stalled_since = *usage.stalled_since.get_or_insert(now);
+            if now < stalled_since + STALL_TIMEOUT {
                 return None;
             }
             usage.overdue = usage.taken;
@@ -60,6 +63,7 @@ impl Drop for Credit {
             Some(usage) if usage.taken > 1 => {
                 *usage = Usage { taken: usage.taken - 1, overdue: usage.overdue.saturating_sub(1), stalled_since: None }
             }
+            // This was the entity's last credit in use.
             _ => drop(all.remove(&self.entity)),
         }
     }

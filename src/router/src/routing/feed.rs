@@ -27,6 +27,7 @@ impl RouterCore {
         let mut parts = Vec::new();
         for SubscriberGroup { shard, accounts, .. } in feed.subscribers.by_shard(local_shard) {
             let Some(number) = *shard else {
+                // These subscribers are not local accounts, so each gets a plain message of its own.
                 for stanza in feed.plain_copies(MessageType::Normal, accounts) {
                     self.route(RoutedStanza { stanza, ingress: None, guard: guard.clone() });
                 }

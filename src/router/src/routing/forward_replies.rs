@@ -50,6 +50,7 @@ impl ForwardReplies {
         Arc::strong_count(self) > CONGESTION_THRESHOLD
     }
 
+    /// Queues the ack of a frame. The first ack starts a batch, and a full batch is sent without further delay.
     pub fn send_done(&self, number: u64) {
         let mut state = self.state.lock();
         state.done_numbers.push(number);
@@ -73,6 +74,7 @@ impl ForwardReplies {
         self.wake.notify_one();
     }
 
+    /// Whether a frame for `shard` may be processed. `is_restart` marks the start of a retransmission.
     pub fn accepts_frame(&self, shard: ShardId, is_restart: bool) -> bool {
         let mut state = self.state.lock();
         if is_restart {
@@ -93,8 +95,8 @@ impl ForwardReplies {
         let mut done = std::mem::take(&mut state.done_numbers);
         drop(state);
         done.sort_unstable();
-        let ranges =
-            done.chunk_by(|one, next| next - one == 1).flat_map(|it| it.chunks(REQUESTS_PER_DONE_FRAME_MAX as usize));
+        let consecutive_runs = done.chunk_by(|one, next| next - one == 1);
+        let ranges = consecutive_runs.flat_map(|it| it.chunks(REQUESTS_PER_DONE_FRAME_MAX as usize));
         replies.extend(ranges.map(|it| FromOwner::Done { request_numbers: it[0]..=it[it.len() - 1] }));
         replies
     }

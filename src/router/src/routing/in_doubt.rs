@@ -63,6 +63,7 @@ impl RouterCore {
         is_resolved
     }
 
+    /// Fills each message's slot with whether its recipient's store has it. A failed lookup counts as not stored.
     async fn look_up(self: Arc<Self>, lookups: Lookups) {
         let generation = self.meta_group().map_or(0, |meta| meta.read(|machine| machine.0.bootstrap_generation()));
         let since = StoredId::first_at_or_after(window_start(crate::clock::now()));

@@ -146,12 +146,14 @@ impl<T> Lane<T> {
         self.requeue_refused_if_drained();
     }
 
+    /// Removes and returns the sent item with this frame number, because the leader has finished it.
     pub fn complete(&mut self, number: u64) -> Option<T> {
         let item = self.in_flight.remove(&number).or_else(|| self.non_blocking_in_flight.remove(&number));
         self.requeue_refused_if_drained();
         item
     }
 
+    /// Records that the leader has refused the item with this frame number, so that it is retransmitted.
     pub fn mark_refused(&mut self, number: u64) {
         if let Some(item) = self.non_blocking_in_flight.remove(&number) {
             self.returned_by_leader.push_back(item);
@@ -173,6 +175,7 @@ impl<T> Lane<T> {
         }
     }
 
+    /// Puts the refused items back at the front of the queue, in their original order, once nothing is in flight.
     fn requeue_refused_if_drained(&mut self) {
         if self.in_flight.is_empty() {
             for (_, item) in std::mem::take(&mut self.refused_items).into_iter().rev() {

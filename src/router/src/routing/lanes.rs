@@ -80,6 +80,7 @@ impl Lanes {
         self.capacity / 4
     }
 
+    /// Runs `update` under a lane's lock, and then updates the counts of pending stanzas. Creates the lane if needed.
     pub fn with_lane<R>(&self, shard: ShardId, update: impl FnOnce(&mut Lane<QueuedForward>) -> R) -> R {
         let at = shard.0 as usize;
         let mut lanes = self.lanes.read();
@@ -99,7 +100,8 @@ impl Lanes {
             pending_count.store(after, Ordering::SeqCst);
             // Wraps around for a decrease, which gives the right sum.
             let change = after.wrapping_sub(before);
-            if self.pending_total.fetch_add(change, Ordering::SeqCst).wrapping_add(change) == 0 {
+            let new_total = self.pending_total.fetch_add(change, Ordering::SeqCst).wrapping_add(change);
+            if new_total == 0 {
                 self.drained_signal.notify_waiters();
             }
         }
@@ -194,7 +196,8 @@ impl Lanes {
         leader: &dyn LocalLeader,
         forward: ForwardItem,
     ) -> Result<ForwardItem, ForwardItem> {
-        self.with_lane(leader.shard_and_term().0, |lane| {
+        let (shard, _) = leader.shard_and_term();
+        self.with_lane(shard, |lane| {
             if !lane.can_send_now(local_destination(leader)) {
                 return Err(forward);
             }
@@ -203,7 +206,8 @@ impl Lanes {
     }
 
     pub fn take_next_for_local_leader(self: &Arc<Self>, leader: &dyn LocalLeader) -> Option<ForwardItem> {
-        self.with_lane(leader.shard_and_term().0, |lane| {
+        let (shard, _) = leader.shard_and_term();
+        self.with_lane(shard, |lane| {
             lane.peek_next_for(local_destination(leader))?;
             let pending = lane.take_next()?;
             Some(self.send_local(leader, lane, pending))
@@ -218,7 +222,7 @@ impl Lanes {
     ) -> ForwardItem {
         let frame_number = FIRST_LOCAL_FRAME_NUMBER + self.local_frames_sent.fetch_add(1, Ordering::Relaxed);
         let lanes = Arc::downgrade(self);
-        let shard = leader.shard_and_term().0;
+        let (shard, _) = leader.shard_and_term();
         let is_non_blocking = AtomicBool::new(false);
         let guard = AckGuard::for_lane(
             LaneTicket { lanes, shard, frame_number, is_non_blocking },
@@ -231,7 +235,9 @@ impl Lanes {
 
     pub fn mark_refused(&self, shard: ShardId, number: u64) {
         self.with_lane(shard, |lane| {
-            lane.sent_item_mut(number).into_iter().for_each(QueuedForward::mark_requeued);
+            if let Some(item) = lane.sent_item_mut(number) {
+                item.mark_requeued();
+            }
             lane.mark_refused(number);
         });
     }
@@ -242,7 +248,13 @@ impl Lanes {
         let predicate =
             |pending: &QueuedForward| matches!(&pending.forward, ForwardItem::Single(routed) if predicate(routed));
         // Repeat until none match, because dropping a guard can requeue the stanza that caused the dropped one.
-        while self.shards().flat_map(|shard| self.with_lane(shard, |lane| lane.take_if(predicate))).count() > 0 {}
+        loop {
+            // `count` drops the stanzas, outside their lane's lock.
+            let discarded = self.shards().flat_map(|shard| self.with_lane(shard, |lane| lane.take_if(predicate)));
+            if discarded.count() == 0 {
+                return;
+            }
+        }
     }
 
     /// Drops all stanzas without marking their ack guards done, because their shards no longer exist.
@@ -299,7 +311,8 @@ impl Lanes {
 }
 
 fn local_destination(leader: &dyn LocalLeader) -> Destination {
-    Destination { node: None, term: leader.shard_and_term().1 }
+    let (_, term) = leader.shard_and_term();
+    Destination { node: None, term }
 }
 
 impl TicketIssuer for Lanes {

@@ -105,7 +105,7 @@ impl RouterCore {
     pub(crate) fn accept_hand_over(&self, sessions: SessionHandOver) -> Result<CommandOutcome, AdministrationError> {
         let is_accepted =
             self.local_leader(sessions.shard, false).is_some_and(|leader| leader.accept_hand_over(sessions));
-        is_accepted.then_some(CommandOutcome::Done).ok_or(AdministrationError::NoLeader)
+        if is_accepted { Ok(CommandOutcome::Done) } else { Err(AdministrationError::NoLeader) }
     }
 }
 
@@ -136,6 +136,7 @@ impl RouterCore {
         });
     }
 
+    /// Records `leader` if its term is not older than the known one and `is_update` agrees. Then tells the managers.
     fn update_leader(&self, leader: Leader, is_update: impl FnOnce(&LeaderSlot) -> bool) {
         // Ignore shard numbers that no cluster can have, whichever peer sent them.
         if leader.shard.0 >= SHARDS_MAX {
@@ -179,6 +180,7 @@ impl RouterCore {
         (0..self.shard_count()).map(|shard| self.leader(ShardId(shard))).collect()
     }
 
+    /// Changes a shard's slot, creating it if needed, and keeps the count of active leaderships and its gauge current.
     fn with_slot<R>(&self, shard: ShardId, update: impl FnOnce(&mut LeaderSlot) -> R) -> R {
         let mut slots = self.leaders.slots.write();
         let at = shard.0 as usize;
@@ -189,7 +191,8 @@ impl RouterCore {
         let before = count(&slots[at]);
         let result = update(&mut slots[at]);
         let change = count(&slots[at]) - before;
-        self.metrics.led_shards.set(self.leaders.active_count.fetch_add(change, Ordering::Relaxed) + change);
+        let active_count = self.leaders.active_count.fetch_add(change, Ordering::Relaxed) + change;
+        self.metrics.led_shards.set(active_count);
         result
     }
 }

@@ -86,9 +86,11 @@ impl ManagerRegistry {
             (Some(recipient), RelayKind::Request | RelayKind::Response) => {
                 (&**recipient, Relay { peer_incarnation: sender.name.incarnation, ..relay })
             }
+            // The recipient is not linked, so tell the sender.
             (None, RelayKind::Request | RelayKind::Probe) => {
                 (sender, Relay { kind: RelayKind::Unreachable, payload: Default::default(), ..relay })
             }
+            // A probe of a linked manager needs no answer, and a response for an unlinked manager is dropped.
             _ => return,
         };
         if link.sender.try_send(ToManager::Relay(relay)).is_err() {

@@ -29,6 +29,7 @@ const CONTROL_FRAMES_MAX: usize = 65_536;
 /// The maximum number of stanzas that await a receipt on one link. Exceeding it closes the link.
 const IN_FLIGHT_STANZAS_MAX: usize = 65_536;
 
+/// The sending side of one link to a connection manager.
 #[derive(Debug)]
 pub struct ManagerHandle {
     pub name: ManagerName,
@@ -56,6 +57,7 @@ struct InFlightQueue {
     /// The number of the last receipt that the manager has sent.
     last_acked_receipt: u64,
     refused_count: u64,
+    /// Each stanza with its receipt number, oldest first.
     stanzas: VecDeque<(u64, InFlightStanza)>,
 }
 
@@ -73,6 +75,7 @@ pub struct InFlightStanza {
 #[derive(Debug, Default)]
 struct SendQueue {
     control_frames: VecDeque<ToManager>,
+    /// For each session, the epoch, sequence and uncommitted count of its next `Accepted` frame.
     pending_acks: HashMap<SessionId, (Epoch, Sequence, u32)>,
     lagging_sessions: VecDeque<SessionId>,
 }
@@ -301,6 +304,7 @@ impl ManagerHandle {
             return;
         }
         let SendQueue { pending_acks, .. } = &mut *send_queue;
+        // Sends acks until the link is full, and keeps the rest for the link's writer.
         let mut full = false;
         pending_acks.retain(|&session, &mut (epoch, sequence, uncommitted_count)| {
             full = full

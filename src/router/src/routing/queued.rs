@@ -18,12 +18,15 @@ pub const STANZA_TIMEOUT: Duration = Duration::from_secs(10);
 /// Whether a queued message [may have arrived](super::in_doubt).
 #[derive(Debug)]
 pub enum Doubt {
+    /// The stanza has not been in flight on a lost link, or needs no check.
     None,
+    /// The message may have arrived, and no lookup has started.
     Unchecked,
-    /// Empty while the lookup runs.
+    /// Whether the recipient's store has the message. Empty while the lookup runs.
     IsStored(Arc<OnceLock<bool>>),
 }
 
+/// An item of a lane, with its timeout state.
 #[derive(Debug)]
 pub struct QueuedForward {
     pub forward: ForwardItem,
@@ -91,7 +94,8 @@ impl QueuedForward {
     /// Records that the link was lost before the leader answered.
     pub fn mark_link_lost(&mut self) {
         self.mark_requeued();
-        if !self.is_accepted && matches!(self.forward.stanza_and_recipients().0.kind, StanzaType::Message(_)) {
+        let (stanza, _) = self.forward.stanza_and_recipients();
+        if !self.is_accepted && matches!(stanza.kind, StanzaType::Message(_)) {
             self.doubt = Doubt::Unchecked;
         }
     }

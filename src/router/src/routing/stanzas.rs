@@ -38,9 +38,9 @@ impl RouterCore {
     /// Routes a stanza that needs no ack, or drops it if the forwarding queues are congested.
     pub fn route_best_effort(self: &Arc<Self>, stanza: Arc<Envelope>) {
         if self.lanes.is_congested() {
-            _ = self.metrics.stanzas_dropped.inc()
+            self.metrics.stanzas_dropped.inc();
         } else {
-            self.route(RoutedStanza::untracked(stanza))
+            self.route(RoutedStanza::untracked(stanza));
         }
     }
 
@@ -97,9 +97,8 @@ impl RouterCore {
                 // by shard.
                 if is_single {
                     return self.send_to_shards(stanza, [(shard, [to.clone()].into())], term, guard);
-                } else {
-                    by_shard.entry(shard).or_default().push(to.clone())
                 }
+                by_shard.entry(shard).or_default().push(to.clone());
             } else {
                 // Other servers and components take no broadcasts, so each of their recipients gets a separate stanza.
                 let stanza = Arc::new(Envelope::clone(stanza).with_to(to.clone()));
@@ -165,6 +164,7 @@ impl RouterCore {
                     }),
                 );
             }
+            // The guard is dropped without `mark_done`, so the frame is not acked and its origin retransmits it.
             None => {}
         }
     }
@@ -212,6 +212,7 @@ impl RouterCore {
     /// Bounces a stanza that cannot be routed. The error becomes the response to the client's frame, if there is one.
     pub fn fail_stanza(self: &Arc<Self>, RoutedStanza { stanza, ingress, guard }: RoutedStanza, error: &StanzaError) {
         if guard.has_origin_leader_ended() {
+            // The manager retransmits the frame to the next leader, so a bounce could be false.
             return;
         }
         guard.record_error(error.condition);
@@ -228,7 +229,8 @@ impl RouterCore {
         if ingress.is_none() && stanza.kind == StanzaType::Presence(PresenceType::Probe) {
             return guard.mark_done();
         }
-        let is_deferred = |answer: Envelope| {
+        // Attaches the error to the guard, for the command or session that waits for it. Returns whether that worked.
+        let try_defer = |answer: Envelope| {
             if guard.capture_bounce(&answer, answer.to.as_slice()) {
                 return true;
             }
@@ -237,10 +239,10 @@ impl RouterCore {
             let Some(IngressId { session, epoch, .. }) = frame else { return false };
             guard.defer_response(SessionKey { number: session.number, epoch: epoch.0 }, &Arc::new(answer))
         };
-        if stanza.error(error).is_some_and(is_deferred) {
-            _ = self.metrics.stanzas_bounced.inc()
+        if stanza.error(error).is_some_and(try_defer) {
+            self.metrics.stanzas_bounced.inc();
         } else {
-            self.bounce(&stanza, error)
+            self.bounce(&stanza, error);
         }
         guard.mark_done();
     }
