@@ -189,9 +189,8 @@ fn encode_record(body: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
 }
 
 fn decode_record<T>(record: &[u8], body: impl FnOnce(&mut &[u8]) -> Result<T, DecodeError>) -> Result<T, DecodeError> {
-    let (covered, mut sum) =
-        record.split_last_chunk::<8>().map(|(head, tail)| (head, &tail[..])).ok_or(DecodeError::Length)?;
-    if checksum(covered) != sum.get_u64_le() {
+    let (covered, sum) = record.split_last_chunk::<8>().ok_or(DecodeError::Length)?;
+    if checksum(covered) != u64::from_le_bytes(*sum) {
         return Err(DecodeError::Checksum);
     }
     let mut rest = covered;

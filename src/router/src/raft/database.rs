@@ -116,6 +116,7 @@ impl Database {
         Ok((database, mark))
     }
 
+    /// Checks that batch `durable` is readable and that the data matches its digest. Returns the newest mark.
     fn verify_integrity(&self, durable: u64) -> Result<IntegrityMark, ReadError> {
         let newest = self
             .node_keyspace
@@ -180,8 +181,10 @@ impl Database {
             snapshot: self.read(&RecordId::Snapshot, group, codec::decode_snapshot)?,
         };
         let first = stored_group.last_purged.map_or(0, |purged| purged.index() + 1);
-        let [from, to] = [first, u64::MAX].map(|index| Bound::Included(RecordId::Entry(index).key(group).1));
-        for (expected, stored) in (first..).zip(self.log_keyspace.range((from, to))) {
+        let (_, first_key) = RecordId::Entry(first).key(group);
+        let (_, last_key) = RecordId::Entry(u64::MAX).key(group);
+        let key_range = (Bound::Included(first_key), Bound::Included(last_key));
+        for (expected, stored) in (first..).zip(self.log_keyspace.range(key_range)) {
             let entry = codec::decode_entry(&stored.value()?)?;
             if entry.log_id.index() != expected {
                 return Err(ReadError::LogGap { expected, found: entry.log_id.index() });

@@ -252,6 +252,7 @@ impl Writer {
                 std::thread::sleep(GROUP_COMMIT_DELAY);
             }
             let (writes, stop) = collect_batch(first, &mut queue);
+            // Only the writes that share a batch with another one count as load.
             load.add(writes.len().saturating_sub(1), Instant::now());
             if let Err(error) = self.write(&writes, stop) {
                 error!(%error, "cannot write the Raft log; check the disk's free space and health");

@@ -190,7 +190,9 @@ impl<M: Machine> Group<M> {
         if self.inner.settings.is_standalone && self.is_leader_now() {
             return Ok(self.inner.replica.apply_standalone(&command));
         }
-        self.enqueue(Some(command), Instant::now(), false).await.await
+        let is_retried = false;
+        let reply = self.enqueue(Some(command), Instant::now(), is_retried).await;
+        reply.await
     }
 
     /// Queues an idempotent command that may wait for the group's next entry, for `delay` at most. It is applied before
@@ -204,19 +206,23 @@ impl<M: Machine> Group<M> {
         if self.inner.settings.is_standalone && self.is_leader_now() {
             return Either::Left(std::future::ready(Ok(self.inner.replica.apply_standalone(&command))));
         }
-        Either::Right(self.enqueue(Some(command), super::pacer::common_deadline(delay), true).await)
+        let is_retried = true;
+        Either::Right(self.enqueue(Some(command), super::pacer::common_deadline(delay), is_retried).await)
     }
 
     /// Proposes the deferred commands now.
     pub fn hasten(&self) {
-        let marker = Proposal { command: None, due_at: Instant::now(), is_retried: false, reply: oneshot::channel().0 };
+        let (reply, _) = oneshot::channel();
+        let marker = Proposal { command: None, due_at: Instant::now(), is_retried: false, reply };
         // A full queue fills its entries without waiting.
         let _ = self.inner.proposals.try_send(marker);
     }
 
     /// Like [`Group::hasten`], and waits until all queued commands are applied.
     pub async fn flush(&self) -> Result<(), ProposeError> {
-        self.enqueue(None, Instant::now(), true).await.await.map(drop)
+        let is_retried = true;
+        let reply = self.enqueue(None, Instant::now(), is_retried).await;
+        reply.await.map(drop)
     }
 
     /// Whether this node's commit rate is high enough to make deferring a command worthwhile.
@@ -224,6 +230,7 @@ impl<M: Machine> Group<M> {
         self.inner.pacer.is_busy()
     }
 
+    /// Waits for space in the queue, and adds a proposal. The returned future waits for the proposal's reply.
     async fn enqueue(
         &self,
         command: Option<Bytes>,
@@ -275,7 +282,8 @@ impl<M: Machine> Group<M> {
     /// Whether this node leads right now, by its clock. Also correct just after the process was paused, when
     /// [`Group::watch_leadership`] is still stale.
     pub fn is_leader_now(&self) -> bool {
-        self.inner.observer.current_leadership().0.is_leader
+        let (leadership, _) = self.inner.observer.current_leadership();
+        leadership.is_leader
     }
 
     /// Whether a leader has contacted this replica within `time`.

@@ -303,6 +303,7 @@ impl RaftAcceptor for RaftHost {
     async fn append(&self, request: AppendRequest) -> Result<AppendReply, RaftRefusal> {
         let is_prev_acknowledged = request.is_prev_acknowledged;
         let reply = self.replica(request.receiver)?.append(request).await?;
+        // This replica lacks an entry that it has acknowledged, so its data must be an older copy.
         if is_prev_acknowledged && reply == AppendReply::Conflict {
             self.inner.rolled_back.cancel();
             return Err(rolled_back_refusal());

@@ -90,12 +90,15 @@ impl RaftLogReader<Types> for LogStore {
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
         let mut budget = APPEND_ENTRIES_BYTES_MAX;
         let log = self.log.lock();
-        let fits = |entry: &&Entry| {
-            let within = budget > 0;
+        let mut entries = Vec::new();
+        for (_, entry) in log.entries.range(start..end) {
+            if budget == 0 {
+                break;
+            }
             budget = budget.saturating_sub(size_of_payload(entry));
-            within
-        };
-        Ok(log.entries.range(start..end).map(|(_, entry)| entry).take_while(fits).cloned().collect())
+            entries.push(entry.clone());
+        }
+        Ok(entries)
     }
 }
 

@@ -244,7 +244,7 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
 struct SnapshotStore {
     /// The newest durable snapshot.
     current: Arc<RwLock<Option<Snapshot>>>,
-    /// The `last_log_id` of the newest snapshot queued for the disk.
+    /// The `last_log_id` of the newest snapshot queued for the disk. The outer `None` means no snapshot.
     last_queued_log_id: Arc<Mutex<Option<Option<LogId>>>>,
     disk: Option<GroupDisk>,
 }

@@ -36,6 +36,7 @@ pub(crate) struct IntegrityMark {
 
 /// A record's contribution to the digest. The same XOR adds it and removes it.
 pub(crate) fn fingerprint(keyspace_id: u8, key: &[u8], record: &[u8]) -> u64 {
+    // A record ends with its own checksum, which stands in for the whole record.
     let own_checksum = record.last_chunk::<8>().map_or(record, |checksum| &checksum[..]);
     codec::checksum(&[&[keyspace_id], key, own_checksum].concat())
 }
@@ -61,6 +62,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<IntegrityMark> {
         return None;
     };
     let mark = IntegrityMark { batch_number, last_durable_batch, digest };
+    // Encoding the mark again verifies its checksum.
     encode(mark).ends_with(bytes).then_some(mark)
 }
 

@@ -93,6 +93,7 @@ impl<M: Machine> Group<M> {
         if !obsolete_members.is_empty() {
             self.change_membership(ChangeMembers::RemoveNodes(obsolete_members)).await?;
         }
+        // A leader that must leave is still a voter here, so the caller has to repeat the call.
         if stays_voter { Ok(()) } else { Err(MembershipChangeError::OutcomeUnknown) }
     }
 
@@ -160,7 +161,8 @@ impl<M: Machine> Group<M> {
         if metrics.membership_config.voter_ids().all(|voter| voter != to.0) {
             return Err(MembershipChangeError::Refused(format!("node {to} is not a voter")));
         }
-        let time_limit = self.inner.settings.election_timeout.1 * 2;
+        let (_, longest_election_timeout) = self.inner.settings.election_timeout;
+        let time_limit = longest_election_timeout * 2;
         // Check that the target is alive. If it had just exited, the group would be leaderless until the voters
         // noticed.
         let refused = |error: Fatal<Types>| MembershipChangeError::Refused(error.to_string());

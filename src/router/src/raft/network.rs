@@ -119,10 +119,11 @@ impl RaftNetworkV2<Types> for Connection {
         let mut request = convert::append_to_wire(self.receiver(), request);
         let term = request.vote.term;
         let last = request.entries.last().map(|it| it.id).or(request.prev_log_id);
+        // A follower that lacks an entry which it has acknowledged learns from this flag that it was rolled back.
         let known = self.acknowledged.lock().get(&self.target.node).copied();
         request.is_prev_acknowledged = known
             .zip(request.prev_log_id)
-            .is_some_and(|(known, previous)| known.0 == term && previous.index <= known.1);
+            .is_some_and(|((known_term, known_index), previous)| known_term == term && previous.index <= known_index);
         let call = self.dialer.append(&self.target, request);
         let reply = self.call_with_timeout(timeout, RPCTypes::AppendEntries, call).await?;
         if let (AppendReply::Success, Some(last)) = (&reply, last) {

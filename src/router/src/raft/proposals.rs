@@ -41,6 +41,13 @@ pub(crate) struct Proposal {
     pub(crate) reply: oneshot::Sender<Result<Bytes, ProposeError>>,
 }
 
+impl Proposal {
+    /// Whether this is a retried proposal whose proposer has stopped waiting.
+    fn is_abandoned(&self) -> bool {
+        self.is_retried && self.reply.is_closed()
+    }
+}
+
 /// Proposes the queued commands, one entry at a time, until the queue is closed.
 pub(crate) async fn run<M: Machine>(
     raft: Raft<Types, StateMachine<M>>,
@@ -74,6 +81,7 @@ pub(crate) async fn run<M: Machine>(
                 }
             }
         }
+        // Answers the remaining proposals, which have no command.
         entry.succeed(Vec::new());
     }
 }
@@ -105,7 +113,7 @@ impl ProposalBatch {
 
     /// Drops the retried commands that nobody waits for, and returns whether any command remains.
     fn has_commands(&mut self) -> bool {
-        self.proposals.retain(|it| !(it.is_retried && it.reply.is_closed()));
+        self.proposals.retain(|it| !it.is_abandoned());
         self.proposals.iter().any(|it| it.command.is_some())
     }
 
@@ -123,19 +131,22 @@ impl ProposalBatch {
         while self.has_capacity()
             && let Ok(next) = queue.try_recv()
         {
-            if !(next.is_retried && next.reply.is_closed()) {
+            if !next.is_abandoned() {
                 self.add(next);
             }
         }
     }
 
+    /// Answers and removes all proposals. `replies` has one item for each proposal that has a command.
     fn succeed(&mut self, replies: Vec<Bytes>) {
         let mut replies = replies.into_iter();
         for Proposal { command, reply, .. } in self.proposals.drain(..) {
-            let _ = reply.send(Ok(command.and_then(|_| replies.next()).unwrap_or_default()));
+            let answer = if command.is_some() { replies.next().unwrap_or_default() } else { Bytes::new() };
+            let _ = reply.send(Ok(answer));
         }
     }
 
+    /// Keeps the proposals that are retried, and answers the others with `error`.
     fn fail(&mut self, error: ProposeError) {
         self.size_bytes = 0;
         for proposal in std::mem::take(&mut self.proposals) {

@@ -55,15 +55,17 @@ impl RaftSettings {
 
     /// How long a leader may act after the last answer from a quorum. No other leader is elected in that time.
     pub(crate) fn lease_duration(&self) -> Duration {
-        self.election_timeout.1
+        let (_, longest_timeout) = self.election_timeout;
+        longest_timeout
     }
 
     pub(crate) fn to_openraft(&self) -> Result<Arc<Config>, BadSettings> {
+        let (shortest_timeout, longest_timeout) = self.election_timeout;
         let config = Config {
             cluster_name: "vesta".to_owned(),
             heartbeat_interval: milliseconds(self.heartbeat_interval),
-            election_timeout_min: milliseconds(self.election_timeout.0),
-            election_timeout_max: milliseconds(self.election_timeout.1),
+            election_timeout_min: milliseconds(shortest_timeout),
+            election_timeout_max: milliseconds(longest_timeout),
             install_snapshot_timeout: milliseconds(self.snapshot_timeout),
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.entries_between_snapshots),
             max_in_snapshot_log_to_keep: self.entries_kept_after_snapshot,

@@ -68,6 +68,7 @@ pub(crate) async fn run<M: Machine>(
 ) {
     let mut server = raft.server_metrics();
     let mut election_timer = ElectionTimer::after_start(&settings);
+    // How long the leadership transfer in progress has taken so far.
     let mut transfer_time = Duration::ZERO;
     loop {
         let (state, is_alone) = {
