@@ -106,6 +106,14 @@ const KIND_REMOVE: u32 = 10;
 const KIND_RESET_SHARDS: u32 = 11;
 const KIND_LAYOUT: u32 = 12;
 
+// The first byte of an encoded outcome.
+const OUTCOME_DONE: u8 = 0;
+const OUTCOME_ADMITTED: u8 = 1;
+const OUTCOME_NAME_TAKEN: u8 = 2;
+const OUTCOME_REFUSED: u8 = 3;
+const OUTCOME_CLUSTER_FULL: u8 = 4;
+const OUTCOME_VERSION_TOO_OLD: u8 = 5;
+
 impl MetaCommand {
     /// Encodes the command as a Raft log entry.
     pub fn encode(&self) -> Bytes {
@@ -188,16 +196,16 @@ impl MetaCommand {
 impl MetaOutcome {
     /// Encodes the outcome as the state machine's reply: a kind and a number.
     pub fn encode(self) -> Bytes {
-        let (kind, node) = match self {
-            MetaOutcome::Done => (0, 0),
-            MetaOutcome::Admitted(node) => (1, node.0),
-            MetaOutcome::NameTaken(node) => (2, node.0),
-            MetaOutcome::Refused => (3, 0),
-            MetaOutcome::ClusterFull => (4, 0),
-            MetaOutcome::VersionTooOld(level) => (5, u64::from(level)),
+        let (kind, number) = match self {
+            MetaOutcome::Done => (OUTCOME_DONE, 0),
+            MetaOutcome::Admitted(node) => (OUTCOME_ADMITTED, node.0),
+            MetaOutcome::NameTaken(node) => (OUTCOME_NAME_TAKEN, node.0),
+            MetaOutcome::Refused => (OUTCOME_REFUSED, 0),
+            MetaOutcome::ClusterFull => (OUTCOME_CLUSTER_FULL, 0),
+            MetaOutcome::VersionTooOld(level) => (OUTCOME_VERSION_TOO_OLD, u64::from(level)),
         };
         let mut out = vec![kind];
-        out.extend_from_slice(&u64::to_be_bytes(node));
+        out.extend_from_slice(&u64::to_be_bytes(number));
         out.into()
     }
 
@@ -208,13 +216,13 @@ impl MetaOutcome {
     pub fn decode(bytes: &[u8]) -> Result<Self, MetaCodecError> {
         let (kind, number) = bytes.split_first().ok_or(MetaCodecError("an empty outcome".into()))?;
         let node = || number.try_into().map(|bytes| NodeId(u64::from_be_bytes(bytes)));
-        Ok(match (kind, node()) {
-            (0, _) => MetaOutcome::Done,
-            (1, Ok(node)) => MetaOutcome::Admitted(node),
-            (2, Ok(node)) => MetaOutcome::NameTaken(node),
-            (3, _) => MetaOutcome::Refused,
-            (4, _) => MetaOutcome::ClusterFull,
-            (5, Ok(NodeId(level))) => MetaOutcome::VersionTooOld(level as u32),
+        Ok(match (*kind, node()) {
+            (OUTCOME_DONE, _) => MetaOutcome::Done,
+            (OUTCOME_ADMITTED, Ok(node)) => MetaOutcome::Admitted(node),
+            (OUTCOME_NAME_TAKEN, Ok(node)) => MetaOutcome::NameTaken(node),
+            (OUTCOME_REFUSED, _) => MetaOutcome::Refused,
+            (OUTCOME_CLUSTER_FULL, _) => MetaOutcome::ClusterFull,
+            (OUTCOME_VERSION_TOO_OLD, Ok(NodeId(level))) => MetaOutcome::VersionTooOld(level as u32),
             (kind, _) => return Err(MetaCodecError(format!("outcome {kind}"))),
         })
     }

@@ -106,6 +106,7 @@ impl MetaState {
         MetaOutcome::Done
     }
 
+    /// Applies a command while no resharding is in progress.
     fn begin_resharding(&mut self, command: LayoutCommand) -> MetaOutcome {
         let shard_count = match command {
             LayoutCommand::Begin(count) => count,
@@ -122,7 +123,8 @@ impl MetaState {
     }
 
     fn replace_shards(&mut self, generation: u64, voters: Vec<Vec<NodeId>>) {
-        // A state from an earlier release derives this value from the placements that are about to go.
+        // In a state from an earlier release the field is 0, and the method derives the value from the placements.
+        // Those are about to be replaced, so save the value now.
         self.bootstrap_generation = self.bootstrap_generation();
         self.layout.generation = generation;
         self.layout.last_retired_group = self.last_group_id;

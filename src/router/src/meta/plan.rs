@@ -120,15 +120,19 @@ pub fn meta_voters(members: &[Member], voters: &[NodeId]) -> Vec<NodeId> {
     const VOTERS_MAX: usize = 5;
     let staying = || members.iter().filter(|member| !member.is_leaving);
     let count = match staying().count() {
+        // Rounds an even count down to an odd one.
         count if count > REPLICAS_PER_SHARD => (count - (count + 1) % 2).min(VOTERS_MAX),
         count => count.max(1),
     };
     let mut chosen: Vec<&Member> = Vec::new();
-    while let Some(next) = staying().filter(|it| !chosen.contains(it)).min_by_key(|it| {
-        let count_in_same_zone = chosen.iter().filter(|other| share_zone(it, other)).count();
-        (it.is_unreachable && !voters.contains(&it.node), count_in_same_zone, !voters.contains(&it.node), it.node)
-    }) && chosen.len() < count
-    {
+    while chosen.len() < count {
+        // The member with the lowest key is chosen, and `false` is lower than `true`.
+        let next = staying().filter(|it| !chosen.contains(it)).min_by_key(|member| {
+            let is_new_voter = !voters.contains(&member.node);
+            let count_in_same_zone = chosen.iter().filter(|other| share_zone(member, other)).count();
+            (member.is_unreachable && is_new_voter, count_in_same_zone, is_new_voter, member.node)
+        });
+        let Some(next) = next else { break };
         chosen.push(next);
     }
     let mut chosen: Vec<_> = chosen.iter().map(|member| member.node).collect();
@@ -223,7 +227,8 @@ impl<'a> Planner<'a> {
             // A move in progress gets a new target only if one of its incoming voters is unreachable.
             let is_stuck =
                 replicas.target_voters.iter().any(|node| !replicas.voters.contains(node) && !self.is_reachable(*node));
-            if if is_moving { !is_stuck } else { self.is_blocked } {
+            let may_plan = if is_moving { is_stuck } else { !self.is_blocked };
+            if !may_plan {
                 continue;
             }
             let to = self.repaired_voters(shard, &replicas.voters);

@@ -234,13 +234,17 @@ impl MetaState {
             } else {
                 Vec::new()
             };
-            earlier_groups
-                .extend(placement.replica_nodes().any(|holder| holder == recovering_node).then_some(placement.group));
+            let has_replica = placement.replica_nodes().any(|holder| holder == recovering_node);
+            if has_replica {
+                earlier_groups.push(placement.group);
+            }
             earlier_groups.drain(..earlier_groups.len().saturating_sub(EARLIER_GROUPS_MAX));
             *placement =
                 Placement { earlier_groups, ..Placement::with_single_voter(group, generation, recovering_node) };
         });
-        self.last_group_id += u32::from(outcome == MetaOutcome::Done);
+        if outcome == MetaOutcome::Done {
+            self.last_group_id += 1;
+        }
         self.restart_draining();
         outcome
     }
@@ -271,7 +275,8 @@ impl MetaState {
         let has_same_name =
             |it: &&mut RouterEntry| it.info.name == entry.info.name && it.status != MemberStatus::Replaced;
         let known = self.routers.values_mut().find(has_same_name);
-        let replaces = match known {
+        let is_replacement = match known {
+            // The same router has restarted, or has repeated its request.
             Some(known) if known.disk_id == entry.disk_id => {
                 known.info.address = entry.info.address;
                 known.zone = entry.zone;
@@ -285,7 +290,7 @@ impl MetaState {
             Some(known) => return MetaOutcome::NameTaken(known.info.node),
             None => false,
         };
-        if !replaces
+        if !is_replacement
             && self.desired_router_count.is_some_and(|size| self.non_leaving_routers().count() >= size as usize)
         {
             return MetaOutcome::ClusterFull;
