@@ -108,6 +108,7 @@ impl Drop for AttachedLink<'_> {
         let in_flight = self.handle.mark_closed();
         self.router.managers.detach(&self.handle, clock::monotonic_now());
         let mut leaders = self.router.all_shard_leaders();
+        // Returns the in-flight stanzas' guards to their outboxes, and keeps the leaders that have taken them.
         leaders.retain(|leader| {
             self.handle.slot.covers(leader.shard) && leader.delivery.on_link_lost(&self.handle, &in_flight)
         });
@@ -280,14 +281,15 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
             handle_announce(router, handle, term, (session, epoch), &jid, progress);
         }
         ToRouter::Taken { last_receipt, refused_receipts } => {
-            for refused_receipts in handle.handle_receipt(last_receipt, &refused_receipts) {
-                if router
-                    .shard_leader_in_any_phase(refused_receipts.shard)
-                    .is_some_and(|leader| leader.delivery.on_delivery_refused(&refused_receipts))
-                {
-                    refused_receipts.guard.mark_done()
+            for refused in handle.handle_receipt(last_receipt, &refused_receipts) {
+                let is_back_in_outbox = router
+                    .shard_leader_in_any_phase(refused.shard)
+                    .is_some_and(|leader| leader.delivery.on_delivery_refused(&refused));
+                if is_back_in_outbox {
+                    // The outbox has taken its own clone of the guard, if it still needs one.
+                    refused.guard.mark_done()
                 } else {
-                    router.requeue_unconfirmed(refused_receipts.shard, refused_receipts.stanza, refused_receipts.guard)
+                    router.requeue_unconfirmed(refused.shard, refused.stanza, refused.guard)
                 }
             }
         }
@@ -309,7 +311,9 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
             }
         }
         ToRouter::Commit(shard) => {
-            router.shard_leader_in_any_phase(shard).iter().for_each(|it| it.state.group.hasten())
+            if let Some(leader) = router.shard_leader_in_any_phase(shard) {
+                leader.state.group.hasten();
+            }
         }
         ToRouter::Ping => handle.send(ToManager::Pong),
         ToRouter::Hello { .. } => {
@@ -384,10 +388,12 @@ fn handle_inbound(
     // The frame that ends a session has sequence number 1 if the connection manager never learned of the session, or
     // has dropped it for hibernation.
     let is_unknown_to_manager = is_unregistered_end && sequence == Sequence(1) && !leader.delivery.is_hibernating(key);
-    if !matches!(arrival, Some(FrameArrival::Next | FrameArrival::NextMaybeProcessed)) && !is_unknown_to_manager {
+    let is_next_frame = matches!(arrival, Some(FrameArrival::Next | FrameArrival::NextMaybeProcessed));
+    if !is_next_frame && !is_unknown_to_manager {
         return;
     }
-    leader.process_frame(&sender, sequence, event, arrival == Some(FrameArrival::NextMaybeProcessed), Some(handle));
+    let is_repeated = arrival == Some(FrameArrival::NextMaybeProcessed);
+    leader.process_frame(&sender, sequence, event, is_repeated, Some(handle));
 }
 
 fn handle_detached(router: &Router, session: SessionId, epoch: Epoch) {

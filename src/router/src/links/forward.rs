@@ -80,6 +80,7 @@ impl Peer {
             ForwardItem::Broadcast(it) => (None, &it.stanza, it.recipients.to_vec(), it.term),
         };
         let recipient_bytes = recipients.iter().map(|it| it.as_str().len()).sum();
+        // Parts of one broadcast have the same push number. They share a frame if their flags and keys agree too.
         if let Some(open) = &mut self.open_frame
             && let ToOwner::Stanza { stanza: first, further_parts, .. } = &mut open.frame
             && item.push_number > 0
@@ -165,6 +166,7 @@ impl Forwarder {
         shards.append(&mut self.waiting_for_link);
         shards.sort_unstable();
         shards.dedup();
+        // A lane's first item as a key for a min-heap. `None` if the lane is empty or the item was pushed later.
         let head = |lanes: &Lanes, shard| {
             let number = lanes.with_lane(shard, |lane| lane.peek().map(|it| it.push_number))?;
             (number <= last_push_number).then_some(Reverse((number, shard)))
@@ -260,7 +262,10 @@ impl Forwarder {
             Event::Replies(node, answers) => {
                 self.peers.entry(node).or_default().last_reply_at = Some(clock::monotonic_now());
                 answers.into_iter().for_each(|answer| self.handle_reply(node, answer));
-                self.waiting_for_link.first().inspect(|shard| self.lanes.wake_shard(**shard));
+                // The link may have capacity again. Waking one shard causes a flush, which tries all waiting shards.
+                if let Some(shard) = self.waiting_for_link.first() {
+                    self.lanes.wake_shard(*shard);
+                }
             }
         }
     }
@@ -297,7 +302,9 @@ impl Forwarder {
     /// has more stanzas.
     fn complete_frame(&mut self, node: NodeId, number: u64) -> Option<QueuedForward> {
         let shard = self.take_in_flight(node, number)?;
-        self.last_progress_at.extend(self.peers.get(&node).and_then(|it| Some((shard, it.last_reply_at?))));
+        if let Some(replied_at) = self.peers.get(&node).and_then(|peer| peer.last_reply_at) {
+            self.last_progress_at.insert(shard, replied_at);
+        }
         let (pending, has_queued) = self.lanes.with_lane(shard, |lane| (lane.complete(number), lane.has_queued()));
         if has_queued {
             self.lanes.wake_shard(shard);
@@ -318,8 +325,10 @@ impl Forwarder {
     fn expire_queued_forwards(&mut self, shard: ShardId, now: Instant) {
         // A router that is merely busy gets its stanzas late. Its backlog also outlasts a short loss of the leader.
         let last_reply_at = self.router.leader(shard).node.and_then(|node| self.peers.get(&node)?.last_reply_at);
-        if self.waiting_for_link.contains(&shard) {
-            self.last_progress_at.extend(last_reply_at.map(|at| (shard, at)));
+        if self.waiting_for_link.contains(&shard)
+            && let Some(replied_at) = last_reply_at
+        {
+            self.last_progress_at.insert(shard, replied_at);
         }
         if self.last_progress_at.get(&shard).is_some_and(|&at| now < at + queued::STANZA_TIMEOUT) {
             return;

@@ -84,9 +84,11 @@ fn handle_frame(router: &Arc<Router>, replies: &Arc<ForwardReplies>, node: NodeI
         return;
     };
     let failed = |error: StanzaError| replies.send(FromOwner::Failed { request_number, error });
-    let leader_of =
-        |shard, is_restart| replies.accepts_frame(shard, is_restart).then(|| router.active_shard_leader(shard))?;
+    let leader_of = |shard, is_restart| {
+        if replies.accepts_frame(shard, is_restart) { router.active_shard_leader(shard) } else { None }
+    };
     let Some(to) = router.engine().recipient(&stanza) else {
+        // Without a routable `to` address, the frame must be a broadcast, which lists its recipients.
         if recipients.is_empty() {
             return failed(Condition::BadRequest.into());
         }
