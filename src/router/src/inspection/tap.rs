@@ -14,6 +14,7 @@ use crate::clock;
 const TRACED_ACCOUNTS_MAX: usize = 32;
 const STANZAS_PER_TRACE_MAX: usize = 200;
 const ELEMENTS_PER_STANZA_MAX: usize = 40;
+const CHARACTERS_PER_STANZA_MAX: usize = 4096;
 /// How long a trace can be read after it has ended.
 const TRACE_RETENTION: Duration = Duration::from_secs(600);
 
@@ -52,8 +53,8 @@ impl StanzaTracer {
         if traces.len() >= TRACED_ACCOUNTS_MAX && !traces.contains_key(account.as_str()) {
             return false;
         }
-        traces.entry(account.to_string()).or_insert(Trace { ends_at: now, stanzas: VecDeque::new() }).ends_at =
-            now + duration;
+        let trace = traces.entry(account.to_string()).or_insert(Trace { ends_at: now, stanzas: VecDeque::new() });
+        trace.ends_at = now + duration;
         self.is_active.store(true, Ordering::Relaxed);
         true
     }
@@ -98,9 +99,10 @@ fn to_redacted_xml(stanza: &Envelope) -> String {
         if element.text().trim().is_empty() { copy } else { copy.with_text("…") }
     }
     let Ok(element) = stanza.to_element() else { return String::new() };
-    let mut copy = copy_structure(&element, &mut { ELEMENTS_PER_STANZA_MAX });
+    let mut element_budget = ELEMENTS_PER_STANZA_MAX;
+    let mut copy = copy_structure(&element, &mut element_budget);
     for name in ["from", "to", "type", "id"] {
         copy = copy.with_optional(name, element.attribute(name));
     }
-    String::from_utf8_lossy(&copy.to_bytes(ns::CLIENT)).chars().take(4096).collect()
+    String::from_utf8_lossy(&copy.to_bytes(ns::CLIENT)).chars().take(CHARACTERS_PER_STANZA_MAX).collect()
 }
