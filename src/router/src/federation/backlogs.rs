@@ -121,7 +121,8 @@ impl PeerBacklogs {
     pub(super) fn confirm(&mut self, route: &Route, id: StoredId) {
         if let Some(position) = self.position_mut(route) {
             position.confirmed = id;
-            self.changed_rooms.insert(route.0.clone());
+            let (room, _) = route;
+            self.changed_rooms.insert(room.clone());
         }
     }
 
@@ -162,6 +163,7 @@ impl PeerBacklogs {
         Placement::Backlog
     }
 
+    /// Takes the held stanzas of a route, unless stored messages must go before them.
     pub(super) fn take_preceding_state(&mut self, route: &Route) -> Vec<Arc<Envelope>> {
         if self.get(route).is_none_or(Backlog::has_range) {
             return Vec::new();
@@ -190,10 +192,12 @@ impl PeerBacklogs {
         let mut taken = Vec::new();
         let mut bytes = 0;
         while !routes.is_empty() && taken.len() < count_max && bytes < bytes_max {
+            // One round takes a stanza for each recipient, and drops the recipients that have none left.
             routes.retain(|route| {
                 let Some(mut stanza) = self.update(route, |backlog| backlog.pop(page)) else { return false };
                 if stanza.to.is_none() {
-                    Arc::make_mut(&mut stanza).to = Some(route.1.clone());
+                    let (_, recipient) = route;
+                    Arc::make_mut(&mut stanza).to = Some(recipient.clone());
                 }
                 bytes += stanza.estimated_size();
                 taken.push(stanza);

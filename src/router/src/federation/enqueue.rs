@@ -130,7 +130,7 @@ impl QueueTask {
 
     async fn enqueue_room_message(&mut self, route: &Route, routed: RoutedStanza) {
         if self.load_positions().await.is_err() {
-            // The position restores the order.
+            // The message is retried later. The occupant's position then restores the order.
             let retried = RoutedStanza::untracked(routed.stanza);
             self.leader.clone().retry_later(&self.queue_jid, retried);
             return routed.guard.mark_done();
@@ -172,6 +172,7 @@ impl QueueTask {
         }
     }
 
+    /// Adds a stanza to the window without storing it. Such a stanza has position 0.
     pub(super) fn push_to_window(&mut self, routed: RoutedStanza) {
         let deadline = self.ack_deadline(&routed);
         let RoutedStanza { stanza, ingress, guard } = routed;
@@ -258,11 +259,13 @@ impl QueueTask {
         }
     }
 
+    /// Acks the messages that the journal has stored, and takes those whose write has failed out of the queue.
     pub(super) fn handle_completed_writes(&mut self, writes: impl IntoIterator<Item = Box<CompletedWrite>>) {
         let mut durable = None;
         for CompletedWrite { routed_stanza, id, position, outcome } in writes.into_iter().map(|it| *it) {
             self.journal.pending_writes -= 1;
             match (outcome, position) {
+                // This is a duplicate, and the write of its first copy has failed.
                 (Ok(()), None) if !self.journal.contains(id) => {
                     self.refuse(routed_stanza, &Condition::ResourceConstraint.into())
                 }
@@ -281,6 +284,8 @@ impl QueueTask {
                 }
             }
         }
-        durable.into_iter().for_each(|position| self.window.mark_written(position));
+        if let Some(position) = durable {
+            self.window.mark_written(position);
+        }
     }
 }

@@ -27,7 +27,9 @@ pub(super) fn key_changes(queue_jid: &BareJid, shard_count: Option<u32>, stored_
     let outdated =
         stored_keys.into_iter().filter(|it| *it != key && (it == UNSHARDED_KEY || it.starts_with(KEY_PREFIX)));
     let mut changes = Vec::from_iter(outdated.map(|key| Change::DataRemove { key }));
-    changes.extend(is_missing.then(|| Change::DataPut { key, value: queue_jid.to_string().into() }));
+    if is_missing {
+        changes.push(Change::DataPut { key, value: queue_jid.to_string().into() });
+    }
     changes
 }
 
@@ -55,6 +57,7 @@ pub async fn stored_queues(
         loop {
             let page = store.data_by_account(PLACEHOLDER_DOMAIN, &key, after.as_ref(), PAGE_SIZE).await?;
             queues.extend(page.iter().filter_map(|(_, jid)| BareJid::parse(&String::from_utf8_lossy(jid)).ok()));
+            // A page that is not full is the last one.
             let Some((last, _)) = page.get(PAGE_SIZE as usize - 1) else { break };
             after = Some(last.clone());
         }

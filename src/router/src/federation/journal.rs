@@ -54,7 +54,9 @@ pub(super) struct Journal {
 
 fn parse_stored_message(entry: &StoredMessage) -> Option<(u128, Envelope)> {
     let (id, stanza) = entry.stanza.split_at_checked(32)?;
-    Some((u128::from_str_radix(str::from_utf8(id).ok()?, 16).ok()?, Envelope::read_standalone(stanza).ok()?))
+    let id = u128::from_str_radix(str::from_utf8(id).ok()?, 16).ok()?;
+    let stanza = Envelope::read_standalone(stanza).ok()?;
+    Some((id, stanza))
 }
 
 pub(super) fn placeholder_account(queue_jid: &str) -> BareJid {
@@ -107,11 +109,13 @@ impl Journal {
         recent.latest_number(recent.hash_key((&self.queue_jid, id))) == Some(1)
     }
 
+    /// Records in the deduplication table whether a message is stored: as the number 1 if it is, and 0 if it is not.
     pub(super) fn set_stored(&self, id: u128, is_stored: bool) {
         let recent = &self.leader.peer_queues().dedup_table;
         recent.record_latest_number(recent.hash_key((&self.queue_jid, id)), is_stored.into());
     }
 
+    /// Reads the queue's length, usage and recent message ids from the store, once.
     async fn load(&mut self) -> Result<(), StoreError> {
         if !self.is_loaded {
             let state = self
@@ -260,7 +264,9 @@ impl Journal {
             let queued_stanza = QueuedStanza { id: Some(id), position: entry.id.0, stanza: Arc::new(stanza) };
             window.push(WindowEntry::new(queued_stanza, entry.id.arrival_time(), State::Ready));
         }
-        if self.unread_after == Some(self.last_id) || (page.len() < PAGE_SIZE as usize && self.pending_writes == 0) {
+        let has_read_newest = self.unread_after == Some(self.last_id);
+        let is_last_page = page.len() < PAGE_SIZE as usize && self.pending_writes == 0;
+        if has_read_newest || is_last_page {
             self.unread_after = None;
         }
         Ok(!page.is_empty())
@@ -294,16 +300,10 @@ impl Journal {
     /// Removes the placeholder account of an empty queue.
     pub(super) async fn remove_placeholder_account(&mut self) -> Result<(), StoreError> {
         self.is_account_created = false;
-        if self.leader.peer_queues().router.store.account_exists(&self.placeholder_account).await? {
-            self.leader
-                .peer_queues()
-                .router
-                .store
-                .remove_account(self.leader.peer_queues().fence, &self.placeholder_account)
-                .await
-                .map(drop)
-        } else {
-            Ok(())
+        let queues = self.leader.peer_queues();
+        if queues.router.store.account_exists(&self.placeholder_account).await? {
+            queues.router.store.remove_account(queues.fence, &self.placeholder_account).await?;
         }
+        Ok(())
     }
 }

@@ -17,12 +17,14 @@ pub(super) async fn stream_authentication_key(
     queue_jid: &BareJid,
     stream_id: &str,
 ) -> Result<String, StoreError> {
+    // A component's queue has no localpart. A server's queue has the originating domain there.
     let Some(local) = queue_jid.local() else {
         let secret = router.engine().settings().peers.components.get(queue_jid.domain()).cloned();
-        return Ok(secret
-            .map(|secret| hex::encode(Hash::Sha1.compute_digest(&[stream_id.as_bytes(), secret.expose()].concat())))
-            .unwrap_or_default());
+        let Some(secret) = secret else { return Ok(String::new()) };
+        let handshake = Hash::Sha1.compute_digest(&[stream_id.as_bytes(), secret.expose()].concat());
+        return Ok(hex::encode(handshake));
     };
+    // The store keeps this secret only if the deployment has none yet.
     let mut new_secret = [0; 32];
     aws_lc_rs::rand::fill(&mut new_secret).expect("the process has a source of randomness");
     let secret = router.store.deployment_secret("dialback", new_secret).await?;

@@ -59,6 +59,8 @@ pub type Batch = Vec<(IngressId, Arc<Envelope>)>;
 const QUEUE_BUDGET: Budget = Budget { capacity: 4_096, per_party_max: 512 };
 /// Capacity of the event channel of one queue's task.
 const PENDING_EVENTS_MAX: usize = 16_384;
+/// The pause before another attempt to fence earlier leaders.
+const FENCE_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// The status of a peer's queue, for administrators.
 #[derive(Clone, Debug, Default)]
@@ -163,6 +165,7 @@ impl PeerQueues {
             .iter()
             .map(|(queue_jid, it)| (queue_jid.clone(), it.status.lock().clone()))
             .collect::<Vec<_>>();
+        // The state is empty until a queue's task has reported its first status.
         statuses.into_iter().filter(|(_, status)| !status.state.is_empty()).collect()
     }
 
@@ -172,6 +175,7 @@ impl PeerQueues {
         let counts_against_quota = queue_jid.local().is_some() && !matches!(event, Event::Dial | Event::Wake);
         let sender = if let Event::Stanza(routed) = event { routed.stanza.from.as_ref() } else { None };
         let sender = if counts_against_quota { sender.map(|sender| sender.bare_str().to_owned()) } else { None };
+        // Subdomains share the quota of their last two labels.
         let last_labels = queue_jid.domain().rmatch_indices('.').nth(1).map_or(0, |(dot, _)| dot + 1);
         let parent = counts_against_quota.then(|| queue_jid.domain()[last_labels..].to_owned());
         Some([self.queue_permits_by_sender.try_take(sender, 1)?, self.queue_permits_by_domain.try_take(parent, 1)?])
@@ -273,19 +277,15 @@ impl dyn PeerQueueLeader {
             return;
         }
         let leader = self.clone();
-        self.spawn_task(
-            self.peer_queues()
-                .leadership_ended
-                .clone()
-                .run_until_cancelled_owned(async move {
-                    // The store logs its own outages.
-                    while leader.await_earlier_writes().await.is_err() {
-                        tokio::time::sleep(Duration::from_secs(2)).await;
-                    }
-                    leader.peer_queues().awaits_stored_queues.store(true, Ordering::SeqCst);
-                })
-                .map(drop),
-        );
+        let fence_earlier_leaders = async move {
+            // The store logs its own outages.
+            while leader.await_earlier_writes().await.is_err() {
+                tokio::time::sleep(FENCE_RETRY_DELAY).await;
+            }
+            leader.peer_queues().awaits_stored_queues.store(true, Ordering::SeqCst);
+        };
+        let leadership_ended = self.peer_queues().leadership_ended.clone();
+        self.spawn_task(leadership_ended.run_until_cancelled_owned(fence_earlier_leaders).map(drop));
     }
 
     /// Starts the task of a stored queue.

@@ -79,11 +79,13 @@ impl StoredPositions {
 }
 
 impl QueueTask {
-    /// An older leader would not advance the positions, so that the next one would repeat its messages.
+    /// Whether positions are stored. That needs support in all routers: a leader of an older release would not advance
+    /// the positions, so the leader after it would repeat its messages.
     pub(super) fn stores_positions(&self) -> bool {
         self.router().feature_level() >= levels::BACKLOGS
     }
 
+    /// Reads the positions that earlier leaders have stored, once.
     pub(super) async fn load_positions(&mut self) -> Result<(), StoreError> {
         if self.positions.is_loaded || !self.stores_positions() {
             return Ok(());
@@ -166,7 +168,9 @@ impl QueueTask {
         }
         let is_slow = self.positions.write.is_some() && now >= self.positions.saved_at + SAVE_TIMEOUT;
         if is_slow || !self.stores_positions() || !self.positions.is_loaded || self.router().store.is_away() {
-            self.positions.writing.1.drain(..).for_each(AckGuard::mark_done);
+            // No save will complete soon, so the senders stop waiting for one.
+            let (_, senders_of_write) = &mut self.positions.writing;
+            senders_of_write.drain(..).for_each(AckGuard::mark_done);
             self.positions.waiting.drain(..).for_each(AckGuard::mark_done);
             return;
         }

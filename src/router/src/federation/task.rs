@@ -53,6 +53,8 @@ const UNSTORED_STANZA_TIMEOUT_MS: u64 = 120_000;
 const BOUNCES_PER_TICK_MAX: usize = 256;
 /// How long an empty queue without a stream is kept.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
+/// The most events, or completed writes, that one turn of the task's loop handles.
+const ITEMS_PER_TURN_MAX: usize = 1024;
 
 pub(super) enum Event {
     Stanza(RoutedStanza),
@@ -65,6 +67,7 @@ pub(super) enum Event {
     StanzasReceived(Arc<str>),
     /// An administrator has requested a connection attempt.
     Dial,
+    /// An earlier leader has left this queue in the database.
     Wake,
 }
 
@@ -149,9 +152,9 @@ pub(super) async fn run(
         tokio::select! {
             biased;
             () = leader.peer_queues().leadership_ended.cancelled() => break,
-            _ = completions.recv_many(&mut written, 1024) => {}
+            _ = completions.recv_many(&mut written, ITEMS_PER_TURN_MAX) => {}
             Some(outcome) = OptionFuture::from(task.positions.write.as_mut()) => task.finish_saving(outcome),
-            _ = events.recv_many(&mut new_events, 1024) => {}
+            _ = events.recv_many(&mut new_events, ITEMS_PER_TURN_MAX) => {}
             () = tokio::time::sleep(if is_quiet { POLL_TIMEOUT / 2 } else { TICK_INTERVAL }) => {}
         }
         task.handle_completed_writes(written);
@@ -254,6 +257,7 @@ impl QueueTask {
         }
     }
 
+    /// Applies the acks in a stream's poll, and keeps the poll for the next batch. A new stream gets a lease instead.
     fn handle_poll(&mut self, caller: PendingManagerCall, poll: QueuePoll) {
         self.drop_lost_streams();
         if let Some(at) = self.streams.iter().position(|stream| stream.id == poll.stream_id) {
@@ -263,7 +267,12 @@ impl QueueTask {
             if is_current && poll.last_acked_batch > stream.last_acked_batch {
                 stream.last_acked_batch = poll.last_acked_batch;
                 self.consecutive_failures = 0;
-                let is_done = |it: &WindowEntry| matches!(it.state, State::Sent { stream_id: stream, batch_number: batch } if stream == poll.stream_id && batch <= poll.last_acked_batch);
+                let is_done = |entry: &WindowEntry| match entry.state {
+                    State::Sent { stream_id, batch_number } => {
+                        stream_id == poll.stream_id && batch_number <= poll.last_acked_batch
+                    }
+                    State::Writing | State::Ready => false,
+                };
                 let sent = self.remove_matching(is_done);
                 self.confirm_room_messages(&sent);
                 self.router().metrics.peers.count_stanzas("sent", sent.len());
@@ -293,9 +302,11 @@ impl QueueTask {
                 }
             }
         }
-        if poll.is_closed || self.streams.len() >= if self.is_component() { COMPONENT_INSTANCES_MAX } else { 1 } {
+        let streams_max = if self.is_component() { COMPONENT_INSTANCES_MAX } else { 1 };
+        if poll.is_closed || self.streams.len() >= streams_max {
             return caller.reply(PeerReply::default());
         }
+        // The lowest bit is set so that a lease is never 0, the value in a reply that grants none.
         let lease = random_u128() as u64 | 1;
         let manager = caller.manager.clone();
         let polled_at = clock::monotonic_now();
@@ -327,6 +338,7 @@ impl QueueTask {
         }
     }
 
+    /// Removes a stream, and requeues its unacknowledged stanzas. Returns the largest of them.
     fn drop_stream(&mut self, at: usize) -> Option<QueuedStanza> {
         let largest = self.window.requeue_unacked(self.streams.remove(at).id);
         self.disconnected_at = clock::monotonic_now();
@@ -404,6 +416,7 @@ impl QueueTask {
         self.router().bounce(stanza, error);
     }
 
+    /// Does the queue's pending work: refills the window, expires stanzas, answers polls, and connects if needed.
     async fn drive_queue(&mut self) {
         let now = clock::monotonic_now();
         if !self.router().store.is_away()
@@ -436,10 +449,12 @@ impl QueueTask {
                 ids.len() == 1 || chosen(it) == Some(stream.id)
             });
             stream.last_sent_batch += u64::from(!stanzas.is_empty());
-            let is_due = now
-                >= stream.polled_at
-                    + if stream.last_acked_batch < stream.last_sent_batch { TICK_INTERVAL / 2 } else { POLL_TIMEOUT };
-            if let Some(caller) = stream.pending_poll.take_if(|_| is_due || !stanzas.is_empty()) {
+            let awaits_ack = stream.last_acked_batch < stream.last_sent_batch;
+            let poll_timeout = if awaits_ack { TICK_INTERVAL / 2 } else { POLL_TIMEOUT };
+            let is_due = now >= stream.polled_at + poll_timeout;
+            if (is_due || !stanzas.is_empty())
+                && let Some(caller) = stream.pending_poll.take()
+            {
                 caller.reply(PeerReply {
                     lease: stream.lease,
                     batch_number: stream.last_sent_batch,
@@ -451,6 +466,7 @@ impl QueueTask {
         self.dial(now);
     }
 
+    /// Bounces the stanzas whose peer is absent or does not exist, and those that have waited too long for a stream.
     fn expire_stanzas(&mut self) {
         let now = clock::now().0;
         let timeout = self.router().engine().settings().peers.queue_timeout.as_millis() as u64;
@@ -475,6 +491,7 @@ impl QueueTask {
         });
     }
 
+    /// Asks a random manager to connect to the peer, if a stream is needed and an attempt is due.
     fn dial(&mut self, now: Instant) {
         // A manager that has gone says nothing about the peer, so another one is asked at once.
         self.pending_dial.take_if(|(manager, ..)| manager.is_closed());
@@ -502,24 +519,26 @@ impl QueueTask {
             Some(_) => quota_keys.find_map(|quota_key| self.router().peer_dial_permits.try_take(quota_key, 1)),
             None => self.router().peer_dial_permits.try_take(None, 1),
         };
-        if let Some((manager, permit)) =
-            managers.get((random_u128() % managers.len().max(1) as u128) as usize).zip(permit)
-        {
+        let random_index = (random_u128() % managers.len().max(1) as u128) as usize;
+        if let Some((manager, permit)) = managers.get(random_index).zip(permit) {
             manager.send(ToManager::Dial(self.queue_jid.clone()));
             self.pending_dial = Some((manager.clone(), now, permit));
         }
     }
 
     fn status(&self) -> PeerStatus {
+        let is_first_attempt = self.pending_dial.is_some() && self.consecutive_failures == 0;
+        let state = if !self.streams.is_empty() {
+            "connected"
+        } else if self.wants_dial || is_first_attempt {
+            "connecting"
+        } else if self.consecutive_failures > 0 || self.is_component() {
+            "failing"
+        } else {
+            "idle"
+        };
         PeerStatus {
-            state: match () {
-                () if !self.streams.is_empty() => "connected",
-                () if self.wants_dial || (self.pending_dial.is_some() && self.consecutive_failures == 0) => {
-                    "connecting"
-                }
-                () if self.consecutive_failures > 0 || self.is_component() => "failing",
-                () => "idle",
-            },
+            state,
             managers: self.streams.iter().map(|stream| stream.manager.name.name.clone()).collect(),
             outgoing_auth_method: self.streams.first().map(|stream| stream.auth_method.clone()),
             incoming_auth_method: self.incoming_auth_method.clone(),

@@ -46,6 +46,7 @@ impl QueueUsage {
 
     pub(super) fn add(&mut self, stanza: &Envelope) {
         self.total.add(stanza);
+        // Looks the sender up first, so that only a new sender's key is allocated.
         match self.size_by_sender.get_mut(sender(stanza)) {
             Some(sender_usage) => sender_usage.add(stanza),
             None => self.size_by_sender.entry(sender(stanza).into()).or_default().add(stanza),

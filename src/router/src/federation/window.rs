@@ -12,8 +12,10 @@ use vesta_xmpp::Envelope;
 use super::usage::{QueueSize, QueueUsage};
 use crate::routing::AckGuard;
 
-/// Limits for stored messages in memory, as (count, bytes). Further messages stay in the database until there is room.
-const STORED_STANZAS_AND_BYTES_MAX: (usize, usize) = (4_096, 2 << 20);
+/// The most stored messages in memory. Further messages stay in the database until there is room.
+const STORED_STANZAS_MAX: usize = 4_096;
+/// The same limit in bytes.
+const STORED_BYTES_MAX: usize = 2 << 20;
 /// Limits for stanzas that are not stored. Further stanzas are refused (P7).
 const UNSTORED_SIZE_MAX: QueueSize = QueueSize { stanza_count: 32_768, bytes: 16 << 20 };
 /// The bytes of unstored stanzas from which the peer is behind.
@@ -60,6 +62,7 @@ pub(super) struct RemovedStanzas {
     pub(super) stored_id_ranges: Vec<(StoredId, StoredId)>,
 }
 
+/// The stanzas in memory, oldest first. A stanza's `position` is its id in the journal, or 0 if it is not stored.
 #[derive(Default)]
 pub(super) struct SendWindow {
     items: VecDeque<WindowEntry>,
@@ -75,8 +78,8 @@ impl SendWindow {
     /// Whether another stored message fits in memory. Unstored stanzas do not count towards this limit.
     pub(super) fn has_capacity(&self) -> bool {
         let QueueSize { stanza_count, bytes } = self.unstored_usage.total;
-        self.items.len() - (stanza_count as usize) < STORED_STANZAS_AND_BYTES_MAX.0
-            && self.size_bytes - (bytes as usize) < STORED_STANZAS_AND_BYTES_MAX.1
+        self.items.len() - (stanza_count as usize) < STORED_STANZAS_MAX
+            && self.size_bytes - (bytes as usize) < STORED_BYTES_MAX
     }
 
     pub(super) fn has_capacity_for_unstored(&self, stanza: &Envelope) -> bool {
@@ -119,7 +122,12 @@ impl SendWindow {
     pub(super) fn release_overdue(&mut self, now: Instant) -> bool {
         let overdue =
             self.items.iter_mut().filter(|it| it.sender.as_ref().is_some_and(|(_, deadline)| now >= *deadline));
-        overdue.map(WindowEntry::release_sender).count() > 0
+        let mut has_released = false;
+        for entry in overdue {
+            entry.release_sender();
+            has_released = true;
+        }
+        has_released
     }
 
     pub(super) fn has_unsent(&self) -> bool {
@@ -195,6 +203,7 @@ impl SendWindow {
         released.max_by_key(|queued| queued.stanza.estimated_size()).cloned()
     }
 
+    /// Removes the matching stanzas and releases their senders. Consecutive stored messages form one range of ids.
     pub(super) fn remove_matching(&mut self, mut is_removed: impl FnMut(&WindowEntry) -> bool) -> RemovedStanzas {
         let mut removed = RemovedStanzas::default();
         let mut is_in_range = false;
