@@ -143,7 +143,7 @@ async fn join_and_start_tasks(router: Arc<Router>, host: RaftHost) -> Result<(),
     Ok(())
 }
 
-/// Reads the identity stored on disk: `cluster id, Raft id, name`.
+/// Reads the identity stored on disk: the cluster id (8 bytes), the Raft id (8 bytes), and then the router's name.
 fn load_node_identity(router: &Router, host: &RaftHost) -> Result<Option<NodeIdentity>, JoinError> {
     let Some(bytes) = host.read_identity("member")? else { return Ok(None) };
     let number = |at: usize| bytes.get(at..at + 8).and_then(|bytes| bytes.try_into().ok()).map(u64::from_be_bytes);
@@ -204,6 +204,7 @@ impl BootstrapMarker {
     /// Reads the bootstrap marker. If there is none, writes this router's, which makes this router bootstrap the
     /// cluster.
     pub(crate) async fn read_or_create(store: &dyn Store, disk_id: u64) -> Result<Self, StoreError> {
+        // The marker is a random cluster id (8 bytes), the disk id (8 bytes) and a random token (16 bytes).
         let mut own: [u8; 32] = clock::random_bytes();
         own[8..16].copy_from_slice(&disk_id.to_be_bytes());
         let marker = store.deployment_secret(BOOTSTRAP_MARKER_KEY, own).await?;
@@ -239,6 +240,7 @@ async fn bootstrap_or_join(router: &Router, disk: u64) -> Result<NodeIdentity, J
     }
 }
 
+/// Makes one attempt to bootstrap or join. With `is_overdue`, a failure's reason also suggests `cluster.auto_recover`.
 async fn try_bootstrap_or_join(router: &Router, disk: u64, is_overdue: bool) -> Result<AdmissionOutcome, JoinError> {
     let addresses = resolve_routers(router).await;
     let identities = join_all(addresses.iter().map(|address| router.dialers.cluster.identify(address))).await;
@@ -279,7 +281,8 @@ pub async fn can_reach_member(router: &Router) -> bool {
 /// Resolves the configured names to router addresses.
 async fn resolve_routers(router: &Router) -> Vec<String> {
     let found = join_all(router.config.join_addresses.iter().map(|name| router.dialers.cluster.resolve(name))).await;
-    let mut addresses: Vec<String> = found.into_iter().flatten().flatten().collect();
+    let resolved = found.into_iter().filter_map(Result::ok);
+    let mut addresses: Vec<String> = resolved.flatten().collect();
     addresses.sort();
     addresses.dedup();
     addresses
@@ -292,14 +295,16 @@ async fn rejoin(router: &Arc<Router>, disk: u64, member: NodeIdentity) -> Result
     if router.config.is_single_node() {
         return Ok(true);
     }
-    match request_admission_from_all(router, &resolve_routers(router).await, disk, &Secret::new([]), Some(member)).await
-    {
+    let (cluster, node) = member;
+    let addresses = resolve_routers(router).await;
+    // A member presents no token, because its disk id identifies it.
+    match request_admission_from_all(router, &addresses, disk, &Secret::new([]), Some(member)).await {
         Ok(AdmissionOutcome::Admitted(_)) => Ok(true),
         Ok(AdmissionOutcome::RetryLater(_)) => Ok(false),
         // A peer belongs to another cluster. If that cluster uses this router's database, it has replaced the cluster
         // recorded on this disk.
         Err(JoinError::Refused(reason)) => match BootstrapMarker::read_or_create(&*router.store, disk).await {
-            Ok(marker) if marker.cluster != member.0 => Err(JoinError::Removed(member.1)),
+            Ok(marker) if marker.cluster != cluster => Err(JoinError::Removed(node)),
             _ => Err(JoinError::Refused(reason)),
         },
         Err(error) => Err(error),
@@ -438,6 +443,7 @@ impl Router {
             }
         }
         let info = RouterInfo {
+            // `meta` assigns the id.
             node: NodeId(0),
             name: request.name.as_str().into(),
             address: request.address.as_str().into(),

@@ -23,13 +23,15 @@ pub async fn run(router: Arc<Router>) {
         return;
     }
     let mut changes = router.watch_leader_changes();
+    // The leaderships and routers of the last exchange that every router answered. `None` forces another exchange.
     let mut last_announced = None;
     loop {
         changes.borrow_and_update();
         let own = local_leaderships(&router);
         let others = router.other_routers();
         if last_announced.as_ref() != Some(&(own.clone(), others.clone())) {
-            last_announced = exchange_leaderships(&router, &own, &others).await.then_some((own, others));
+            let all_answered = exchange_leaderships(&router, &own, &others).await;
+            last_announced = all_answered.then_some((own, others));
         }
         tokio::select! {
             changed = changes.changed() => if changed.is_err() { return },
@@ -76,12 +78,6 @@ pub async fn shards_with_leader(router: &Arc<Router>, routers: &[RouterInfo], fi
     let replies =
         join_all(routers.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.clone())))
             .await;
-    replies
-        .into_iter()
-        .flatten()
-        .flatten()
-        .chain(own)
-        .filter(|leader| leader.term >= first_term)
-        .map(|leader| leader.shard)
-        .collect()
+    let reported = replies.into_iter().filter_map(Result::ok).flatten();
+    reported.chain(own).filter(|leader| leader.term >= first_term).map(|leader| leader.shard).collect()
 }

@@ -46,10 +46,12 @@ pub async fn run(router: Arc<Router>, cluster: ClusterId, disk: u64) {
             return;
         }
         let is_bootstrapped = meta.read(|machine| machine.0.cluster().is_some());
-        let prepared = match is_bootstrapped {
-            false => bootstrap(&router, &meta, cluster, disk).await,
-            true if router.config.is_single_node() => record_version(&router, &meta).await,
-            true => rollback::reset_outdated_shards(&router, &meta).await,
+        let prepared = if !is_bootstrapped {
+            bootstrap(&router, &meta, cluster, disk).await
+        } else if router.config.is_single_node() {
+            record_version(&router, &meta).await
+        } else {
+            rollback::reset_outdated_shards(&router, &meta).await
         };
         if let Err(reason) = prepared {
             tracing::debug!(reason, "cannot lead the meta group yet");
@@ -234,12 +236,13 @@ impl Placer {
         let membership = self.meta_group.membership();
         let present: Vec<_> = membership.members.iter().map(|member| member.node).collect();
         let now = clock::monotonic_now();
-        let removed = present.iter().copied().filter(|node| state.was_removed(*node));
-        let in_removal_grace: Vec<_> = removed
-            .filter(|node| {
-                *self.removed_at.entry(*node).or_insert(now) + REMOVAL_GRACE > now && self.is_responsive(*node)
-            })
-            .collect();
+        let mut in_removal_grace = Vec::new();
+        for node in present.iter().copied().filter(|node| state.was_removed(*node)) {
+            let removed_at = *self.removed_at.entry(node).or_insert(now);
+            if now < removed_at + REMOVAL_GRACE && self.is_responsive(node) {
+                in_removal_grace.push(node);
+            }
+        }
         let view = self.view(state);
         let voters = plan::meta_voters(&view.members, membership.voters.last().map_or(&[], Vec::as_slice));
         let mut members: Vec<_> = state.routers().cloned().collect();
@@ -257,6 +260,8 @@ impl Placer {
         });
     }
 
+    /// Continues the moves in progress, starts the plan's next steps, removes the leaving routers that have no duties
+    /// left, and recovers leaderless shards.
     async fn execute_plan(&mut self, state: &MetaState) -> Result<(), String> {
         let view = self.view(state);
         let moving = view.shards.iter().filter(|replicas| !replicas.target_voters.is_empty()).count();
@@ -280,8 +285,8 @@ impl Placer {
         }
         for node in state.router_entries().map(|entry| entry.info.node) {
             let is_meta_voter = self.meta_group.membership().voters.iter().any(|voters| voters.contains(&node));
-            if !state.is_staying(node) && !state.holds_replica(node) && !is_meta_voter && node != self.meta_group.node()
-            {
+            let has_duties = state.holds_replica(node) || is_meta_voter || node == self.meta_group.node();
+            if !state.is_staying(node) && !has_duties {
                 tracing::info!(%node, name = state.router(node).map(|router| &*router.name), "removing a router from the cluster");
                 self.propose(&MetaCommand::Remove(node)).await?;
             }
@@ -310,7 +315,8 @@ impl Placer {
     fn record_leaders(&mut self, view: &ClusterView) {
         for (shard, replicas) in (0..).map(ShardId).zip(&view.shards) {
             let known = self.leaders.entry(shard).or_insert((replicas.leader, self.started_at));
-            if known.0 != replicas.leader {
+            let (known_leader, _) = *known;
+            if known_leader != replicas.leader {
                 *known = (replicas.leader, clock::monotonic_now());
             }
         }
@@ -371,11 +377,13 @@ impl Placer {
         for (shard, replicas) in (0..).map(ShardId).zip(&view.shards) {
             let responsive_voters = replicas.voters.iter().filter(|node| self.is_responsive(**node)).count();
             let has_leader = replicas.leader.is_some_and(|leader| self.is_responsive(leader));
-            if has_leader && 2 * responsive_voters > replicas.voters.len() {
+            let has_quorum = 2 * responsive_voters > replicas.voters.len();
+            if has_leader && has_quorum {
                 self.leaderless_since.remove(&shard);
-            } else if *self.leaderless_since.entry(shard).or_insert(now) + self.router.config.quorum_recovery_after
-                < now
-            {
+                continue;
+            }
+            let leaderless_since = *self.leaderless_since.entry(shard).or_insert(now);
+            if leaderless_since + self.router.config.quorum_recovery_after < now {
                 overdue.push(shard);
             }
         }

@@ -43,6 +43,7 @@ impl Router {
                 "no leader has reached this router at {address}: it is unreachable, or the cluster has no quorum"
             ));
         }
+        // The replicas need to catch up only once after a start.
         if self.readiness.has_caught_up.load(Ordering::Relaxed) {
             return None;
         }
@@ -53,16 +54,12 @@ impl Router {
         let voter_shards: Vec<ShardId> = meta.read(|machine| {
             machine.0.placements().filter(|(_, it)| it.voters.contains(&own)).map(|(shard, _)| shard).collect()
         });
-        match voter_shards
-            .iter()
-            .filter(|shard| !self.shard_group(**shard).is_some_and(|group| group.has_caught_up()))
-            .count()
-        {
-            0 => {
-                self.readiness.has_caught_up.store(true, Ordering::Relaxed);
-                None
-            }
-            lagging_count => Some(format!("{lagging_count} of {} replicas are catching up", voter_shards.len())),
+        let has_caught_up = |shard: ShardId| self.shard_group(shard).is_some_and(|group| group.has_caught_up());
+        let lagging_count = voter_shards.iter().filter(|shard| !has_caught_up(**shard)).count();
+        if lagging_count > 0 {
+            return Some(format!("{lagging_count} of {} replicas are catching up", voter_shards.len()));
         }
+        self.readiness.has_caught_up.store(true, Ordering::Relaxed);
+        None
     }
 }

@@ -105,7 +105,8 @@ pub(super) async fn reset_outdated_shards(router: &Router, meta: &Group<MetaMach
         DatabaseState::ValidFrom(generation) => generation,
         DatabaseState::Invalid(reason) => return Err(reason.into()),
     };
-    if meta.read(|machine| machine.0.bootstrap_generation()) >= oldest_valid || router.feature_level() < levels::RESET {
+    let are_shards_valid = meta.read(|machine| machine.0.bootstrap_generation()) >= oldest_valid;
+    if are_shards_valid || router.feature_level() < levels::RESET {
         return Ok(());
     }
     let nodes = wait_for_voters(meta).await;

@@ -85,8 +85,9 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
             let recovers_here = !is_retired && wanted.get(&shard).is_some_and(|it| it.voters == [own_node]);
             if let Some(replica) = replica
                 && recovers_here
+                && let Some(replica_state) = quorum_recovery::state_from_replica(&replica)
             {
-                surviving.extend(quorum_recovery::state_from_replica(&replica).map(|surviving| (shard, surviving)));
+                surviving.insert(shard, replica_state);
             }
         }
         layout::adopt(&router, &host, &state).await;
@@ -94,15 +95,16 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
         let mut opening = Vec::new();
         for (&shard, &placement) in &wanted {
             let Entry::Vacant(vacant) = open.entry(shard) else { continue };
-            let mut surviving = surviving
+            let mut initial_state = surviving
                 .remove(&shard)
                 .or_else(|| load_surviving_state(&host, own_node, placement))
                 .or_else(|| inherited.remove(&shard));
             if state.starts_without_entities(placement) {
-                surviving = surviving.map(ShardState::without_entities);
+                initial_state = initial_state.map(ShardState::without_entities);
             }
-            opening.push(open_shard(&router, &host, &state, shard, placement, surviving));
+            opening.push(open_shard(&router, &host, &state, shard, placement, initial_state));
             vacant.insert(placement.clone());
+            // A result of `false` means that a replica could not be opened, and that the router is exiting.
             if opening.len() == REPLICAS_PER_BATCH && join_all(std::mem::take(&mut opening)).await.contains(&false) {
                 return;
             }
@@ -112,7 +114,8 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
         }
         let present: Vec<_> = state.routers().cloned().collect();
         router.announcements.forget_committed(&present);
-        if std::mem::replace(&mut routers, present) != routers {
+        let previous_routers = std::mem::replace(&mut routers, present);
+        if previous_routers != routers {
             attach::send_router_list(&router);
         }
         collect_placement_changes(state.shard_count()).await;
@@ -422,6 +425,7 @@ async fn transfer_meta_leadership(meta: &Group<MetaMachine>) {
     }
 }
 
+/// Records a shard's leader as its replica reports it. This node counts as the leader only while it may act as one.
 fn publish_leader(router: &Router, shard: ShardId, generation: u64, leadership: Leadership) {
     let own_node = router.node_id();
     let node = leadership.leader.filter(|node| *node != own_node || leadership.is_leader);
