@@ -28,6 +28,7 @@ use crate::{cluster, meta};
 
 /// The maximum number of rows that one query returns.
 const ROWS_PER_QUERY_MAX: u32 = 10_000;
+
 /// The router's implementation of the gRPC administration service.
 pub struct RouterAdministration {
     /// The router that is administered.
@@ -37,18 +38,23 @@ pub struct RouterAdministration {
 }
 
 impl Router {
+    /// Lists up to `limit` sessions of the shards that this router leads.
     fn local_sessions(&self, host: Option<&str>, limit: u32) -> Vec<SessionRecord> {
         let limit = limit.min(ROWS_PER_QUERY_MAX) as usize;
         let mut rows = Vec::new();
-        self.visit_sessions_from(host, "", false, |view| {
+        let first_jid = "";
+        let is_descending = false;
+        self.visit_sessions_from(host, first_jid, is_descending, |view| {
             let has_room = rows.len() < limit;
-            rows.extend(has_room.then(|| SessionRecord {
-                jid: view.session.jid.clone(),
-                manager: view.manager.into(),
-                shard: view.shard,
-                bound_at_ms: view.session.bound_at.0,
-                priority: view.session.priority(),
-            }));
+            if has_room {
+                rows.push(SessionRecord {
+                    jid: view.session.jid.clone(),
+                    manager: view.manager.into(),
+                    shard: view.shard,
+                    bound_at_ms: view.session.bound_at.0,
+                    priority: view.session.priority(),
+                });
+            }
             has_room
         });
         rows
@@ -101,6 +107,7 @@ impl Router {
         GroupStatus { shard, leader, term, voters, session_count: sessions, next_voters: Vec::new() }
     }
 
+    /// A shard's status, from this router's replica if it has one, or else from the placement and the known leader.
     fn shard_status(&self, shard: ShardId, placement: &Placement) -> GroupStatus {
         let next_voters = placement.target_voters.clone();
         if let Some(group) = self.shard_group(shard) {
@@ -108,19 +115,29 @@ impl Router {
             return GroupStatus { next_voters, ..Self::group_status(&group, Some(shard), Some(sessions)) };
         }
         let Leader { node, term, .. } = self.leader(shard);
-        let term = Term(term.0 - term_in_generation(placement.generation, 0).0.min(term.0));
+        // The leader's announced term includes the shard's generation, but the status shows the plain Raft term.
+        let Term(generation_start) = term_in_generation(placement.generation, 0);
+        let raft_term = Term(term.0.saturating_sub(generation_start));
         let voters = placement.voters.clone();
-        GroupStatus { shard: Some(shard), leader: node, term, voters, session_count: None, next_voters }
+        GroupStatus { shard: Some(shard), leader: node, term: raft_term, voters, session_count: None, next_voters }
     }
 
-    /// Whether another router is reachable from this one, and why it is not ready.
+    /// Probes another router. Returns whether that router is reachable from this one, and the problem that keeps it
+    /// from being ready, if any. A process that answers under another identity does not count as reachable.
     pub(crate) async fn probe_peer_readiness(&self, peer: &RouterInfo) -> (bool, Option<String>) {
-        match self.dialers.cluster.identify(&peer.address).await {
-            Ok(identity) if identity.membership.is_some_and(|(_, node)| node == peer.node) => (true, identity.problem),
-            Ok(identity) if identity.name == *peer.name => (false, Some("running without its Raft data".into())),
-            Ok(identity) => (false, Some(format!("{} now belongs to {}", peer.address, identity.name))),
-            Err(error) => (false, Some(error.to_string())),
-        }
+        let identity = match self.dialers.cluster.identify(&peer.address).await {
+            Ok(identity) => identity,
+            Err(error) => return (false, Some(error.to_string())),
+        };
+        let is_reachable = identity.membership.is_some_and(|(_, node)| node == peer.node);
+        let problem = if is_reachable {
+            identity.problem
+        } else if identity.name == *peer.name {
+            Some("running without its Raft data".into())
+        } else {
+            Some(format!("{} now belongs to {}", peer.address, identity.name))
+        };
+        (is_reachable, problem)
     }
 
     fn manager_status(&self) -> Vec<ManagerStatus> {
@@ -219,6 +236,7 @@ impl Administration for RouterAdministration {
             }
         }));
         let routers = routers.await;
+        // The group `meta` comes first. It has neither a shard nor sessions.
         let mut groups = vec![Router::group_status(meta, None, None)];
         groups.extend(state.placements().map(|(shard, placement)| router.shard_status(shard, placement)));
         let is_lost = |node| routers.iter().any(|router| router.node == node && !router.reachable);
@@ -262,17 +280,19 @@ impl Administration for RouterAdministration {
                 Some(leader) => router.dialers.cluster.run_cluster_command(&leader.address, command.clone()).await,
                 None => Ok(router.run_local_cluster_command(command.clone()).await),
             };
-            match outcome {
-                // An unreachable leader may have just died. Commands are idempotent, so a retry is safe.
-                Err(_) | Ok(Err(AdministrationError::NoLeader)) if clock::monotonic_now() < deadline => {
-                    tokio::time::sleep(LEADER_POLL_INTERVAL).await;
-                }
-                Err(error) => return Err(unavailable_error(error.to_string())),
+            // The outer error is a failure to reach the leader. The inner result is the leader's answer.
+            let problem = match outcome {
+                Err(transport_error) => transport_error.to_string(),
                 Ok(Err(AdministrationError::NoLeader)) => {
-                    return Err(unavailable_error("the routers have no quorum: see `vesta ctl cluster status`"));
+                    "the routers have no quorum: see `vesta ctl cluster status`".to_owned()
                 }
-                Ok(outcome) => return outcome,
+                Ok(answer) => return answer,
+            };
+            if clock::monotonic_now() >= deadline {
+                return Err(unavailable_error(problem));
             }
+            // An unreachable leader may have just died. Commands are idempotent, so a retry is safe.
+            tokio::time::sleep(LEADER_POLL_INTERVAL).await;
         }
     }
 }
@@ -289,7 +309,9 @@ impl ClusterAcceptor for LinkAcceptor {
     }
 
     async fn exchange_leaders(&self, leaders: Vec<Leader>) -> Vec<Leader> {
-        leaders.into_iter().for_each(|leader| self.0.learn_leader(leader));
+        for leader in leaders {
+            self.0.learn_leader(leader);
+        }
         cluster::leaders::local_leaderships(&self.0)
     }
 

@@ -33,6 +33,7 @@ pub fn random_duration(shortest: Duration, longest: Duration) -> Duration {
 pub fn random_id() -> String {
     const BASE32_ALPHABET: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
     let number = u128::from_be_bytes(random_bytes());
+    // Each character encodes 5 bits of the number.
     let letters: [u8; 26] = std::array::from_fn(|at| BASE32_ALPHABET[(number >> (at * 5)) as usize & 31]);
     str::from_utf8(&letters).expect("the alphabet is ASCII").to_owned()
 }

@@ -50,11 +50,13 @@ pub async fn run(router: Arc<Router>) {
 }
 
 impl Sweep {
+    /// Continues the current rotation. If that has ended, starts another one unless every leadership has seen one.
     async fn advance(&mut self, router: &Arc<Router>) -> Result<(), StoreError> {
         if self.cursors.is_empty() {
             let terms = router.active_shard_leaders().iter().map(|it| (it.shard, it.state.term())).collect();
             self.checked = std::mem::replace(&mut self.checking, terms);
-            if self.checking.iter().any(|(shard, term)| self.checked.get(shard) != Some(term)) {
+            let has_new_leadership = self.checking.iter().any(|(shard, term)| self.checked.get(shard) != Some(term));
+            if has_new_leadership {
                 self.cursors =
                     router.engine().routes().domains(DomainKind::Service).map(|it| (it.into(), None)).collect();
             }
@@ -79,6 +81,7 @@ impl Sweep {
         loop {
             let read_page = || router.store.data_by_account(domain, REMOVE_WHEN_EMPTY_KEY, after.as_ref(), PAGE_SIZE);
             let mut page = read_page().await?;
+            // `None` if the page is not full, and so is the service's last one.
             let last = page.get(PAGE_SIZE as usize - 1).map(|(entity, _)| entity.clone());
             page.retain(|(entity, _)| self.needs_probe(router, entity));
             page.iter().for_each(|(entity, _)| router.send_presence_probe(entity.to_domain(), entity.clone()));
@@ -95,6 +98,7 @@ impl Sweep {
         }
     }
 
+    /// Whether an entity has no records, in a shard whose local leadership has not seen a whole rotation yet.
     fn needs_probe(&self, router: &Router, entity: &BareJid) -> bool {
         router.shard_leader_in_any_phase(shard_of(entity.as_str(), router.shard_count())).is_some_and(|leader| {
             self.checked.get(&leader.shard) != Some(&leader.state.term())

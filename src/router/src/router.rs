@@ -184,7 +184,9 @@ impl Router {
 
     /// Like [`Router::clear_caches`], for one account.
     pub fn clear_cache_of(&self, account: &BareJid) {
-        if let shards @ 1.. = self.shard_count()
+        // There are no shards until the cluster is bootstrapped.
+        let shards = self.shard_count();
+        if shards > 0
             && let Some(leader) = self.shard_leader_in_any_phase(shard_of(account.as_str(), shards))
         {
             leader.clear_cache_of(account);

@@ -80,14 +80,13 @@ fn sample_shards(router: &Router) {
             .iter()
             .map(|it| it.state.read(|state| state.entities().entity_and_record_counts(service)))
             .collect();
-        router.metrics.set_service_counts(
-            service,
-            counts.iter().map(|it| it.0).sum(),
-            counts.iter().map(|it| it.1).sum(),
-        );
+        let entity_count = counts.iter().map(|(entities, _)| *entities).sum();
+        let record_count = counts.iter().map(|(_, records)| *records).sum();
+        router.metrics.set_service_counts(service, entity_count, record_count);
     }
 }
 
+/// The number of entries in a group's log that this replica has not applied.
 fn apply_lag<M: Machine>(group: &Group<M>) -> u64 {
     let status = group.status();
     status.last_log_index.unwrap_or(0).saturating_sub(status.applied_index.unwrap_or(0))
@@ -106,9 +105,11 @@ async fn sample_members(router: &Router) {
         let down = staying.iter().filter(|node| unreachable.contains(node)).count();
         gauges.set_members(staying.len() - down, down, leaving.len());
         gauges.desired_members.set(state.desired_router_count().map_or(staying.len() as i64, i64::from));
+        // A shard is at risk if it has lost a voter, and would lose its quorum with one more.
         let is_at_risk = |voters: &[NodeId]| {
             let up = voters.iter().filter(|node| !unreachable.contains(node)).count();
-            up < voters.len() && up == voters.len() / 2 + 1
+            let quorum = voters.len() / 2 + 1;
+            up < voters.len() && up == quorum
         };
         gauges
             .shards_at_risk

@@ -72,6 +72,7 @@ impl Router {
                 for sessions in state.jid_index().domains(domain) {
                     let mut run =
                         sessions.numbers_from(start, is_descending).filter_map(|it| state.record_by_number(it));
+                    // `all` stops at the first session for which `visit` returns `false`.
                     run.all(|record| visit(SessionView::new(leader.shard, record)));
                 }
             });
