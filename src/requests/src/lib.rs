@@ -114,56 +114,84 @@ pub trait Place<T> {
     fn read(self, element: &Element) -> Option<T>;
 }
 
-/// Implements [`Place`].
-macro_rules! place {
-    ($place:ty, $value:ty where T: $bound:ident, $write:expr, $read:expr) => {
-        impl<T: $bound> Place<$value> for $place {
-            fn write(self, value: &$value, element: Element) -> Element {
-                let write: fn(Self, &$value, Element) -> Element = $write;
-                write(self, value, element)
-            }
+/// The attribute of this name.
+impl<T: Scalar> Place<T> for &'static str {
+    fn write(self, value: &T, element: Element) -> Element {
+        element.with_optional(self, value.to_text())
+    }
 
-            fn read(self, element: &Element) -> Option<$value> {
-                let read: fn(Self, &Element) -> Option<$value> = $read;
-                read(self, element)
-            }
-        }
-    };
+    fn read(self, element: &Element) -> Option<T> {
+        T::from_text(element.attribute(self))
+    }
 }
-
-place!(&'static str, T where T: Scalar,
-    |name, value, it| it.with_optional(name, value.to_text()), |name, it| T::from_text(it.attribute(name)));
 
 /// The element's text.
 #[derive(Clone, Copy)]
 pub struct Text;
-place!(Text, T where T: Scalar,
-    |_, value, it| it.with_text(value.to_text().unwrap_or_default()), |_, it| T::from_text(Some(&it.text())));
+
+impl<T: Scalar> Place<T> for Text {
+    fn write(self, value: &T, element: Element) -> Element {
+        element.with_text(value.to_text().unwrap_or_default())
+    }
+
+    fn read(self, element: &Element) -> Option<T> {
+        T::from_text(Some(&element.text()))
+    }
+}
 
 /// The first child of the field's type.
 pub struct Child;
-place!(Child, T where T: Encoded, |_, value, it| it.with_child(value.encode()), |_, it| it.children().find_map(T::decode));
+
+impl<T: Encoded> Place<T> for Child {
+    fn write(self, value: &T, element: Element) -> Element {
+        element.with_child(value.encode())
+    }
+
+    fn read(self, element: &Element) -> Option<T> {
+        element.children().find_map(T::decode)
+    }
+}
 
 /// All children of the type of the field's items.
 pub struct Children;
-place!(Children, Vec<T> where T: Encoded,
-    |_, items, it| it.with_children(items.iter().map(T::encode)), |_, it| Some(it.children().filter_map(T::decode).collect()));
+
+impl<T: Encoded> Place<Vec<T>> for Children {
+    fn write(self, items: &Vec<T>, element: Element) -> Element {
+        element.with_children(items.iter().map(T::encode))
+    }
+
+    fn read(self, element: &Element) -> Option<Vec<T>> {
+        Some(element.children().filter_map(T::decode).collect())
+    }
+}
 
 /// The whole element, for a type that has its own encoding. It must be the first field.
 pub struct Whole;
-place!(Whole, T where T: Encoded, |_, value, _| value.encode(), |_, it| T::decode(it));
+
+impl<T: Encoded> Place<T> for Whole {
+    fn write(self, value: &T, _: Element) -> Element {
+        value.encode()
+    }
+
+    fn read(self, element: &Element) -> Option<T> {
+        T::decode(element)
+    }
+}
 
 /// A place in each child of this name.
 pub struct Each<P>(pub &'static str, pub P);
 
 impl<T, P: Place<T> + Copy> Place<Vec<T>> for Each<P> {
     fn write(self, items: &Vec<T>, element: Element) -> Element {
-        let child = Element::new(element.namespace(), self.0);
-        element.with_children(items.iter().map(|item| self.1.write(item, child.clone())))
+        let Self(name, place) = self;
+        let child = Element::new(element.namespace(), name);
+        element.with_children(items.iter().map(|item| place.write(item, child.clone())))
     }
 
     fn read(self, element: &Element) -> Option<Vec<T>> {
-        Some(element.children().filter(|it| it.name() == self.0).filter_map(|it| self.1.read(it)).collect())
+        let Self(name, place) = self;
+        let children = element.children().filter(|child| child.name() == name);
+        Some(children.filter_map(|child| place.read(child)).collect())
     }
 }
 
