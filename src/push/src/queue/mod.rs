@@ -138,6 +138,7 @@ impl Queue {
         device.into_iter().chain(self.delayed_origins.first().map(|(at, _)| *at)).min()
     }
 
+    /// Queues a notification, in place of a waiting one with the same collapse id. A call ends its device's back-off.
     pub fn add(&mut self, push: Push, origin: Arc<str>, now: Instant) {
         let account = push.notification.account.clone();
         let token = push.notification.device.token.clone();
@@ -187,6 +188,7 @@ impl Queue {
         None
     }
 
+    /// Records the outcome of a request that `start_next` has started, and schedules its device again.
     pub fn finish(&mut self, entry: Entry, outcome: Result<(), Action>, now: Instant) {
         let key = entry.device.clone();
         self.in_flight -= 1;
@@ -265,9 +267,11 @@ impl Queue {
         self.origin(&key).health.record_failure(&key.account, retry, now);
         let device = self.device(&key);
         device.failures += 1;
+        // While a call waits, the back-off stays at its shortest.
         let failures = if device.calls.is_empty() { device.failures } else { 1 };
         device.backoff_until = Some(now + backoff(failures, retry.backoff_min));
         device.held_until = Some(now + retry.after);
+        // `cancel` has cleared the notification if it became obsolete during the request.
         let Some(push) = device.in_flight.take() else {
             self.metrics.cancelled.inc();
             return;
@@ -289,6 +293,8 @@ impl Queue {
         }
     }
 
+    /// Takes the first ready device of the origin whose turn it is. An origin without capacity leaves the rotation
+    /// until one of its requests finishes.
     fn next_ready_device(&mut self, now: Instant) -> Option<Arc<DeviceKey>> {
         loop {
             let name = self.ready_origins.pop_front()?;
