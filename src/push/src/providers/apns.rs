@@ -157,8 +157,8 @@ struct ProviderTokens {
 
 impl ProviderTokens {
     fn get(&mut self, now: Duration) -> Result<String, Failure> {
-        if let Some((token, _)) =
-            self.current.as_ref().filter(|(_, issued_at)| now.abs_diff(*issued_at) < TOKEN_LIFETIME)
+        if let Some((token, issued_at)) = &self.current
+            && now.abs_diff(*issued_at) < TOKEN_LIFETIME
         {
             return Ok(token.clone());
         }
@@ -167,6 +167,7 @@ impl ProviderTokens {
         Ok(token)
     }
 
+    /// Forgets a token that Apple has refused, unless it was already replaced or the last such renewal is too recent.
     fn discard_expired(&mut self, token: &str, now: Duration) {
         let may_renew = self.discarded_at.is_none_or(|at| now.abs_diff(at) >= RENEWAL_INTERVAL_MIN);
         if may_renew && self.current.take_if(|(current, _)| current == token).is_some() {

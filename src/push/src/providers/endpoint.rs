@@ -16,6 +16,7 @@ const BROWSER_SERVICES: [&str; 4] =
 /// Bounds the threads that registrations occupy, because a lookup continues after its timeout.
 static LOOKUPS: Semaphore = Semaphore::const_new(32);
 
+/// Parses an endpoint into its canonical form, without a fragment.
 pub(super) fn parse(text: &str) -> Result<Url, String> {
     let url = Url::parse(text).ok().filter(|url| url.scheme() == "https");
     let mut url = url.ok_or("A Web Push endpoint must be an https:// URL.")?;
@@ -45,6 +46,7 @@ pub(super) async fn check_address(url: &Url, allowed: &AllowList) -> Result<(), 
     outcome.map_err(|_| "The Web Push endpoint has a private address, which is not allowed.".into())
 }
 
+/// The addresses of a name. `None` if the lookup fails or times out, or if too many lookups are running.
 async fn resolve(name: &str) -> Option<Vec<SocketAddr>> {
     // RFC 6761 §6.3, which not every resolver follows.
     if is_within(name.trim_end_matches('.'), "localhost") {

@@ -118,7 +118,7 @@ struct FcmSender {
 impl Sender for FcmSender {
     async fn send(&self, push: &Push, message: Value) -> Result<(), Failure> {
         self.post(push, message).await.map_err(|mut failure| {
-            // A request with a new access token is not the same request again.
+            // Google's minimum back-off applies to repeated requests. One with a new access token is not a repetition.
             if let Action::Retry(retry) = &mut failure.action
                 && retry.cause != RetryCause::Credentials
             {
@@ -178,7 +178,8 @@ fn fill_in(target: &mut Value, defaults: &Value) {
     let (Value::Object(target), Value::Object(defaults)) = (target, defaults) else { return };
     for (name, value) in defaults.iter().filter(|(_, value)| !value.is_null()) {
         let name = target.keys().find(|it| it.eq_ignore_ascii_case(name)).unwrap_or(name).clone();
-        fill_in(target.entry(name).or_insert_with(|| if value.is_object() { json!({}) } else { value.clone() }), value);
+        let field = target.entry(name).or_insert_with(|| if value.is_object() { json!({}) } else { value.clone() });
+        fill_in(field, value);
     }
 }
 

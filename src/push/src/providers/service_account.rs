@@ -72,6 +72,7 @@ impl ServiceAccount {
         self.reset_if(|exchange| exchange.token.as_deref() == Ok(token));
     }
 
+    /// Returns the shared exchange, after replacing a completed one that is stale with an empty one.
     fn reset_if(&self, is_stale: impl FnOnce(&Exchange) -> bool) -> Arc<OnceCell<Exchange>> {
         let mut exchange = self.exchange.lock();
         if exchange.get().is_some_and(is_stale) {
@@ -82,6 +83,7 @@ impl ServiceAccount {
 
     async fn exchange(&self) -> Exchange {
         match self.request_token().await {
+            // A token is renewed after 90 % of its lifetime.
             Ok((token, lifetime)) => Exchange { token: Ok(token), renew_at: Instant::now() + lifetime * 9 / 10 },
             Err(Failure { action, reason }) => Exchange {
                 token: Err(action.because(format!("cannot get an access token: {reason}"))),
