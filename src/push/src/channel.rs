@@ -174,7 +174,10 @@ impl Channel {
     async fn send_entry(self: Arc<Self>, entry: Entry) {
         // A panic must not keep the device and its slot in flight permanently.
         let outcome = AssertUnwindSafe(self.attempt(&entry.push)).catch_unwind().await;
-        let outcome = outcome.map_or(Err(Action::Discard), |outcome| outcome.map_err(|failure| failure.action));
+        let outcome = match outcome {
+            Ok(result) => result.map_err(|failure| failure.action),
+            Err(_panic) => Err(Action::Discard),
+        };
         self.queue.lock().finish(entry, outcome, Instant::now());
     }
 
@@ -183,12 +186,16 @@ impl Channel {
         let unix_start = unix_time();
         let outcome = self.request(push).await;
         self.metrics.request_duration.observe(started_at.elapsed());
+        // A dead token is no fault of the channel, so it does not count as its last error.
         let error = outcome.as_ref().err().filter(|failure| !matches!(failure.action, Action::RemoveToken(_)));
         *self.last_error.lock() = error.map(|failure| failure.reason.clone());
-        outcome.inspect_err(|failure| match failure.action {
-            Action::RemoveToken(since) => self.report_dead_token(&push.notification, since.unwrap_or(unix_start)),
-            _ => self.log_failure(&push.notification, failure),
-        })
+        if let Err(failure) = &outcome {
+            match failure.action {
+                Action::RemoveToken(since) => self.report_dead_token(&push.notification, since.unwrap_or(unix_start)),
+                _ => self.log_failure(&push.notification, failure),
+            }
+        }
+        outcome
     }
 
     async fn request(&self, push: &Push) -> Result<(), Failure> {

@@ -15,6 +15,8 @@ use crate::template::{Text, Values, kind_name, shortened};
 const VALUE_BYTES_MAX: usize = 4096;
 /// An estimate of a queue entry's memory beside its strings.
 const ENTRY_OVERHEAD_BYTES: usize = 1024;
+/// The length of the hash in a collapse id. It makes 32 characters of base64url.
+const COLLAPSE_HASH_BYTES: usize = 24;
 
 pub(crate) struct Push {
     pub notification: Notification,
@@ -101,7 +103,8 @@ fn collapse_id(notification: &Notification, collapse_key: &Text) -> Option<Strin
         _ => String::new(),
     };
     let input = [account.as_str(), node, &device.auth, kind_name(content.kind), &key].join("\0");
-    Some(BASE64_URL_SAFE_NO_PAD.encode(&digest::digest(&digest::SHA256, input.as_bytes()).as_ref()[..24]))
+    let hash = digest::digest(&digest::SHA256, input.as_bytes());
+    Some(BASE64_URL_SAFE_NO_PAD.encode(&hash.as_ref()[..COLLAPSE_HASH_BYTES]))
 }
 
 /// Why a provider has not accepted a notification.

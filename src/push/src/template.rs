@@ -121,11 +121,15 @@ impl Text {
                 let known = VARIABLES.map(|(name, _)| format!("{{{name}}}")).join(", ");
                 return Err(format!("there is no placeholder {name:?}; use {known}"));
             };
-            parts.extend((!literal.is_empty()).then(|| Part::Literal(literal.into())));
+            if !literal.is_empty() {
+                parts.push(Part::Literal(literal.into()));
+            }
             parts.push(Part::Placeholder { variable, fallback });
             text = rest;
         }
-        parts.extend((!text.is_empty()).then(|| Part::Literal(text.into())));
+        if !text.is_empty() {
+            parts.push(Part::Literal(text.into()));
+        }
         Ok(Self(parts))
     }
 
@@ -228,7 +232,8 @@ impl Templates {
         };
         (self.format.check)(kind, &json)?;
         self.by_kind.push((kind, Node::parse(json)?));
-        // Quotes double in size when they are escaped.
+        // The template must fit even the worst values that cannot be shortened further. These consist of quotes,
+        // which double in size when they are escaped.
         let quotes = "\"".repeat(VALUE_BYTES_MIN);
         let text = || Some(quotes.clone());
         let sample = Content {
@@ -257,6 +262,7 @@ impl Templates {
         if let Some(payload) = render_within(bytes_max) {
             return Ok(payload);
         }
+        // Search by bisection for the longest values with which the payload fits.
         let mut fitting = VALUE_BYTES_MIN;
         let mut too_long = bytes_max;
         while too_long - fitting > VALUE_BYTES_MIN {
