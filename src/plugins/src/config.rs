@@ -226,9 +226,8 @@ fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Resul
             return Err(notice!("extension-exists", "duplicate {kind} name {name}", kind, name).at("name"));
         }
     }
-    let error = || notice!("extension-limit", "there can be at most {count} {kind}s", count = ENTRIES_PER_LIST_MAX);
     if seen.len() > ENTRIES_PER_LIST_MAX {
-        return Err(error());
+        return Err(notice!("extension-limit", "there can be at most {count} {kind}s", count = ENTRIES_PER_LIST_MAX));
     }
     Ok(())
 }
@@ -275,7 +274,9 @@ impl Config {
             check_endpoint(&webhook.url, &webhook.events, MessageEventKind::ALL)
                 .map_err(|reason| entry_error("webhook", &webhook.name, reason))?;
         }
-        self.rules.iter().try_for_each(|rule| CompiledRule::new(rule).map(drop))?;
+        for rule in &self.rules {
+            CompiledRule::new(rule)?;
+        }
         self.grpc.sort_by(|a, b| a.name.cmp(&b.name));
         self.webhooks.sort_by(|a, b| a.name.cmp(&b.name));
         self.rules.sort_by(|a, b| a.name.cmp(&b.name));

@@ -20,6 +20,7 @@ impl EditedText {
     ) -> Option<Self> {
         let mut edited = Self::default();
         let length = replacement.chars().count();
+        // `copied` counts the bytes of the original. `before` and `after` count characters in the old and the new text.
         let mut copied = 0;
         let mut before = 0;
         let mut after = 0;
@@ -31,11 +32,12 @@ impl EditedText {
             if edited.text.len() > bytes_max {
                 return None;
             }
-            let starts = (before + kept_length, after + kept_length);
+            let old_start = before + kept_length;
+            let new_start = after + kept_length;
             copied = range.end;
-            before = starts.0 + removed;
-            after = starts.1 + length;
-            edited.changes.push([starts.0..before, starts.1..after]);
+            before = old_start + removed;
+            after = new_start + length;
+            edited.changes.push([old_start..before, new_start..after]);
         }
         edited.text.push_str(&original[copied..]);
         (edited.text.len() <= bytes_max).then_some(edited)
@@ -63,10 +65,13 @@ impl EditedText {
                 .zip(new[prefix..].iter().rev())
                 .take_while(|(one, other)| one == other)
                 .count();
-            let starts = (before + prefix, after + prefix);
+            let old_start = before + prefix;
+            let new_start = after + prefix;
             before += old.len();
             after += new.len();
-            changes.extend((old != new).then(|| [starts.0..before - suffix, starts.1..after - suffix]));
+            if old != new {
+                changes.push([old_start..before - suffix, new_start..after - suffix]);
+            }
         }
         Self { text, changes }
     }

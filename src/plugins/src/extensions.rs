@@ -113,17 +113,20 @@ impl Extensions {
             let is_direct = rule.selector.matches(&stanza, &self.hub);
             let exempts_all_recipients =
                 || real_recipients.iter().all(|it| rule.selector.matches_with_recipient(&stanza, Some(it), &self.hub));
-            if rule.rule.action == Action::Allow
+            let allows_real_recipients = rule.rule.action == Action::Allow
                 && !is_direct
                 && !real_recipients.is_empty()
                 && exempts_all_recipients()
-                && rule.matched_text(&stanza).is_some()
-            {
+                && rule.matched_text(&stanza).is_some();
+            if allows_real_recipients {
                 break;
             }
             let is_selected = is_direct
                 || (relayed_to.is_some() && rule.selector.matches_with_recipient(&stanza, relayed_to, &self.hub));
-            let Some(matched) = is_selected.then(|| rule.matched_text(&stanza)).flatten() else { continue };
+            if !is_selected {
+                continue;
+            }
+            let Some(matched) = rule.matched_text(&stanza) else { continue };
             let was_already_applied = is_direct && relayed_to.is_some();
             let recipient = relayed_to.or(stanza.to.as_ref());
             let recipient = recipient.map_or("", |it| it.as_str());

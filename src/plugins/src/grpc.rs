@@ -115,6 +115,7 @@ fn apply_decision(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<D
         Some(Action::Reject(error)) => return Ok(reject(stanza, &stanza_error(error)?)),
         Some(Action::Body(_)) if !stanza.flags.has(Flags::BODY) => return Ok(Decision::Pass(stanza.clone())),
         Some(Action::Body(body)) => {
+            // The first body gets the new text, and any further bodies are removed.
             let mut body = Some(validate_xml_text(body)?);
             rewrite_texts(stanza, |element, old| {
                 if element.is(vesta_xmpp::ns::CLIENT, "body") {
@@ -166,7 +167,9 @@ impl Client {
             vesta_common::secret::resolve(config.secret.as_ref(), config.secret_file.as_deref()).map_err(failed)?;
         let token = secret.map(|it| format!("Bearer {it}").parse::<MetadataValue<Ascii>>()).transpose();
         let mut token = token.map_err(|_| failed("the secret must be printable ASCII".into()).at("secret"))?;
-        token.iter_mut().for_each(|it| it.set_sensitive(true));
+        if let Some(token) = &mut token {
+            token.set_sensitive(true);
+        }
         let selector =
             Selector::new(&config.kinds, &config.senders, &config.recipients).map_err(|it| failed(it.into()))?;
         Ok(Self {
@@ -207,7 +210,8 @@ impl Client {
             Err(_) => Err(format!("no answer within {timeout:?}")),
         };
         metrics::record_call(&self.config.name, method, outcome.is_ok(), started.elapsed());
-        self.hub.record_outcome(&self.config.name, true, outcome.as_ref().err());
+        let is_call = true;
+        self.hub.record_outcome(&self.config.name, is_call, outcome.as_ref().err());
         outcome.ok()
     }
 
@@ -268,15 +272,16 @@ impl Client {
     /// Keeps the plug-in's gRPC stream of events and stanzas open, and reconnects it. Gives up if the plug-in neither
     /// implements the stream nor subscribes to events.
     pub async fn maintain_stream(self) {
+        let is_call = false;
         loop {
             match self.run_stream().await {
                 Ok(()) => {}
                 Err(status) if status.code() == Code::Unimplemented && self.config.events.is_empty() => {
-                    return self.hub.record_outcome(&self.config.name, false, None);
+                    return self.hub.record_outcome(&self.config.name, is_call, None);
                 }
                 Err(status) => {
                     metrics::count_stream_failure(&self.config.name);
-                    self.hub.record_outcome(&self.config.name, false, Some(&describe_status(&status)));
+                    self.hub.record_outcome(&self.config.name, is_call, Some(&describe_status(&status)));
                 }
             }
             tokio::time::sleep(RECONNECT_DELAY).await;
@@ -287,8 +292,10 @@ impl Client {
     /// disconnected.
     async fn run_stream(&self) -> Result<(), Status> {
         let channel = self.endpoint.connect().await.map_err(|error| Status::from_error(error.into()))?;
-        // Some servers send their response headers only with the first message.
-        self.hub.record_outcome(&self.config.name, false, None);
+        // The connection alone counts as success, because some servers send their response headers only with the
+        // first message.
+        let is_call = false;
+        self.hub.record_outcome(&self.config.name, is_call, None);
         let (sender, receiver) = mpsc::channel(1);
         let queue = self.hub.queue_for_plugin(&self.config.name);
         let mut sent = 0;

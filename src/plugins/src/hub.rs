@@ -192,7 +192,9 @@ impl PluginHub {
         let time =
             std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).map_or(0, |it| it.as_millis() as u64);
         let event = Event { kind, timestamp_ms: time, data };
-        plugins.for_each(|plugin| self.queue_for_plugin(plugin).push(event.clone()));
+        for plugin in plugins {
+            self.queue_for_plugin(plugin).push(event.clone());
+        }
         if self.event_sender.send(event).is_err() {
             metrics::count_dropped("event", 1);
         }

@@ -56,8 +56,10 @@ pub(crate) fn rewrite_texts(
     with_content(stanza, &rewrite_children(&stanza.to_element().map_err(|error| error.to_string())?, &mut change))
 }
 
+/// Copies an element with `change` applied to the visible texts below it, and with the positions in them adjusted.
 fn rewrite_children(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> TextChange) -> Element {
     let mut nodes = Vec::new();
+    // The edits of the first body and the first subject, to whose texts other elements refer by position.
     let mut first_edits = [("body", None), ("subject", None)];
     for node in parent.nodes() {
         let Node::Element(child) = node else {
@@ -66,7 +68,9 @@ fn rewrite_children(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> 
         };
         if is_xhtml(child) {
             // The XHTML is dropped, but `change` must still see its texts to stay in document order.
-            xhtml_texts(child).iter().for_each(|text| drop(change(child, text)));
+            for text in &xhtml_texts(child) {
+                change(child, text);
+            }
         } else if is_text_element(parent, child) {
             let edited = match change(child, &all_text(child)) {
                 TextChange::Keep => None,

@@ -28,9 +28,12 @@ fn match_ranges(pattern: &Regex, text: &str) -> Vec<Range<usize>> {
     if let Cow::Owned(normalized) = normalized(text) {
         ranges.extend(original_ranges(text, pattern.find_iter(&normalized).map(|found| found.range())));
         ranges.sort_by_key(|range| range.start);
+        // Merge each range that overlaps its predecessor into that one.
         ranges.dedup_by(|next, kept| {
             let overlaps = next.start < kept.end;
-            kept.end = if overlaps { kept.end.max(next.end) } else { kept.end };
+            if overlaps {
+                kept.end = kept.end.max(next.end);
+            }
             overlaps
         });
     }
@@ -116,6 +119,7 @@ impl CompiledRule {
             }
             (Action::Drop, _) => Decision::Stop(None),
             (Action::Mask, Some(pattern)) => {
+                // This becomes `None` once the masked texts exceed the limit.
                 let mut bytes_left = Some(limit);
                 let masked = rewrite_texts(&stanza, |_, original| {
                     let ranges = match_ranges(pattern, original);

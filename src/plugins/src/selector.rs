@@ -71,7 +71,7 @@ impl Selector {
         let kind = |name: &String| {
             let known = STANZA_KINDS.iter().find(|(it, _)| it.eq_ignore_ascii_case(name.trim())).map(|(_, test)| *test);
             known.ok_or_else(|| {
-                let names = STANZA_KINDS.map(|it| it.0).join(", ");
+                let names = STANZA_KINDS.map(|(known, _)| known).join(", ");
                 notice!("stanza-kind-unknown", "{name:?} is not a kind of stanza; the kinds are {names}", name, names)
                     .at("kinds")
             })

@@ -153,7 +153,7 @@ pub(crate) fn original_ranges(text: &str, ranges: impl Iterator<Item = Range<usi
     });
     let mut visible = visible.peekable();
     let translate = |range: Range<usize>| {
-        let first = visible.find(|(start, _)| *start >= range.start)?.1;
+        let (_, first) = visible.find(|(start, _)| *start >= range.start)?;
         let last = std::iter::from_fn(|| visible.next_if(|(start, _)| *start < range.end)).last();
         Some(first.start..last.map_or(first.end, |(_, bytes)| bytes.end))
     };

@@ -58,11 +58,14 @@ fn format_body(webhook: &Webhook, kind: &str, time: u64, data: &EventData) -> St
     let mut data: Map<_, _> = fields
         .map(|(name, value)| (name.to_string(), vesta_common::text::truncated(value, FIELD_BYTES_MAX).into()))
         .collect();
-    // The brackets make the parser refuse a value that would be too deep within the event.
+    // The field `custom` holds JSON, which the event embeds two levels deep. Parsing it inside two brackets refuses
+    // a value that would be nested too deeply there.
     let custom = data
         .shift_remove("custom")
         .and_then(|it| serde_json::from_str::<[[Value; 1]; 1]>(&format!("[[{}]]", it.as_str()?)).ok());
-    data.extend(custom.map(|[[it]]| ("custom".into(), it)));
+    if let Some([[value]]) = custom {
+        data.insert("custom".into(), value);
+    }
     json!({ "type": kind, "timestamp": DateTime::from_unix_ms(time).to_string(), "data": data }).to_string()
 }
 
@@ -91,6 +94,7 @@ impl Sender {
         let allowed = AllowList { ranges: config.private_ranges.iter().map(|it| it.0).collect(), host: None };
         let client = http::Client::new(allowed, config.ca_file.as_deref(), REQUEST_TIMEOUT)?;
         let refused = |rest: String| notice!("webhook-url-refused", "{rest}; see plugins.private_ranges", rest);
+        // Building a request checks the address now. Nothing is sent.
         drop(client.request(Method::POST, &webhook.url).map_err(|cause| refused(cause).at("url"))?);
         Ok(Self { client, url: webhook.url.clone(), key: hmac::Key::new(hmac::HMAC_SHA256, &key) })
     }
