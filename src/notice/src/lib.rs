@@ -109,7 +109,9 @@ impl Notice {
 
 /// Replaces each coded notice in a command's output with a text.
 pub fn render_all(output: &mut Value, render: &dyn Fn(&Notice) -> String) {
-    if let Some(Ok(notice)) = output.get("$notice").map(|_| Notice::deserialize(&*output)) {
+    if output.get("$notice").is_some()
+        && let Ok(notice) = Notice::deserialize(&*output)
+    {
         *output = render(&notice).into();
     }
     match output {
