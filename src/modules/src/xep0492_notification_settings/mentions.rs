@@ -24,6 +24,7 @@ pub(crate) async fn is_mentioned(
     conversation: &BareJid,
     message: &Element,
 ) -> Result<bool, StoreError> {
+    // The user goes by the nicknames in the room, or else by the user name.
     let mut names = Vec::new();
     if message.attribute("type") == Some("groupchat") {
         names.extend(subscriber_nickname(context, conversation).await?);
@@ -69,9 +70,8 @@ async fn subscriber_nickname(context: &mut Context<'_>, room: &BareJid) -> Resul
     }
     let now = context.now();
     let is_fresh = |cache: &SubscriberNicknames| cache.since.0.abs_diff(now.0) < NICKNAME_LIFETIME_MS;
-    if let Some(nickname) =
-        context.account.cached::<SubscriberNicknames>().filter(|it| is_fresh(it)).and_then(|it| it.by_room.get(room))
-    {
+    let fresh_cache = context.account.cached::<SubscriberNicknames>().filter(|it| is_fresh(it));
+    if let Some(nickname) = fresh_cache.and_then(|cache| cache.by_room.get(room)) {
         return Ok(nickname.clone());
     }
     let value = context.store().data(room, &subscription_key(&context.account.jid)).await?;

@@ -32,8 +32,9 @@ async fn move_setting(pep: &Pep, context: &mut Context<'_>, rename: &Rename) -> 
     let newest = items.iter().max_by_key(|it| it.published_at);
     let Some(payload) = newest.and_then(|it| it.payload.clone()) else { return Ok(()) };
     let mut nodes = pep.open_transaction(context).await?;
+    let should_notify = true;
     for item in &items {
-        nodes.remove_item(context, NAMESPACE, &item.id, true).await?;
+        nodes.remove_item(context, NAMESPACE, &item.id, should_notify).await?;
     }
     let publication = Publication { node: NAMESPACE, options: &[], id: rename.new.to_string(), payload };
     pep.publish(context, nodes, vec![publication]).await
