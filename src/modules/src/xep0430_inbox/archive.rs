@@ -87,6 +87,7 @@ impl Conversation {
         let mut timeline = Timeline::default();
         for message in messages.iter().filter(|it| !self.is_blocked(context, it)) {
             let Some(summary) = summarize(message) else { continue };
+            // In a one-to-one conversation, the author is 1 for the account and 0 for its peer.
             let author = match self {
                 Self::Chat(_) => Envelope::read_standalone(&message.stanza).is_ok_and(|it| is_own(context, &it)).into(),
                 Self::Group(_) => summary.occupant,
@@ -141,11 +142,13 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Counting back from the end stays exact after old messages have expired. In a long backlog, a user often reads
-    /// from the start.
+    /// Searches in up to three passes: the first page, then backwards from the end, then forwards from the start. The
+    /// first page comes first because a user often reads a long backlog from its start. The backward pass comes next
+    /// because its count stays exact after old messages have expired.
     async fn run(&self, context: &Context<'_>) -> Result<Option<Position>, StoreError> {
         let unread = self.end.count.saturating_sub(self.read.count);
         let passes = [
+            // Whether the pass applies, whether it runs backwards, and how many messages it reads.
             (unread > u64::from(SEARCH_PAGE_SIZE), false, SEARCH_PAGE_SIZE),
             (true, true, SEARCH_MESSAGES_MAX),
             (unread > u64::from(SEARCH_MESSAGES_MAX), false, SEARCH_MESSAGES_MAX),
@@ -169,7 +172,11 @@ impl Search<'_> {
                 page.reverse();
             }
             for message in &page {
-                *(if backwards { &mut query.before } else { &mut query.after }) = Some(message.id);
+                if backwards {
+                    query.before = Some(message.id);
+                } else {
+                    query.after = Some(message.id);
+                }
                 let Some(summary) = summarize(message) else { continue };
                 let weight = u64::from(summary.kind == Kind::Instant);
                 if self.archive_id == Some(message.id) || summary.id_hashes.contains(&self.id_hash) {

@@ -109,7 +109,8 @@ impl Watcher for Badge {
     }
 
     async fn message(&self, context: &mut Context<'_>, stanza: &Envelope) {
-        let (Some(from), id) = (&stanza.from, StoredId(stanza.stored_id())) else { return };
+        let Some(from) = &stanza.from else { return };
+        let id = StoredId(stanza.stored_id());
         let mut is_outdated = false;
         GroupCounts::update(context, from.bare_str(), |count| {
             let message = match stanza.kind {
@@ -121,8 +122,10 @@ impl Watcher for Badge {
             match message.as_ref().map(Summary::of) {
                 Some(Summary { kind: Kind::Instant, occupant, .. }) => {
                     count.newest = id;
+                    // The user's own message marks the room as read.
                     count.unread = if count.own_occupant == Some(occupant) { 0 } else { count.unread + 1 };
                 }
+                // Only the room's timeline says whether the retracted message was unread, so the count is read again.
                 Some(Summary { kind: Kind::Retraction(_), .. }) => is_outdated = count.unread > 0,
                 _ => {}
             }

@@ -110,6 +110,7 @@ impl Chats {
         self.loaded.contains_key(peer) || self.absent.contains(peer)
     }
 
+    /// Moves a stored conversation from the totals of the unloaded ones to `loaded`, unless its peer is already known.
     fn add_stored(&mut self, key: &str, value: &Bytes) {
         let Some((peer, is_with_guest)) = parse_key(key).filter(|(peer, _)| !self.knows(peer)) else { return };
         let chat = Chat { is_with_guest, ..decode(Some(value), Chat::from_numbers) };
@@ -177,7 +178,9 @@ impl Chats {
         limit: u64,
     ) -> Result<Option<u64>, StoreError> {
         let found = context.store().inbox_chats(&context.account.jid, selection, end, limit).await?;
-        found.iter().for_each(|chat| self.add_stored(&chat.key, &chat.value));
+        for chat in &found {
+            self.add_stored(&chat.key, &chat.value);
+        }
         let is_full_page = found.len() as u64 == limit;
         Ok(if is_full_page { found.last().map(|chat| chat.last_id) } else { None })
     }
@@ -222,12 +225,14 @@ impl Chats {
         }
         let Some(addresses) = context.filtered_addresses() else { return self.load_all(context).await };
         let digest = context.digest(&addresses);
-        if self.blocked.replace(digest) == Some(digest) {
+        let previous_digest = self.blocked.replace(digest);
+        if previous_digest == Some(digest) {
             return Ok(());
         }
         let peers = Vec::from_iter(addresses.iter().filter_map(|it| Jid::from_prepared(it).ok()));
-        // The index does not find a domain's users.
-        if peers.len() as u64 * CHATS_PER_LOOKUP > self.unloaded.chats || peers.iter().any(|it| it.local().is_none()) {
+        let is_full_read_cheaper = peers.len() as u64 * CHATS_PER_LOOKUP > self.unloaded.chats;
+        // A blocked domain needs all conversations too, because the index does not find a domain's users.
+        if is_full_read_cheaper || peers.iter().any(|it| it.local().is_none()) {
             return self.load_all(context).await;
         }
         for peer in &peers {
@@ -262,7 +267,8 @@ impl Chats {
         if !self.is_complete() {
             self.absent.insert(peer.clone());
         }
-        Change::DataRemove { key: key(peer, self.loaded.remove(peer).is_some_and(|it| it.is_with_guest)) }
+        let is_with_guest = self.loaded.remove(peer).is_some_and(|it| it.is_with_guest);
+        Change::DataRemove { key: key(peer, is_with_guest) }
     }
 
     /// Deletes these conversations from the store.

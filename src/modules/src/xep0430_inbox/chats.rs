@@ -24,19 +24,20 @@ async fn evict(
         return Ok(Vec::new());
     }
     let accepted = chats.loaded.values().filter(|it| it.is_accepted).count() + chats.unloaded.accepted as usize;
-    let excess = (
-        accepted.saturating_sub(config.conversations_max),
-        total.saturating_sub(accepted).saturating_sub(config.strangers_max),
-    );
+    let excess_accepted = accepted.saturating_sub(config.conversations_max);
+    let excess_strangers = total.saturating_sub(accepted).saturating_sub(config.strangers_max);
     let is_accepted = chats.loaded.get(added).is_some_and(|it| it.is_accepted);
-    let displaced = match (excess, is_accepted) {
-        ((0, 0), _) => return Ok(Vec::new()),
-        ((1, 0), true) => chats.load_displaced(context, None).await?,
-        ((0, 1), false) => chats.load_displaced(context, Some(added.domain())).await?,
+    // If the added conversation is the only one too many, the store's index finds the one that it displaces. Any other
+    // case needs all conversations.
+    let displaced = match (excess_accepted, excess_strangers) {
+        (0, 0) => return Ok(Vec::new()),
+        (1, 0) if is_accepted => chats.load_displaced(context, None).await?,
+        (0, 1) if !is_accepted => chats.load_displaced(context, Some(added.domain())).await?,
         _ => None,
     };
     let mut changes = accept_contacts(context, chats).await?;
     let evicted = match displaced {
+        // The index's choice holds only if no conversation has just been accepted.
         Some(peer) if changes.is_empty() => vec![peer],
         _ => {
             chats.load_all(context).await?;
@@ -67,7 +68,9 @@ fn beyond_limits(chats: &BTreeMap<Jid, Chat>, config: &Config) -> Vec<Jid> {
     accepted.truncate(accepted.len().saturating_sub(config.conversations_max));
     // The domain with the most strangers loses first, so that one server cannot displace the users of all others.
     let mut per_domain = BTreeMap::<&str, usize>::new();
-    strangers.iter().for_each(|(peer, _)| *per_domain.entry(peer.domain()).or_default() += 1);
+    for (peer, _) in &strangers {
+        *per_domain.entry(peer.domain()).or_default() += 1;
+    }
     strangers.sort_by_cached_key(|(peer, chat)| (std::cmp::Reverse(per_domain[peer.domain()]), chat.timeline.last()));
     strangers.truncate(strangers.len().saturating_sub(config.strangers_max));
     accepted.into_iter().chain(strangers).map(|(peer, _)| peer.clone()).collect()

@@ -235,7 +235,9 @@ struct RoomPositions;
 impl AccountData for RoomPositions {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         let key = reader_key(account.as_str());
-        Ok(export.add_memberships(database, "inbox", &key, &key).await?)
+        // A position both shows that the membership exists and holds its details.
+        let details_key = &key;
+        Ok(export.add_memberships(database, "inbox", &key, details_key).await?)
     }
 }
 

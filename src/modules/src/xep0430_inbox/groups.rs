@@ -89,11 +89,13 @@ impl Group {
     pub(super) async fn load(context: &Context<'_>, room: BareJid) -> Result<Option<Self>, StoreError> {
         let store = context.store();
         let account = &context.account.jid;
-        let keys = (subscription_key(account), reader_key(account.as_str()), marker_key(&room));
+        let key_of_subscription = subscription_key(account);
+        let key_of_reader = reader_key(account.as_str());
+        let key_of_marker = marker_key(&room);
         let (subscription, reader, marker) = try_join3(
-            store.data(&room, &keys.0),
-            store.data_without_waiting(&room, &keys.1),
-            store.data(account, &keys.2),
+            store.data(&room, &key_of_subscription),
+            store.data_without_waiting(&room, &key_of_reader),
+            store.data(account, &key_of_marker),
         )
         .await?;
         if subscription.is_none() && reader.is_none() {
@@ -112,7 +114,12 @@ impl Group {
 
     /// Stores a marker's position. The first one for a room also deletes those for the rooms that the account has left.
     pub(super) async fn save_marker(&mut self, context: &Context<'_>, read: Position) -> Result<(), StoreError> {
-        let mut changes = if self.has_marker { Vec::new() } else { load_positions(context).await?.1 };
+        let mut changes = if self.has_marker {
+            Vec::new()
+        } else {
+            let (_, outdated_markers) = load_positions(context).await?;
+            outdated_markers
+        };
         changes.push(Change::DataPut { key: marker_key(&self.room), value: encode(read.numbers()) });
         self.read = read;
         context.write(changes).await

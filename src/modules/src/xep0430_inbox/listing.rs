@@ -84,7 +84,9 @@ impl Entry {
     fn new(conversation: Conversation, timeline: &Timeline, unread: u64, cutoff: StoredId) -> Self {
         let cursor =
             Cursor { activity: timeline.last().unwrap_or_default(), address_hash: hash(conversation.as_str()) };
-        let (newest, shown) = (!timeline.is_expired(cutoff)).then_some((timeline.newest, timeline.shown)).unzip();
+        let is_live = !timeline.is_expired(cutoff);
+        let newest = is_live.then_some(timeline.newest);
+        let shown = is_live.then_some(timeline.shown);
         Self { conversation, cursor, unread, newest, last_message: None, title: None, shown, cutoff }
     }
 }
@@ -120,6 +122,7 @@ pub(super) async fn read_page(context: &mut Context<'_>, request: PageRequest) -
     let range = select(&all, &request);
     let mut entries = Vec::from_iter(all.drain(range.clone()));
     let mut first_index = range.start;
+    // The size limit may drop entries. When paging backwards, it must drop those at the start of the page.
     if request.wants_messages && matches!(request.place, Place::Before(_) | Place::Last) {
         entries.reverse();
         add_messages(context, &mut entries).await?;
@@ -149,7 +152,7 @@ async fn load_page(
     request: &PageRequest,
     cutoff: StoredId,
 ) -> Result<(), StoreError> {
-    // A cursor's own conversation is in the range.
+    // The range includes a cursor's own conversation, which is therefore skipped.
     let (last_ids, end, skipped) = match request.place {
         Place::Index(index) => (cutoff.0..=u64::MAX, End::Newest, index),
         Place::After(cursor) => (cutoff.0..=cursor.activity.0, End::Newest, 1),

@@ -94,7 +94,8 @@ pub(super) struct Markers(pub(super) Option<Arc<Pep>>, pub(super) TotalObserver)
 impl Markers {
     /// Tells the account's devices of a new position. The count is already stored, so a failure is only logged.
     pub(super) async fn synchronize(&self, context: &mut Context<'_>, marked: &Marked) {
-        let (Some(pep), Some(id), conversation) = (&self.0, marked.advanced_to, &marked.conversation) else { return };
+        let (Some(pep), Some(id)) = (&self.0, marked.advanced_to) else { return };
+        let conversation = &marked.conversation;
         let publish = async {
             context.load_former_names().await?;
             let id = conversation.format_id(context, context.load_archive_ids().await?, id);
@@ -132,13 +133,15 @@ impl Hook<OutboundMessage> for Markers {
         let synchronized = synchronized_id(&message);
         let Some(id) = synchronized.or_else(|| marker?.attribute("id")) else { return Flow::Continue };
         let outcome = mark(context, to, Some(id), self.1).await;
-        // A marker of XEP-0333 is reported also without this module.
+        // The plug-ins report a marker of XEP-0333 themselves, so only one of XEP-0490 is reported here.
         if marker.is_none() && matches!(outcome, Ok(Some(Marked { advanced_to: Some(_), .. }))) {
             context.emit_read(to, Some(id), "xmpp");
         }
         match outcome {
-            // A device that connects later asks for the inbox.
-            Ok(Some(marked)) if synchronized.is_none() && context.session_count() > context.session.iter().len() => {
+            // Only the account's other sessions need the position. A device that connects later asks for the inbox.
+            Ok(Some(marked))
+                if synchronized.is_none() && context.session_count() > usize::from(context.session.is_some()) =>
+            {
                 self.synchronize(context, &marked).await;
             }
             Ok(_) => {}

@@ -87,6 +87,7 @@ impl ReadPositions for RoomTimelines {
         context: &mut Context<'_>,
         is_visitor: &(dyn for<'a> Fn(&'a Jid) -> bool + Sync),
     ) -> Result<Vec<Change>, StoreError> {
+        // The limit is checked whenever the counter wraps to 0, and when it is not cached.
         let joins = context.account.cached::<UncheckedJoins>().map_or(0, |it| (it.0 + 1) % JOINS_PER_CHECK);
         context.account.cache_sized(UncheckedJoins(joins), size_of::<UncheckedJoins>());
         if joins > 0 {

@@ -52,14 +52,18 @@ impl Timeline {
         let Summary { kind, id_hashes, .. } = *summary;
         match (kind, self.recent.last()) {
             (Kind::Instant, last) => {
-                self.first = if last.is_none() { id } else { self.first };
+                if last.is_none() {
+                    self.first = id;
+                }
                 self.count = self.count.saturating_add(1);
                 self.keep_recent(RECENT_MAX as u64 - 1);
                 self.recent.push(Recent { id, author, id_hashes });
                 self.shown = id;
                 self.shown_id_hashes = id_hashes;
             }
+            // A timeline begins only with an instant message.
             (_, None) => return false,
+            // The author's correction or retraction of the last message is shown in its place.
             (Kind::Correction(target) | Kind::Retraction(target), Some(last))
                 if author == last.author && [last.id_hashes, self.shown_id_hashes].as_flattened().contains(&target) =>
             {
@@ -94,7 +98,8 @@ impl Timeline {
         self.stop_counting(self.recent.iter().rev().position(|it| it.id == id))
     }
 
-    /// `newer` is the number of messages after the one in question.
+    /// Records a message as retracted, and returns whether it was counted until now. `newer` is the number of messages
+    /// after that message, or `None` if it is not among the recent ones.
     fn stop_counting(&mut self, newer: Option<usize>) -> bool {
         let count = newer.map(|it| self.count.saturating_sub(it as u64)).filter(|it| !self.retracted.contains(it));
         self.retracted.extend(count);
@@ -146,6 +151,7 @@ impl Timeline {
         self.position_of_id(self.recent.iter().rfind(|it| it.id_hashes.contains(&hash))?.id)
     }
 
+    /// The stored form: a head of seven numbers, the retracted counts, and four numbers for each recent message.
     pub(super) fn numbers(&self) -> impl Iterator<Item = u64> {
         let recent = self.recent.iter().flat_map(|it| [it.id.0, it.author, it.id_hashes[0], it.id_hashes[1]]);
         let head = [self.first.0, self.count, self.newest.0, self.shown.0, self.retracted.len() as u64];
