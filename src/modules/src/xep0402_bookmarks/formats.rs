@@ -39,7 +39,7 @@ pub(crate) fn room_of_item(id: &str) -> String {
     BareJid::parse(id).map_or_else(|_| id.into(), |room| room.to_string())
 }
 
-/// A room that has a native item keeps that item's id.
+/// Converts a legacy list to native ids and payloads. A room that has a native item keeps that item's id.
 pub(super) fn to_native(storage: &Element, native: &[Item]) -> Vec<(String, Element)> {
     let by_id = BTreeMap::from_iter(native.iter().map(|it| (it.id.as_str(), it)));
     let by_room = BTreeMap::from_iter(native.iter().map(|it| (room_of_item(&it.id), it)));
@@ -56,7 +56,9 @@ pub(super) fn to_native(storage: &Element, native: &[Item]) -> Vec<(String, Elem
 
 fn group_by_name<'a>(elements: impl Iterator<Item = &'a Element>) -> BTreeMap<(&'a str, &'a str), Vec<&'a Element>> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
-    elements.for_each(|it| groups.entry((it.namespace(), it.name())).or_default().push(it));
+    for element in elements {
+        groups.entry((element.namespace(), element.name())).or_default().push(element);
+    }
     groups
 }
 
@@ -66,9 +68,12 @@ fn update_native(conference: &Element, before: Option<&Element>) -> Element {
     let old = before.and_then(|it| it.child(NATIVE_NODE, "extensions"));
     let kept = group_by_name(old.into_iter().flat_map(Element::children));
     let mut changed = group_by_name(conference.children());
-    changed.retain(|name, elements| name.0 != LEGACY_NODE && kept.get(name) != Some(&*elements));
+    // The changed extensions are the children in other namespaces that differ from the earlier ones.
+    changed.retain(|key @ (namespace, _), elements| *namespace != LEGACY_NODE && kept.get(key) != Some(&*elements));
     let translated = translate_conference(conference, NATIVE_NODE);
-    if let Some(before) = before.filter(|it| changed.is_empty() && translate_conference(it, NATIVE_NODE) == translated)
+    if let Some(before) = before
+        && changed.is_empty()
+        && translate_conference(before, NATIVE_NODE) == translated
     {
         return before.clone();
     }
@@ -91,6 +96,8 @@ fn with_legacy_parts(conference: Element, before: Option<&Element>) -> Element {
     attributes.fold(conference, |it, (_, name, value)| it.with(name, value)).with_children(children.cloned())
 }
 
+/// Builds the legacy list for the native items. It keeps those parts of the stored list that only the legacy format can
+/// express.
 pub(super) fn to_legacy(native: &[Item], legacy: &[Item]) -> Element {
     let current: BTreeMap<_, _> = native
         .iter()

@@ -60,7 +60,8 @@ impl NodeOverlay for SharedOverlay {
             let (id, own) = view.own_list(context).await?;
             view.nodes.send_as_last_item(node, item_change(&id, Some(own)), to);
         }
-        view.commit_and_notify(context).await.map(|()| true)
+        view.commit_and_notify(context).await?;
+        Ok(true)
     }
 }
 
@@ -119,11 +120,11 @@ impl<'p> MergedView<'p> {
 
     /// The part of a client's legacy list that is stored.
     pub(super) async fn own_part(&self, context: &Context<'_>, submitted: &Element) -> Result<Element, Refusal> {
-        Ok(if self.shared.may_be_in(submitted) {
-            self.shared.remove_from(submitted, &self.own_list(context).await?.1)
-        } else {
-            submitted.clone()
-        })
+        if !self.shared.may_be_in(submitted) {
+            return Ok(submitted.clone());
+        }
+        let (_, stored) = self.own_list(context).await?;
+        Ok(self.shared.remove_from(submitted, &stored))
     }
 
     async fn is_stored(&mut self, context: &Context<'_>, node: &str, id: &str) -> Result<bool, Refusal> {
@@ -162,7 +163,8 @@ impl<'p> MergedView<'p> {
             (ns::PUBSUB, "retract", true) => self.retract(context, node, action).await?,
             // The client has been shown items, so it expects the node to exist.
             (_, "subscribe" | "configure" | "purge" | "delete", _) => {
-                self.nodes.ensure_node(context, node, &[]).map(|()| Next::Forward)?
+                self.nodes.ensure_node(context, node, &[])?;
+                Next::Forward
             }
             _ => Next::Forward,
         };
@@ -202,12 +204,13 @@ impl<'p> MergedView<'p> {
             return Ok(Next::ReplaceItems(vec![replace_children(item, [self.own_part(context, payload).await?])]));
         }
         let id = item.attribute("id").unwrap_or_default();
-        if node == LEGACY_NODE
-            || !self.shared.is_repeated_by(&room_of_item(id), payload)
-            || self.is_stored(context, node, id).await?
-        {
+        let is_only_shared = node != LEGACY_NODE
+            && self.shared.is_repeated_by(&room_of_item(id), payload)
+            && !self.is_stored(context, node, id).await?;
+        if !is_only_shared {
             return Ok(Next::Forward);
         }
+        // The item only repeats a shared bookmark. It is confirmed and announced, but not stored.
         self.nodes.notify_account(context, node, item_change(id, Some(payload.clone())));
         let published = replace_children(action, [Element::new(ns::PUBSUB, "item").with("id", id)]);
         Ok(Next::Answer(Some(Element::new(ns::PUBSUB, "pubsub").with_child(published))))

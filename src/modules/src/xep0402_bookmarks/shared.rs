@@ -18,6 +18,8 @@ use crate::xep0060_pubsub::Notification;
 /// bookmark, which identifies an unchanged one even after an administrator has edited or withdrawn it.
 const MARKER_NAME: &str = "shared_bookmark";
 const MARKER_NAMESPACE: &str = "http://jivesoftware.com/jeps/bookmarks";
+/// The length of the digest in a marker, in hexadecimal digits.
+const DIGEST_DIGITS: usize = 12;
 
 /// An account's shared bookmarks in the legacy format, by room address or URL.
 #[derive(Default)]
@@ -73,15 +75,25 @@ impl SharedBookmarks {
 
     /// Adds the bookmarks to the legacy lists that go to the account itself.
     pub(super) fn merge_into_notifications(&self, account: &BareJid, notifications: &mut Vec<Notification>) {
-        let lists = notifications.iter_mut().filter(|it| !self.is_empty() && it.node == LEGACY_NODE);
-        let merged = Vec::from_iter(lists.filter_map(|it| it.split_off(account, |own| self.merge_into(own))));
-        notifications.extend(merged);
+        if self.is_empty() {
+            return;
+        }
+        // Other recipients must not see the shared bookmarks, so the account gets its own copy of each notification.
+        let mut copies = Vec::new();
+        for notification in notifications.iter_mut().filter(|it| it.node == LEGACY_NODE) {
+            if let Some(copy) = notification.split_off(account, |own| self.merge_into(own)) {
+                copies.push(copy);
+            }
+        }
+        notifications.extend(copies);
     }
 
     /// Whether a client's bookmark, in either format, only repeats a shared one.
     pub(super) fn is_repeated_by(&self, target: &str, entry: &Element) -> bool {
-        let mut digests = self.0.get(target).into_iter().chain([entry]).filter_map(marked_digest);
-        digests.any(|it| it == digest(target, entry))
+        let has_digest = |marked: &str| marked == digest(target, entry);
+        let equals_current_version = self.0.get(target).and_then(marked_digest).is_some_and(has_digest);
+        // The client's own marker identifies a version that an administrator has since edited or withdrawn.
+        equals_current_version || marked_digest(entry).is_some_and(has_digest)
     }
 
     /// Whether [`Self::remove_from`] may change a legacy list.
@@ -95,7 +107,9 @@ impl SharedBookmarks {
         let own = targets(stored);
         let mut kept = submitted.without_content();
         for entry in submitted.children() {
-            if target(entry).is_none_or(|it| own.contains(&it) || !self.is_repeated_by(&it, entry)) {
+            let is_only_shared =
+                target(entry).is_some_and(|target| !own.contains(&target) && self.is_repeated_by(&target, entry));
+            if !is_only_shared {
                 let mut entry = entry.clone();
                 entry.retain_children(|it| !it.is(MARKER_NAMESPACE, MARKER_NAME));
                 kept.push(entry);
@@ -112,6 +126,7 @@ async fn read_full_name(context: &mut Context<'_>) -> Result<Option<String>, Sto
     Ok(name.filter(|name| context.account.jid.with_resource(name).is_ok()))
 }
 
+/// Builds a bookmark's entry in the legacy format, with its marker.
 fn to_entry(bookmark: &Bookmark, nickname: Option<&str>) -> Element {
     let entry = match &bookmark.target {
         Target::Room(room) => Element::new(LEGACY_NODE, "conference")
@@ -127,6 +142,7 @@ fn to_entry(bookmark: &Bookmark, nickname: Option<&str>) -> Element {
     entry.with_child(marker)
 }
 
+/// The URL or room address of an entry in a legacy list.
 fn target(entry: &Element) -> Option<String> {
     if entry.is(LEGACY_NODE, "url") {
         entry.attribute("url").map(str::to_owned)
@@ -140,6 +156,7 @@ pub(super) fn targets(storage: &Element) -> BTreeSet<String> {
     storage.children().filter_map(target).collect()
 }
 
+/// The digest in an entry's marker, if the entry has one.
 fn marked_digest(entry: &Element) -> Option<&str> {
     entry.child(MARKER_NAMESPACE, MARKER_NAME)?.attribute("digest")
 }
@@ -147,11 +164,7 @@ fn marked_digest(entry: &Element) -> Option<&str> {
 /// Hashes a bookmark's meaning. Clients differ in the order of fields, the spelling of booleans, and whether they write
 /// empty fields.
 fn digest(target: &str, entry: &Element) -> String {
-    let attributes = entry.attributes().filter_map(|(_, name, value)| match (name, parse_boolean(value)) {
-        ("jid" | "url" | "rss", _) => None,
-        ("name", _) | (_, None) => (!value.is_empty()).then(|| format!("{name}={value}")),
-        (_, Some(is_set)) => is_set.then(|| name.to_owned()),
-    });
+    let attributes = entry.attributes().filter_map(|(_, name, value)| normalize_attribute(name, value));
     let is_meaningful = |child: &&Element| match child.namespace() {
         LEGACY_NODE | NATIVE_NODE => !child.nodes().is_empty(),
         namespace => namespace != MARKER_NAMESPACE,
@@ -159,5 +172,19 @@ fn digest(target: &str, entry: &Element) -> String {
     let children = entry.children().filter(is_meaningful).map(|it| format!("<{}>{}", it.name(), it.text()));
     let mut fields = Vec::from_iter(attributes.chain(children).chain([target.to_owned()]));
     fields.sort_unstable();
-    hash_name(&fields.join("\0"))[..12].to_owned()
+    hash_name(&fields.join("\0"))[..DIGEST_DIGITS].to_owned()
+}
+
+/// The text with which an attribute enters the digest. Returns `None` if the digest ignores the attribute.
+fn normalize_attribute(name: &str, value: &str) -> Option<String> {
+    if matches!(name, "jid" | "url" | "rss") || value.is_empty() {
+        return None;
+    }
+    // A bookmark's name is text, even if it reads like a boolean.
+    let flag = if name == "name" { None } else { parse_boolean(value) };
+    match flag {
+        Some(true) => Some(name.to_owned()),
+        Some(false) => None,
+        None => Some(format!("{name}={value}")),
+    }
 }
