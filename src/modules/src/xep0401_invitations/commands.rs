@@ -37,6 +37,7 @@ async fn delete_expired_invitations(call: CommandContext, host: BareJid) -> Resu
     let mut query = CatalogQuery { descending: true, bound, limit: PAGE_SIZE, ..CatalogQuery::default() };
     while query.bound.is_some() {
         let rows = call.database().catalog_rows(service.as_str(), CATALOG_KEY, &query).await?;
+        // Only a full page has a successor.
         query.bound = rows.get(PAGE_SIZE - 1).map(|row| row.position.clone());
         for row in rows {
             if !is_unexpired(call.now(), &decode_stored(row.summary.as_bytes())?) {
@@ -59,7 +60,8 @@ impl AccountData for AccountInvitations {
         for (key, value) in call.database().data_mentioning(&service, KEY_PREFIX, account).await? {
             let requests::Invitation { terms, claimed, .. } = decode_stored(&value)?;
             let is_for_name = terms.username.iter().chain(&claimed).any(|name| account.local() == Some(name));
-            if is_for_name || [terms.creator, terms.issuer].contains(&Some(account.clone())) {
+            let is_by_account = [terms.creator, terms.issuer].contains(&Some(account.clone()));
+            if is_for_name || is_by_account {
                 call.database().delete_uncached_value(&service, &key).await?;
             }
         }

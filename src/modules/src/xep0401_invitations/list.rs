@@ -59,8 +59,10 @@ async fn catalog_page(
     let mut query = CatalogQuery { bound: cursor_bound(listing)?, limit, ..listing_query(listing, order) };
     let mut items = Vec::new();
     let mut positions = BTreeMap::new();
+    // Unusable invitations are skipped, so filling the page may take several batches, each twice as large as the last.
     while items.len() < limit {
         let rows = call.database().catalog_rows(service.as_str(), CATALOG_KEY, &query).await?;
+        // Only a full batch has a successor.
         let last = rows.get(query.limit - 1).map(|it| it.position.clone());
         let mut found = Vec::new();
         for entry in rows {

@@ -147,7 +147,9 @@ impl Module for Invitations {
         hooks.inbound_subscription(Order::Changes, self.clone());
         hooks.nodes.push(self.clone());
         hooks.access_revoked(Order::Changes, self.clone());
-        self.config.administrators.iter().for_each(|it| hooks.grant_privilege(it.0.clone(), Privilege::UserManager));
+        for administrator in &self.config.administrators {
+            hooks.grant_privilege(administrator.0.clone(), Privilege::UserManager);
+        }
         if self.config.accounts != Accounts::Nobody {
             hooks.registration(self.clone());
             vesta_management::request::register_json::<landing::RegisterInvited, _>(hooks, self.clone());
@@ -239,12 +241,9 @@ impl IqHandler for Invitations {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let mut command = Command::parse(&request.payload()?)?;
         if !self.available_commands(context).iter().any(|(node, _)| *node == command.node) {
-            return Err(if [INVITE_NODE, CREATE_ACCOUNT_NODE].contains(&&*command.node) {
-                Condition::Forbidden
-            } else {
-                Condition::ItemNotFound
-            }
-            .into());
+            let is_known = [INVITE_NODE, CREATE_ACCOUNT_NODE].contains(&command.node.as_str());
+            let condition = if is_known { Condition::Forbidden } else { Condition::ItemNotFound };
+            return Err(condition.into());
         }
         command.session.get_or_insert_with(|| context.random_id());
         let own = Terms { creator: Some(context.account.jid.clone()), ..Terms::default() };
@@ -273,11 +272,12 @@ impl IqHandler for Invitations {
         let issued = creation.ok_or(Condition::InternalServerError)?.0;
         let Issued { invitation, uri, url } = issued.map_err(|it| context.refusal(Condition::PolicyViolation, it))?;
         let text = |name, label, value: String| field(name, FieldKind::TextSingle, label, Some(&value));
-        let form = Form::of_type(FormKind::Result, "urn:xmpp:invite#invitation")
+        let mut form = Form::of_type(FormKind::Result, "urn:xmpp:invite#invitation")
             .with(text("uri", "Link", uri))
             .with(text("expire", "Valid until", invitation.expires));
-        let landing_page = url.map(|url| text("landing-url", "Web page", url));
-        let form = landing_page.into_iter().fold(form, Form::with);
+        if let Some(url) = url {
+            form = form.with(text("landing-url", "Web page", url));
+        }
         Ok(Some(command.answer(command::Status::Completed, Some(form)).to_element()))
     }
 }
@@ -322,7 +322,8 @@ impl Hook<InboundSubscription> for Invitations {
         let accept = Accept { id: invitation_id(&preauth), creator: context.account.jid.clone(), by: contact.clone() };
         let outcome = match call_service(context, accept).await {
             Ok(Some(_)) => subscribe_mutually(context, &contact, None).await,
-            other => other.map(drop),
+            Ok(None) => Ok(()),
+            Err(error) => Err(error),
         };
         outcome.map_or_else(Flow::Reject, |()| Flow::Continue)
     }
@@ -351,7 +352,8 @@ impl RegistrationHandler for Invitations {
         };
         let claim = Claim { id: invitation_id(preauth), username: username.clone() };
         let invitation = call_service(context, claim).await?.ok_or_else(invalid_token)?;
-        if let Err(error) = self.new_account_handler.register(context, request, false).await {
+        let needs_approval = false;
+        if let Err(error) = self.new_account_handler.register(context, request, needs_approval).await {
             call_service(context, Release { id: invitation.id, username }).await?;
             return Err(error);
         }

@@ -29,6 +29,7 @@ pub(super) const KEY_PREFIX: &str = "invitation:";
 /// It has each stored key as a name and each value as a summary.
 pub(super) const CATALOG_KEY: &str = "invitation";
 const OPEN_INVITATIONS_MAX: usize = 10_000;
+const DAY_MS: u64 = 86_400_000;
 /// The characters that are percent-encoded in an XMPP URI (RFC 5122 §2.2).
 const URI_ESCAPE_SET: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_').remove(b'@');
 
@@ -80,7 +81,11 @@ pub(super) async fn partition_usable(
             Entry::Occupied(known) => *known.get(),
             Entry::Vacant(new) => *new.insert(has_valid_issuer(store, terms).await?),
         };
-        if is_valid && is_unexpired(now, &invitation) { &mut usable } else { &mut unusable }.push(invitation);
+        if is_valid && is_unexpired(now, &invitation) {
+            usable.push(invitation);
+        } else {
+            unusable.push(invitation);
+        }
     }
     Ok((usable, unusable))
 }
@@ -121,6 +126,7 @@ impl Invitations {
         }
         let is_limited = terms.creator.as_ref().is_some_and(|creator| !self.is_administrator(creator.as_str()));
         let stored = context.store().catalog_size(context.account.jid.as_str(), CATALOG_KEY).await?;
+        // Invitations are read only if a limit may apply: all of them for the total, or else the creator's own.
         let (open, expired) = if stored >= OPEN_INVITATIONS_MAX as u64 {
             load(context, None).await?
         } else if is_limited {
@@ -135,7 +141,7 @@ impl Invitations {
         }
         let token = hash_name(&context.random_id());
         let host = &context.host.domain;
-        let expires_at = context.now().0 + u64::from(self.config.valid_days) * 86_400_000;
+        let expires_at = context.now().0 + u64::from(self.config.valid_days) * DAY_MS;
         let expires = DateTime::from_unix_ms(expires_at.min(not_after)).to_string();
         let uri = invitation_uri(&terms, host, &token);
         let domain = utf8_percent_encode(host, URI_ESCAPE_SET);
@@ -162,6 +168,7 @@ async fn use_invitation(context: &Context<'_>, request: TokenRequest) -> IqAnswe
     if !is_unexpired(context.now(), &invitation) || !has_valid_issuer(context.store(), terms).await? {
         return Err(Condition::ItemNotFound.into());
     }
+    // The user name must equal the one that the invitation fixes, and the one that has claimed it, if there are any.
     let registers = |name| terms.allows_account && terms.username.iter().chain(claimed).all(|it| it == name);
     let is_claimant = |by: &BareJid| claimed.is_none_or(|it| by.as_str() == format!("{it}@{}", context.host.domain));
     let change = match &request {
@@ -231,7 +238,8 @@ impl Service for Invitations {
                 let mut own =
                     values.iter().map(|(_, it)| decode_stored(it)).collect::<Result<Vec<Invitation>, StoreError>>()?;
                 own.retain(|it| it.terms.creator.as_ref().or(it.terms.issuer.as_ref()) == Some(&creator));
-                Ok(context.write(own.iter().map(removal_change).collect()).await.map(|()| None)?)
+                context.write(own.iter().map(removal_change).collect()).await?;
+                Ok(None)
             }
             None => use_invitation(context, TokenRequest::decode(true, &request).ok_or(Condition::BadRequest)?).await,
         }
