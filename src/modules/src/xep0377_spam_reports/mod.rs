@@ -90,7 +90,9 @@ impl Module for SpamReports {
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         hooks.server.feature(NAMESPACE).feature(LEGACY_NAMESPACE);
-        self.0.notify.iter().for_each(|account| hooks.grant_privilege(account.0.clone(), Privilege::UserManager));
+        for account in &self.0.notify {
+            hooks.grant_privilege(account.0.clone(), Privilege::UserManager);
+        }
         hooks.admin(ADMIN_NAMESPACE, self);
     }
 }
@@ -117,7 +119,8 @@ fn parse_report(context: &Context<'_>, item: &Element) -> Option<Report> {
 }
 
 async fn load_reports(context: &mut Context<'_>) -> Result<Vec<Report>, StoreError> {
-    context.read_value(REPORTS_KEY).await?.map_or(Ok(Vec::new()), |it| Ok(decode_stored::<ReportList>(&it)?.reports))
+    let Some(value) = context.read_value(REPORTS_KEY).await? else { return Ok(Vec::new()) };
+    Ok(decode_stored::<ReportList>(&value)?.reports)
 }
 
 async fn save_reports(context: &Context<'_>, reports: Vec<Report>) -> Result<(), StoreError> {
@@ -140,8 +143,8 @@ impl SpamReports {
         }
         let old = load_reports(context).await?;
         new.retain(|report| !old.iter().any(|other| other.reported == report.reported));
-        let kept =
-            old.iter().chain(&new).skip((old.len() + new.len()).saturating_sub(REPORTS_PER_ACCOUNT_MAX)).cloned();
+        let excess = (old.len() + new.len()).saturating_sub(REPORTS_PER_ACCOUNT_MAX);
+        let kept = old.iter().chain(&new).skip(excess).cloned();
         save_reports(context, kept.collect()).await?;
         context.count_event("spam_reports", "reported", new.len());
         for Report { by, reported, reason, text, .. } in &new {

@@ -1,7 +1,7 @@
 //! Sorts and searches a host's reports, through a catalog of the reporters.
 //!
-//! Each field has two orders: by a reporter's highest value, and by the lowest. So the first reports in either
-//! direction are among those of equally many first reporters.
+//! Each field has two orders: by a reporter's highest value, and by the lowest. So, in either
+//! direction, the first N reports all belong to the first N reporters.
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -44,6 +44,7 @@ impl ReportField {
     }
 
     pub(super) fn query(self, descending: bool, search: &str, limit: usize) -> ReportQuery {
+        // Each field has two adjacent orders: by the reporter's highest value, and then by the lowest.
         let order = 2 * self as usize + usize::from(!descending);
         let words = search_words(&fold(search)).map(str::to_owned).collect();
         ReportQuery {
@@ -90,7 +91,7 @@ impl ReportQuery {
                     decode_stored::<ReportList>(value)?.reports.into_iter().filter(|it| matches(&searched_text(it)));
                 found.extend(reports.map(|it| (self.field.sort_key(&it) + reporter.as_str(), it)));
             }
-            found.sort_by(|one, other| one.0.cmp(&other.0));
+            found.sort_by(|(one, _), (other, _)| one.cmp(other));
             if descending {
                 found.reverse();
             }
