@@ -62,7 +62,9 @@ pub(super) async fn owners(context: &Context<'_>, after: Option<String>) -> Resu
     let before = key_start(context, records::now_seconds(context) + 1);
     let keys = context.store().keys_between(&after, &before, PAGE_SIZE).await?;
     let owners = keys.iter().filter_map(|key| Some(key.rsplit_once(':')?.1.to_owned())).collect();
-    Ok(DueOwners { owners, next: keys.get(PAGE_SIZE as usize - 1).cloned() })
+    // Only a full page has a successor.
+    let next = keys.get(PAGE_SIZE as usize - 1).cloned();
+    Ok(DueOwners { owners, next })
 }
 
 /// Schedules the current entity's next sweep after one that has kept `kept` files, or removes an entity without
@@ -71,7 +73,7 @@ pub(super) async fn reschedule(context: &mut Context<'_>, kept: u64) -> Result<(
     let live = records::load_unexpired(context).await?;
     let old = markers(context).await?;
     if live.len() as u64 != kept && !old.is_empty() {
-        // A record may have ended during the sweep.
+        // A record may have ended during the sweep, so the marker stays and the sweep is repeated.
         return Ok(());
     }
     match live.iter().map(|record| record.expires_at).min() {

@@ -20,6 +20,7 @@ pub(super) fn home_entity(account: &BareJid) -> Option<BareJid> {
     service_address(Some(&hash_name(account.as_str())), SUBDOMAIN, account.domain())
 }
 
+/// The key by which a renamed account finds the entities of its former names.
 fn renamed_owner_key(account: &BareJid) -> String {
     format!("files-of:{account}")
 }
@@ -52,7 +53,7 @@ pub(super) async fn records_by_owner(
     Ok(records.into_iter().partition(|record| record.belongs_to(account, entity)))
 }
 
-/// Deletes a removed account's records from the current entity, and makes its folder due.
+/// Deletes a removed account's records from the current entity, and makes its folder due for the sweep at once.
 pub(super) async fn purge(context: &mut Context<'_>, account: &BareJid) -> Result<(), StoreError> {
     context.wait_for_fence().await?;
     let (own, others) = records_by_owner(context.store(), &context.account.jid, account).await?;

@@ -272,6 +272,7 @@ impl Upload {
         })
     }
 
+    /// Refuses a file of this size if it exceeds the account's quota. If possible, the error says when to retry.
     fn check_quota(&self, records: &[FileRecord], size: u64) -> Result<(), Refusal> {
         let quota = self.config.account_bytes_max;
         let mut total = records.iter().fold(size, |total, record| total.saturating_add(counted_bytes(record)));
@@ -282,10 +283,15 @@ impl Upload {
         let error = StanzaError::new(Condition::ResourceConstraint).with_text(text);
         let mut by_expiry: Vec<_> = records.iter().map(|record| (record.expires_at, counted_bytes(record))).collect();
         by_expiry.sort_unstable();
-        let fits_at = by_expiry.into_iter().find_map(|(until, size)| {
-            total -= size;
-            (total <= quota).then_some(until)
-        });
+        // Find the time at which enough files will have expired for the new one to fit.
+        let mut fits_at = None;
+        for (expires_at, freed_bytes) in by_expiry {
+            total -= freed_bytes;
+            if total <= quota {
+                fits_at = Some(expires_at);
+                break;
+            }
+        }
         Err(match fits_at.and_then(|seconds| seconds.checked_mul(1000)) {
             Some(at) => {
                 let stamp = DateTime::from_unix_ms(at).to_string();

@@ -19,7 +19,7 @@ pub(super) fn format_token_part(number: u128) -> String {
     format!("{number:0TOKEN_PART_DIGITS$x}")
 }
 
-/// The inverse of [`format()`].
+/// The inverse of `format_token_part`.
 pub(super) fn parse_token_part(text: &str) -> Option<u128> {
     u128::from_str_radix(text, 16).ok().filter(|number| format_token_part(*number) == text)
 }
