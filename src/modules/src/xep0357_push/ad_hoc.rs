@@ -50,6 +50,7 @@ impl DeviceCommand {
     }
 
     fn input_form(self, server: &AppServer) -> Form {
+        // The last argument says whether the field is required.
         let text = |name, label: &str, required| Field {
             kind: Some(FieldKind::TextSingle),
             label: Some(label.into()),
@@ -130,7 +131,10 @@ impl Executor {
             Some(form) if command.is_register => {
                 (Status::Completed, Some(self.register(context, from, command.platform, form).await?))
             }
-            Some(form) => (Status::Completed, unregister(context, command.platform, form).await.map(|()| None)?),
+            Some(form) => {
+                unregister(context, command.platform, form).await?;
+                (Status::Completed, None)
+            }
         };
         Ok(Some(request.answer(status, form).to_element()))
     }

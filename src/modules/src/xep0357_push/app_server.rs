@@ -20,8 +20,8 @@ use super::registration::{NativeDevice, Registration};
 use super::{Config, stored};
 use crate::entity::{parse_boolean, service_address};
 
-/// Tells a token's earlier holder to remove it. It goes through the address `TOKEN-HASH@push.DOMAIN`, because either
-/// account may have blocked the other. The topic is the earlier holder.
+/// The signal that tells a token's earlier holder to remove the token. It is relayed by the address
+/// `TOKEN-HASH@push.DOMAIN`, because either account may have blocked the other. Its topic is the earlier holder.
 pub(super) const TAKEOVER_SIGNAL: &str = "push-takeover";
 /// A token has more than one holder only if `share_tokens` was on.
 const HOLDERS_PER_TAKEOVER_MAX: u32 = 32;
@@ -77,14 +77,16 @@ impl AppServer {
         }
         let form = options.map(Form::parse).transpose()?.unwrap_or_else(|| Form::new(FormKind::Submit));
         let service = field(&form, &["service"]);
-        let mut native = if service.or(field(&form, TOKEN_FIELDS)).is_some() {
+        let describes_device = service.is_some() || field(&form, TOKEN_FIELDS).is_some();
+        let mut native = if describes_device {
             let unknown = || bad_request("The field service must be apns, apns-voip, fcm or webpush.");
             self.read_device(context, service.and_then(Platform::from_name).ok_or_else(unknown)?, &form).await?
         } else {
             registered_device(context, &requested, field(&form, &["secret"])).await?
         };
         native.is_enabled = true;
-        self.save_device(context, Registration { native: Some(native), ..requested }).await.map(drop)
+        self.save_device(context, Registration { native: Some(native), ..requested }).await?;
+        Ok(())
     }
 
     /// Reads and checks the device in a form.
@@ -108,8 +110,13 @@ impl AppServer {
             Some(true) if is_browser => return Err(bad_request("Web Push has no silent notifications.")),
             value => value.ok_or_else(|| bad_request("The field silent must be true or false."))?,
         };
-        // Clients register at every login, which should not wait for DNS.
-        if !stored::load_valid(context).await?.iter().flat_map(|it| &it.native).any(|it| it.address == address) {
+        // Clients register at every login, and the gateway's check may wait for DNS. So only a new device is checked.
+        let is_known = stored::load_valid(context)
+            .await?
+            .iter()
+            .filter_map(|it| it.native.as_ref())
+            .any(|native| native.address == address);
+        if !is_known {
             let refusal = |reason| StanzaError::new(Condition::NotAcceptable).with_text(reason);
             address = self.gateway.check_device(address).await.map_err(refusal)?;
         }
@@ -160,7 +167,8 @@ impl AppServer {
         }
         let relay = [Jid::from_parts(token_hash.as_deref(), self.address.domain(), None)
             .map_err(|_| Condition::InternalServerError)?];
-        if all.last() != Some(&new) {
+        let is_already_newest = all.last() == Some(&new);
+        if !is_already_newest {
             stored::save_with(context, kept, new.clone(), self.registrations_max).await?;
         }
         for (holder, _) in holders.iter().filter(|(holder, _)| *holder != context.account.jid) {
@@ -222,6 +230,7 @@ fn new_node(context: &Context<'_>, new: &Registration, others: &[Registration]) 
 impl Hook<Signal> for AppServer {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
         if context.account.jid.domain() == self.address.domain() {
+            // This is the relay address, which passes the signal on to the earlier holder.
             context.signal(TAKEOVER_SIGNAL, "", Default::default(), Jid::parse(&signal.topic).ok().as_slice());
         } else if let Some(hash) = signal.from.local()
             && signal.from.domain() == self.address.domain()

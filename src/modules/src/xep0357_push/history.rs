@@ -68,6 +68,8 @@ impl History {
         true
     }
 
+    /// Counts a notification against its quota. Beyond the quota, it is deferred in place of any earlier one of its
+    /// conversation.
     pub(super) fn admit(&mut self, content: &Content, now: Timestamp) -> Admission {
         let remaining = PERIOD.saturating_sub(Duration::from_millis(now.0.abs_diff(self.period_start.0)));
         if remaining.is_zero() && !self.has_timer {
@@ -86,7 +88,9 @@ impl History {
         quota.deferred.retain(|it| it.conversation != content.conversation);
         quota.deferred.push(content.clone());
         quota.deferred.drain(..quota.deferred.len().saturating_sub(DEFERRED_MAX));
-        Admission::Deferred((!std::mem::replace(&mut self.has_timer, true)).then_some(remaining))
+        let needs_timer = !self.has_timer;
+        self.has_timer = true;
+        Admission::Deferred(needs_timer.then_some(remaining))
     }
 
     /// Starts a new period, and returns the deferred notifications.
@@ -136,6 +140,7 @@ impl Histories {
         }
     }
 
+    /// The history of a registration, which is created if it is missing.
     pub(super) fn of(&mut self, target: &Target) -> &mut History {
         let at = self.0.iter().position(|(it, _)| it == target).unwrap_or(self.0.len());
         if at == self.0.len() {

@@ -64,6 +64,7 @@ async fn is_muted(context: &mut Context<'_>, registration: &Registration, summar
             Level::Never => true,
             // Only the client can find a mention in an encrypted message.
             Level::OnMention if summary.is_encrypted || summary.content.kind == Kind::Call => false,
+            // A private message from an occupant needs no mention.
             Level::OnMention if summary.is_from_occupant && summary.message.attribute("type") != Some("groupchat") => {
                 false
             }
@@ -76,6 +77,7 @@ async fn is_muted(context: &mut Context<'_>, registration: &Registration, summar
     })
 }
 
+/// The key by which a repeated message is recognized. `None` if the message has no id for that.
 fn message_key(stanza: &Envelope, Content { sender, id, body, .. }: &Content) -> Option<MessageKey> {
     let stored_id = stanza.stored_id();
     let hasher = BuildHasherDefault::<DefaultHasher>::new();
@@ -126,7 +128,10 @@ impl Notifier {
             let is_native = registration.native.is_some();
             // A third-party notification is a wake-up, which the client needs again when it loses its connection.
             let may_repeat = !is_native && (is_unacked || !is_groupchat(stanza));
-            if !may_repeat && key.is_some_and(|key| !history.insert(key)) {
+            if !may_repeat
+                && let Some(key) = key
+                && !history.insert(key)
+            {
                 continue;
             }
             if is_muted(context, registration, &summary).await {
@@ -156,7 +161,9 @@ impl Notifier {
             return self.send(context, registration, history, content).await;
         };
         let timer = || Arc::new(PeriodEnd { notifier: self.clone(), target: registration.target.clone() });
-        if delay.is_some_and(|delay| context.call_after(delay, timer()).is_err()) {
+        if let Some(delay) = delay
+            && context.call_after(delay, timer()).is_err()
+        {
             history.timer_failed();
             return context.count_event("push", "dropped", 1);
         }
@@ -205,7 +212,8 @@ impl Watcher for Notifier {
             let is_for_occupant = is_groupchat(stanza) && !stanza.flags.has(Flags::FEED);
             let resource = if is_for_occupant { stanza.to.as_ref().and_then(Jid::resource) } else { None };
             let session = context.sessions().into_iter().find(|it| Some(it.jid.resource()) == resource);
-            self.notify(context, stanza, session.as_deref(), false).await;
+            let is_unacked = false;
+            self.notify(context, stanza, session.as_deref(), is_unacked).await;
         }
     }
 
@@ -213,16 +221,20 @@ impl Watcher for Notifier {
         let Some(all) = stored::cached(context) else { return };
         if let Some(registration) = all.iter().find(|it| it.belongs_to(session)) {
             for stanza in unacked_to_notify(context, session, registration).await {
-                self.notify(context, &stanza, Some(session), true).await;
+                let is_unacked = true;
+                self.notify(context, &stanza, Some(session), is_unacked).await;
             }
         }
     }
 }
 
+/// Records that the session's device has become active.
 fn record_return(context: &mut Context<'_>, session: &Session) {
     let Some(all) = stored::cached(context) else { return };
     let mut histories = Histories::take(context.account, &all);
-    all.iter().filter(|it| it.belongs_to(session)).for_each(|it| histories.of(&it.target).device_returned());
+    for registration in all.iter().filter(|it| it.belongs_to(session)) {
+        histories.of(&registration.target).device_returned();
+    }
     histories.put_back(context.account);
 }
 

@@ -12,6 +12,7 @@ use super::app_server::AppServer;
 use super::registration::{Registration, Target, check_request_size};
 use super::stored;
 
+/// Handles a client's `<enable/>` and `<disable/>`, and removes the registrations of devices that lose their access.
 pub(super) struct Requests {
     pub(super) registrations_max: usize,
     pub(super) app_server: Option<Arc<AppServer>>,
@@ -24,7 +25,8 @@ impl IqHandler for Requests {
         let target = Target::parse(&payload)?;
         let options = payload.child(ns::DATA_FORMS, "x");
         if payload.name() == "disable" {
-            return Ok(disable(context, &target).await.map(|()| None)?);
+            disable(context, &target).await?;
+            return Ok(None);
         }
         crate::xep0175_anonymous::check_guest_may_send_to(context, request.from, &target.service)?;
         check_request_size(request.stanza)?;
@@ -38,9 +40,13 @@ impl IqHandler for Requests {
 }
 
 impl Requests {
+    /// Stores a registration for a third-party app server.
     async fn enable(&self, context: &mut Context<'_>, requested: Registration) -> Result<(), StoreError> {
         let all = stored::load_valid(context).await?;
-        if all.last() != Some(&requested) {
+        // A full list loses its oldest registration, so a repeated request must move its registration to the end.
+        // The write is unnecessary only if the registration is already there, unchanged.
+        let is_already_newest = all.last() == Some(&requested);
+        if !is_already_newest {
             return stored::save_with(context, all.to_vec(), requested, self.registrations_max).await;
         }
         if let Some(session) = context.session {
@@ -53,48 +59,61 @@ impl Requests {
 /// Removes the registrations for a service or one of its nodes. A device that a command has registered stays, to be
 /// enabled again.
 async fn disable(context: &mut Context<'_>, target: &Target) -> Result<(), StoreError> {
-    let mut all = stored::load_valid(context).await?.to_vec();
-    all.retain_mut(|it| {
-        if it.target.service != target.service || (target.node.is_some() && it.target != *target) {
-            return true;
+    let all = stored::load_valid(context).await?.to_vec();
+    let mut kept = Vec::new();
+    for mut registration in all {
+        let is_selected = match target.node {
+            Some(_) => registration.target == *target,
+            None => registration.target.service == target.service,
+        };
+        if !is_selected {
+            kept.push(registration);
+            continue;
         }
-        let Some(native) = &mut it.native else { return false };
-        native.is_enabled = false;
-        native.secret.is_some()
-    });
-    stored::save(context, all).await
+        let Some(native) = &mut registration.native else { continue };
+        // Only the registration command issues a secret.
+        let is_registered_by_command = native.secret.is_some();
+        if is_registered_by_command {
+            native.is_enabled = false;
+            kept.push(registration);
+        }
+    }
+    stored::save(context, kept).await
 }
 
 #[async_trait]
 impl Hook<AccessRevoked> for Requests {
     async fn on(&self, context: &mut Context<'_>, event: &mut AccessRevoked) -> Flow {
-        revoke_registrations(context, event.device.as_deref())
-            .await
-            .map_or_else(|error| Flow::Reject(error.into()), |()| Flow::Continue)
+        match revoke_registrations(context, event.device.as_deref()).await {
+            Ok(()) => Flow::Continue,
+            Err(error) => Flow::Reject(error.into()),
+        }
     }
 }
 
-/// Removes the registrations of `device`. Without a device, removes all except those of the session that has changed
-/// the password.
-async fn revoke_registrations(context: &mut Context<'_>, device: Option<&str>) -> Result<(), StoreError> {
+/// Removes the registrations of `revoked_device`. Without a device, removes all except those of the session that has
+/// changed the password.
+async fn revoke_registrations(context: &mut Context<'_>, revoked_device: Option<&str>) -> Result<(), StoreError> {
     let mut all = stored::load_all(context).await?.to_vec();
     if all.is_empty() {
         return Ok(());
     }
     let current_device =
         context.session.map(|it| (it.jid.resource().to_owned(), SessionLogin::from_session(it).device.to_owned()));
-    let is_current_device = |it: &Registration| {
-        current_device.as_ref().is_some_and(|(resource, device)| {
-            *resource == it.resource && it.device.as_ref().is_none_or(|id| id == device)
-        })
+    let is_current_device = |registration: &Registration| {
+        let Some((resource, device)) = &current_device else { return false };
+        *resource == registration.resource && registration.device.as_ref().is_none_or(|id| id == device)
     };
-    if let Some(revoked) = device {
+    if let Some(revoked) = revoked_device {
         // A registration without a recorded device may belong to the revoked device, so it is removed too.
         all.retain(|it| it.device.as_deref().is_some_and(|id| id != revoked));
     } else {
         let generation = context.access().await?.map(|access| access.generation);
         all.retain(is_current_device);
-        all.iter_mut().for_each(|it| it.generation = generation);
+        // The remaining registrations stay valid under the new credential generation.
+        for registration in &mut all {
+            registration.generation = generation;
+        }
     }
     stored::save(context, all).await
 }

@@ -118,7 +118,11 @@ impl AppServer {
         let items = match node {
             None => Vec::new(),
             Some(ns::COMMANDS) => DeviceCommand::all(self).map(item).collect(),
-            Some(node) => DeviceCommand::find(self, node).map(|_| Vec::new())?,
+            Some(node) => {
+                // A command has no items, but an unknown node is an error.
+                DeviceCommand::find(self, node)?;
+                Vec::new()
+            }
         };
         Ok(Items { node: node.map(str::to_owned), items })
     }

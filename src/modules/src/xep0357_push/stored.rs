@@ -62,6 +62,7 @@ pub(super) async fn load_valid(context: &mut Context<'_>) -> Result<Registration
     let all = load_all(context).await?;
     let is_recent = |ValidAt(time): &ValidAt| time.0.abs_diff(context.now().0) < ACCESS_CHECK_INTERVAL_MS;
     let needs_query = context.account.cached::<AccountAccess>().is_none();
+    // A recent check is trusted only if a new one would cost a database query.
     if all.is_empty() || (needs_query && context.account.cached().is_some_and(is_recent)) {
         return Ok(all);
     }
@@ -110,7 +111,8 @@ pub(super) async fn save(context: &mut Context<'_>, all: Vec<Registration>) -> R
     context.account.forget_cached::<Cached>();
     context.account.forget_cached::<ValidAt>();
     context.write(changes).await?;
-    if enabled_tokens(&earlier).any(|token| enabled_tokens(&all).all(|it| it != token)) {
+    let has_lost_device = enabled_tokens(&earlier).any(|token| enabled_tokens(&all).all(|it| it != token));
+    if has_lost_device {
         context.signal(DEVICE_REMOVED_SIGNAL, "", Default::default(), &[context.account.jid.clone().into()]);
     }
     for session in context.sessions() {

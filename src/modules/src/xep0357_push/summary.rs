@@ -67,13 +67,16 @@ fn has_child_in(message: &Element, namespaces: &[&str]) -> bool {
 fn retraction_keys(message: &Element, from: &Jid, is_from_occupant: bool) -> ([u64; 4], Option<u64>) {
     let summary = inbox::Summary::of(message);
     let author = if is_from_occupant { from.as_str() } else { from.bare_str() };
+    // The value 0 stands for a missing id, and for a missing key.
     let key =
         |author: &str, id: u64| if id == 0 { 0 } else { digest128(&[author.as_bytes(), &id.to_be_bytes()]) as u64 };
     if let inbox::Kind::Retraction(target) = summary.kind {
         return ([0; 4], Some(key(author, target)));
     }
-    let is_rooms = |it: &&Element| it.is(ns::STANZA_ID, "stanza-id") && it.attribute("by") == Some(from.bare_str());
-    let stanza_id = message.children().find(is_rooms).and_then(|it| it.attribute("id")).map_or(0, inbox::hash);
+    let is_assigned_by_room =
+        |it: &&Element| it.is(ns::STANZA_ID, "stanza-id") && it.attribute("by") == Some(from.bare_str());
+    let stanza_id =
+        message.children().find(is_assigned_by_room).and_then(|it| it.attribute("id")).map_or(0, inbox::hash);
     let [id, origin_id] = summary.id_hashes;
     ([key(author, id), key(author, origin_id), key(author, stanza_id), key(from.bare_str(), stanza_id)], None)
 }

@@ -70,6 +70,8 @@ impl Hook<IqResponse> for ResponseHandler {
         if stanza.as_ref().is_none_or(|response| response.kind.is_error()) {
             context.count_event("push", "failed", 1);
         }
+        // A success resets the count, and a permanent error raises it. A timeout or a temporary error leaves it
+        // unchanged.
         if let Some(response) = stanza.as_deref().filter(|it| !it.kind.is_error() || is_permanent_error(it))
             && let Err(error) = self.update_error_count(context, response.kind.is_error()).await
         {
@@ -82,8 +84,10 @@ impl Hook<IqResponse> for ResponseHandler {
 impl ResponseHandler {
     async fn update_error_count(&self, context: &mut Context<'_>, is_error: bool) -> Result<(), StoreError> {
         let mut all = stored::load_valid(context).await?.to_vec();
-        let found = all.iter_mut().find(|it| it.target == self.target);
-        let Some(registration) = found.filter(|it| is_error || it.consecutive_errors > 0) else { return Ok(()) };
+        let Some(registration) = all.iter_mut().find(|it| it.target == self.target) else { return Ok(()) };
+        if !is_error && registration.consecutive_errors == 0 {
+            return Ok(());
+        }
         registration.consecutive_errors = if is_error { registration.consecutive_errors.saturating_add(1) } else { 0 };
         if is_error && registration.consecutive_errors >= self.errors_max {
             all.retain(|it| it.target != self.target);

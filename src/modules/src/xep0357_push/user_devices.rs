@@ -37,6 +37,7 @@ fn collect_descendants<'a>(element: &'a Element, found: &mut Vec<&'a Element>) {
 
 async fn list_omemo_devices(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Device>> {
     call.require_account(&account).await?;
+    // Each stored value comes with its kind of device, and the attribute that identifies such a device.
     let mut values =
         Vec::from_iter(call.database().data(&account, STORAGE_KEY).await?.map(|value| ("push", "jid", value)));
     for list in DEVICE_LIST_NODES {
@@ -44,16 +45,18 @@ async fn list_omemo_devices(call: CommandContext, OneAccount { account }: OneAcc
         values.extend(items.into_iter().map(|(_, value)| ("OMEMO", "id", value)));
     }
     let mut devices = Vec::new();
-    for (kind, name, value) in values {
+    for (kind, id_attribute, value) in values {
         let root = Element::parse(&value).map_err(|cause| invalid!("xml-invalid", "{cause}", cause))?;
         let mut elements = Vec::new();
         collect_descendants(&root, &mut elements);
-        elements.retain(|element| element.attribute(name).is_some() && (kind == "push" || element.name() == "device"));
+        elements.retain(|element| {
+            element.attribute(id_attribute).is_some() && (kind == "push" || element.name() == "device")
+        });
         // `push.devices` lists those of the built-in app server.
         elements.retain(|element| element.children().all(|child| child.name() != "native"));
         devices.extend(elements.iter().map(|it| Device {
             kind,
-            id: attribute_or_empty(it, name),
+            id: attribute_or_empty(it, id_attribute),
             label: attribute_or_empty(it, "label"),
         }));
     }
