@@ -90,18 +90,23 @@ impl IqHandler for QueryHandler {
             None
         };
         let text = form.as_ref().and_then(|form| form.value(FULL_TEXT_FIELD));
-        query.unknown_fields.retain(|name| text.is_none() || name != FULL_TEXT_FIELD);
+        if text.is_some() {
+            query.unknown_fields.retain(|name| name != FULL_TEXT_FIELD);
+        }
         context.load_former_names().await?;
         let limit = query.page.as_ref().and_then(|page| page.max).unwrap_or(self.page_size_default);
         if let Some(extension) = self.extension
             && text.is_none()
             && let Some((results, fin)) = extension.run_query(context, &query, limit.min(self.page_size_max)).await?
         {
-            results.into_iter().for_each(|result| context.deliver(session.key, result));
+            for result in results {
+                context.deliver(session.key, result);
+            }
             return Ok(Some(fin.to_element()));
         }
         let (results, fin) = self.search(context, &query, text, Some).await?;
-        // A session that is available for messages has already received the offline messages.
+        // Record how far the client has read, so that those messages are not also delivered as offline messages. A
+        // session that is available for messages has already received its offline messages.
         if !session.accepts_messages()
             && text.is_none()
             && let Some(newest) = newest_read_id(context, session, &query, &fin).await?
@@ -136,6 +141,7 @@ async fn search_unretracted(
         if retracted.is_empty() {
             return Ok(found);
         }
+        // Continue behind this page, to replace the retracted messages with further matches.
         query.limit = retracted.len() as u32;
         if query.backwards { query.before = ids.into_iter().min() } else { query.after = ids.into_iter().max() }
     }

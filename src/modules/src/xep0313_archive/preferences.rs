@@ -104,6 +104,7 @@ async fn load_into_cache(context: &mut Context<'_>) -> Result<(), StoreError> {
     let stored = context.read_value(STORAGE_KEY).await?;
     let read = |bytes: &[u8]| Preferences::parse(&Element::parse(bytes).ok()?).ok();
     let preferences = match stored.as_deref().map(read) {
+        // A value is stored, but it is corrupt.
         Some(None) => {
             return Err(StoreError::Broken(format!(
                 "the archive preferences of {} can't be read",
