@@ -109,7 +109,8 @@ impl VCardTempLink {
             }
         }
         if card.to_bytes(ns::CLIENT).len() > self.config.bytes_max {
-            // Readers still get the new values, from the vCard4.
+            // The vcard-temp would be too large, so it keeps only its unchanged fields. Readers still get the new
+            // values, because its gaps are filled from the vCard4.
             card.retain_children(|field| stored.children().any(|it| it == field));
         }
         if card != stored {
@@ -119,7 +120,8 @@ impl VCardTempLink {
     }
 
     async fn save(&self, context: &mut Context<'_>, card: Element) -> Result<(), StanzaError> {
-        privacy::record_source(context, &card, false).await?;
+        let is_from_app = false;
+        privacy::record_source(context, &card, is_from_app).await?;
         let mut public = card.clone();
         self.redact(context, &mut public).await?;
         let writer = context.account.jid.clone().into();
