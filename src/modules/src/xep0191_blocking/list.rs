@@ -87,8 +87,14 @@ pub(super) fn changes_between<V: PartialEq + Into<bytes::Bytes>>(
     mut old: BTreeMap<String, V>,
     new: BTreeMap<String, V>,
 ) -> Vec<Change> {
-    let changed = new.into_iter().filter(|(key, value)| old.remove(key).as_ref() != Some(value));
-    let mut changes = Vec::from_iter(changed.map(|(key, value)| Change::DataPut { key, value: value.into() }));
+    let mut changes = Vec::new();
+    for (key, value) in new {
+        let old_value = old.remove(&key);
+        if old_value.as_ref() != Some(&value) {
+            changes.push(Change::DataPut { key, value: value.into() });
+        }
+    }
+    // The keys that remain in `old` have no new value.
     changes.extend(old.into_keys().map(|key| Change::DataRemove { key }));
     changes
 }

@@ -45,7 +45,8 @@ pub(crate) struct PrivacyRules {
 
 impl PrivacyRules {
     pub(crate) fn new(context: &Context<'_>, lists: &PrivacyLists) -> Self {
-        // The context's session may have ended, or lack a change of this event.
+        // The context's own session comes first, so that the account's current sessions override it: it may have
+        // ended, or may lack a change that this event has made.
         let sessions = context.session.cloned().into_iter().chain(context.sessions());
         let sessions = BTreeMap::from_iter(sessions.map(|it| (it.jid.resource().to_owned(), it)));
         let own_list = |(resource, session): (String, Arc<Session>)| {
@@ -67,6 +68,8 @@ impl PrivacyRules {
         self.by_resource.values().chain([&self.default])
     }
 
+    /// Whether the first matching rule denies the stanza, in the list of the session in `scope` or else the default
+    /// list.
     fn denies(&self, scope: Option<FilterScope<'_>>, direction: Direction, peer: &Jid, stanza: &Envelope) -> bool {
         let list = scope.and_then(|it| self.by_resource.get(it.resource?)).unwrap_or(&self.default);
         let contact = LazyCell::new(|| scope.map_or_else(|| Item::new(peer.clone()), |it| it.contact(peer)));
@@ -89,10 +92,12 @@ impl PrivacyRules {
                     Target::Subscription(state) => contact.subscription == *state,
                 }
         };
+        // The candidates are the first matching rule for each form of the address, and the first of the other rules.
         let named =
             [peer.as_str(), peer.bare_str(), peer.domain()].map(|it| list.by_address.get(it)?.iter().find(matches));
         let other = list.others.iter().find(matches).filter(|it| it.allows || !is_exempt());
-        named.into_iter().flatten().chain(other).min_by_key(|it| it.order).is_some_and(|it| !it.allows)
+        let first_match = named.into_iter().flatten().chain(other).min_by_key(|rule| rule.order);
+        first_match.is_some_and(|rule| !rule.allows)
     }
 }
 
@@ -132,6 +137,7 @@ impl Rules for PrivacyRules {
     }
 
     fn size_bytes(&self) -> usize {
-        self.lists().map(|it| 256 * (1 + it.by_address.len() + it.others.len())).sum()
+        const ENTRY_BYTES: usize = 256;
+        self.lists().map(|it| ENTRY_BYTES * (1 + it.by_address.len() + it.others.len())).sum()
     }
 }

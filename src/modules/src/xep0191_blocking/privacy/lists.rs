@@ -24,6 +24,8 @@ pub(super) const DENY_PREFIX: &str = "privacy-lists:deny";
 const ALLOW_PREFIX: &str = "privacy-lists:allow";
 /// The name of the default list that blocking creates.
 pub(super) const BLOCK_LIST_NAME: &str = "blocked";
+/// The length of the digest in the key of the rules about one account.
+const KEY_DIGEST_DIGITS: usize = 4;
 
 /// An account's privacy lists.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -52,18 +54,17 @@ impl From<&BlockList> for PrivacyLists {
     fn from(list: &BlockList) -> Self {
         let mut addresses = Vec::from_iter(list.addresses());
         let mut rules = Vec::new();
+        // The first matching rule decides, so the most specific addresses come first.
         addresses.sort_by_key(|it| Reverse((*it != BlockList::EVERYONE, it.contains('/'), it.contains('@'))));
         for jid in addresses.into_iter().flat_map(Jid::from_prepared) {
             let allows = list.allows(jid.as_str(), Traffic::Other);
             let traffic =
                 Vec::from_iter(Traffic::ALL.into_iter().filter(|it| list.allows(jid.as_str(), *it) != allows));
             let target = if jid.as_str() == BlockList::EVERYONE { Target::Everyone } else { Target::Address(jid) };
-            rules.extend((!traffic.is_empty()).then(|| Rule {
-                order: 0,
-                target: target.clone(),
-                allows: !allows,
-                traffic,
-            }));
+            // The kinds of traffic that are treated differently get a rule ahead of the general one.
+            if !traffic.is_empty() {
+                rules.push(Rule { order: 0, target: target.clone(), allows: !allows, traffic });
+            }
             rules.push(Rule { order: 0, target, allows, traffic: Vec::new() });
         }
         let mut lists = Self::default();
@@ -143,7 +144,9 @@ impl PrivacyLists {
         let mut block_list = BlockList::default();
         values.retain(|(key, value)| !block_list.read_stored(key, value));
         for (key, value) in values.extract_if(.., |(key, _)| key.split(':').next() == Some(STORAGE_KEY)) {
-            let added = lists.add_stored(key.splitn(4, ':').nth(3), &parse_stored_xml(&value)?);
+            // The key of the rules about one account is `privacy-lists:ACTION:DIGEST:ACCOUNT`.
+            let account = key.splitn(4, ':').nth(3);
+            let added = lists.add_stored(account, &parse_stored_xml(&value)?);
             added.map_err(|cause| StoreError::Broken(format!("a privacy list is corrupt: {cause}")))?;
         }
         lists.by_name.values_mut().for_each(|rules| rules.sort_by_key(|it| it.order));
@@ -169,14 +172,16 @@ impl PrivacyLists {
         Ok(())
     }
 
-    /// The values to store beside the block list. There are none if that says the same.
+    /// The values to store beside the block list. There are none if the block list alone expresses the same rules.
     fn stored_values(&self) -> BTreeMap<String, Bytes> {
         if *self == Self::from(&self.block_list()) {
             return BTreeMap::new();
         }
         let by_name = self.by_name.keys().map(|name| (name.clone(), Vec::new())).collect();
         let mut parts = BTreeMap::from([(STORAGE_KEY.to_owned(), Self { default: self.default.clone(), by_name })]);
-        for (name, mut rule) in self.by_name.iter().flat_map(|(name, it)| it.iter().map(move |it| (name, it.clone()))) {
+        let all_rules =
+            self.by_name.iter().flat_map(|(name, rules)| rules.iter().map(move |rule| (name, rule.clone())));
+        for (name, mut rule) in all_rules {
             let mut key = STORAGE_KEY.to_owned();
             if let Target::Group(group) = &rule.target {
                 parts.entry(crate::groups::privacy_reference_key(group)).or_default();
@@ -188,7 +193,7 @@ impl PrivacyLists {
                 // The digest keeps a rename from overwriting the rules that the new name already has.
                 let prefix = if rule.allows { ALLOW_PREFIX } else { DENY_PREFIX };
                 let account = jid.bare_str();
-                key = format!("{prefix}:{}:{account}", &hash_name(account)[..4]);
+                key = format!("{prefix}:{}:{account}", &hash_name(account)[..KEY_DIGEST_DIGITS]);
                 *jid = without_name;
             }
             parts.entry(key).or_default().by_name.entry(name.clone()).or_default().push(rule);

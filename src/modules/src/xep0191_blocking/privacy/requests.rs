@@ -88,6 +88,7 @@ impl Requests {
                 lists.insert(name.into(), parse_list(name, change)?)
             }
             (_, Some(name)) if !lists.by_name.contains_key(name) => return Err(Condition::ItemNotFound.into()),
+            // A `<list/>` without rules removes the list.
             ("list", Some(name)) => {
                 if others.iter().any(|it| active_list(it).or(lists.default.as_deref()) == Some(name)) {
                     return Err(in_use());
@@ -103,9 +104,8 @@ impl Requests {
                 return Ok(context.reload_filters().await?);
             }
             ("default", _) => {
-                if lists.default.as_deref().is_some_and(|it| name != Some(it))
-                    && others.iter().any(|it| active_list(it).is_none())
-                {
+                let replaces_default = lists.default.as_deref().is_some_and(|current| name != Some(current));
+                if replaces_default && others.iter().any(|it| active_list(it).is_none()) {
                     return Err(in_use());
                 }
                 lists.default = name.map(str::to_owned);
@@ -152,12 +152,13 @@ pub(crate) async fn save(
     lists: &PrivacyLists,
     rules_max: usize,
 ) -> Result<(), StanzaError> {
+    // The number of lists, the number of rules, and the bytes of the rules' values.
     let sizes = |lists: &PrivacyLists| {
         let rules = lists.by_name.values().flatten();
         [
             lists.by_name.len(),
             rules.clone().count(),
-            rules.filter_map(|it| it.target.type_and_value()).map(|it| it.1.len()).sum(),
+            rules.filter_map(|it| it.target.type_and_value()).map(|(_, value)| value.len()).sum(),
         ]
     };
     let limits = sizes(before).into_iter().zip([LISTS_MAX, rules_max, LIST_BYTES_MAX]);
@@ -211,11 +212,17 @@ impl IqHandler for RenamedGroups {
         let old = Target::Group(old);
         let new = Target::Group(new);
         for (name, rules) in before.by_name.iter().filter(|(_, rules)| rules.iter().all(|it| it.target != new)) {
-            let with_copy =
-                |it: &Rule| [Some(it.clone()), (it.target == old).then(|| Rule { target: new.clone(), ..it.clone() })];
-            lists.insert(name.clone(), rules.iter().flat_map(with_copy).flatten().collect());
+            let mut with_copies = Vec::new();
+            for rule in rules {
+                with_copies.push(rule.clone());
+                if rule.target == old {
+                    with_copies.push(Rule { target: new.clone(), ..rule.clone() });
+                }
+            }
+            lists.insert(name.clone(), with_copies);
         }
-        // The user's limits must not stop an administrator's rename.
+        // The user's limits must not stop an administrator's rename. With the new lists also passed as the old
+        // ones, `save` sees no growth and so applies no limit.
         save(context, &lists, &lists, 0).await?;
         for (name, _) in lists.by_name.iter().filter(|(name, rules)| before.by_name.get(*name) != Some(rules)) {
             push(context, name, |it| it.slots.get(ACTIVE_LIST_SLOT).is_some());

@@ -51,8 +51,10 @@ impl Target {
             (Some("jid"), value) => Jid::parse(value).map(Self::Address).map_err(|it| format!("invalid address: {it}")),
             (Some("group"), name) if !name.is_empty() => Ok(Self::Group(name.into())),
             (Some("subscription"), name) => {
-                let known = SUBSCRIPTIONS.into_iter().find(|it| it.0 == name);
-                known.map(|it| Self::Subscription(it.1)).ok_or_else(|| format!("unknown subscription {name:?}"))
+                let known = SUBSCRIPTIONS.into_iter().find(|(known, _)| *known == name);
+                known
+                    .map(|(_, state)| Self::Subscription(state))
+                    .ok_or_else(|| format!("unknown subscription {name:?}"))
             }
             _ => Err("the rule's type or value is missing or unknown".into()),
         }
@@ -64,7 +66,7 @@ impl Target {
             Self::Address(jid) => Some(("jid", jid.as_str())),
             Self::Group(name) => Some(("group", name)),
             Self::Subscription(state) => {
-                SUBSCRIPTIONS.iter().find(|it| it.1 == *state).map(|it| ("subscription", it.0))
+                SUBSCRIPTIONS.iter().find(|(_, known)| known == state).map(|(name, _)| ("subscription", *name))
             }
         }
     }
