@@ -32,7 +32,7 @@ pub(crate) struct Conversions {
 /// Acts on the items that an account's own clients publish to a node.
 #[async_trait]
 pub(crate) trait PublishObserver: Send + Sync {
-    /// Called once the `<item/>` is stored. The client gets an error as its response, and can publish the item again.
+    /// Called once the `<item/>` is stored. If this fails, the client gets the error, and can publish the item again.
     async fn published(&self, context: &mut Context<'_>, item: &Element) -> Result<(), StoreError>;
 }
 
@@ -61,11 +61,12 @@ pub(crate) struct LegacyImport {
 /// The ids and payloads that a node should have.
 pub(crate) type NodeContents = Vec<(String, Element)>;
 
-/// A rule that updates the node `to` whenever the items of the node `from` change.
+/// A rule that updates `target_node` whenever the items of `source_node` change.
 pub(crate) struct NodeMirror {
     pub(crate) source_node: &'static str,
     pub(crate) target_node: &'static str,
-    /// Computes the new contents of `to` from the items of `from` and `to`. `None` leaves `to` unchanged.
+    /// Computes the target's new contents from the items of the source and of the target. `None` leaves the target
+    /// unchanged.
     pub(crate) convert: fn(&[Item], &[Item]) -> Option<NodeContents>,
 }
 
@@ -76,7 +77,9 @@ impl Pep {
         let mut values = Vec::new();
         if nodes.is_new() {
             for import in self.conversions.imports.iter() {
-                values.extend(context.read_value(import.storage_key).await?.map(|value| (import, value)));
+                if let Some(value) = context.read_value(import.storage_key).await? {
+                    values.push((import, value));
+                }
             }
         }
         if values.is_empty() {
@@ -106,7 +109,8 @@ impl Pep {
             Ok(()) => nodes.mark_initialized(),
         }
         // The imported data is not new, so no notifications are sent.
-        Ok(self.commit_one(context, nodes).await.map(drop)?)
+        self.commit_one(context, nodes).await?;
+        Ok(())
     }
 
     /// Publishes items for the user, in one write.
@@ -179,8 +183,9 @@ async fn update_mirror(
     let source = nodes.newest_items(context, mirror.source_node, u32::MAX).await?;
     let target = nodes.newest_items(context, mirror.target_node, u32::MAX).await?;
     let Some(mut wanted) = (mirror.convert)(&source, &target) else { return Ok(()) };
+    let should_notify = true;
     for item in target.iter().filter(|item| !wanted.iter().any(|(id, _)| *id == item.id)) {
-        nodes.remove_item(context, mirror.target_node, &item.id, true).await?;
+        nodes.remove_item(context, mirror.target_node, &item.id, should_notify).await?;
     }
     wanted.retain(|(id, payload)| !target.iter().any(|item| item.id == *id && item.payload.as_ref() == Some(payload)));
     publish(

@@ -19,10 +19,10 @@ const DETACHED_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Requests the last items of members whom the account has begun to see, for all its sessions.
 pub(crate) fn request_last_items(context: &mut Context<'_>, members: Arc<[Jid]>) {
-    let sessions = interests_by_session(context).into_iter().filter(|(_, nodes)| !nodes.is_empty());
-    for (session, nodes) in Vec::from_iter(sessions.map(|(session, nodes)| (session, interests::encode(nodes.iter()))))
-    {
-        request_for_session(context, &session, nodes, members.clone());
+    for (session, nodes) in interests_by_session(context) {
+        if !nodes.is_empty() {
+            request_for_session(context, &session, interests::encode(nodes.iter()), members.clone());
+        }
     }
 }
 
@@ -32,6 +32,7 @@ pub(super) fn request_for_session(context: &mut Context<'_>, session: &Session, 
     }
 }
 
+/// One session's progress through the members. It schedules itself until all of them have been asked.
 #[derive(Clone)]
 struct Progress {
     session_number: u64,

@@ -132,10 +132,10 @@ impl Module for Pep {
         ];
         // Smack and older clients look for PEP in the server's disco#info instead of the account's.
         for disco in [&mut hooks.account, &mut hooks.server] {
-            FEATURES
-                .iter()
-                .chain(&PEP_FEATURES)
-                .fold(disco.identity("pubsub", "pep", None), |disco, feature| disco.feature(feature));
+            disco.identity("pubsub", "pep", None);
+            for feature in FEATURES.iter().chain(&PEP_FEATURES) {
+                disco.feature(feature);
+            }
         }
         hooks.iq_namespace(ns::PUBSUB, self.clone());
         hooks.iq_namespace(ns::PUBSUB_OWNER, self.clone());
@@ -146,9 +146,9 @@ impl Module for Pep {
         hooks.session_available(Order::Copies, self.clone());
         hooks.inbound_subscription(Order::Copies, self.clone());
         hooks.inbound_message(Order::Changes, self.clone());
-        hooks
-            .interceptors
-            .extend(self.caps.clone().map(|caps| Arc::new(remote::RemoteCapsTracker(caps, self.clone())) as _));
+        if let Some(caps) = self.caps.clone() {
+            hooks.interceptors.push(Arc::new(remote::RemoteCapsTracker(caps, self.clone())));
+        }
         hooks.nodes.push(self);
     }
 }
@@ -411,6 +411,7 @@ impl Hook<InboundSubscription> for Pep {
             return Flow::Continue;
         };
         let interests = crate::xep0115_caps::interests_by_session(context);
+        // Only the approval of a pending request counts.
         if !interests.is_empty()
             && context.roster().await.is_ok_and(|roster| roster.get(&contact).is_some_and(|item| item.pending_out))
         {
