@@ -113,10 +113,10 @@ impl OfflineMessages {
         if offline_count < self.messages_max {
             return Ok(true);
         }
-        // A remote domain can invent any number of senders, so remote senders may use only half of the extra capacity
-        // above the limit.
+        // Above the limit, the account has a reserve for senders who have stored few messages. A remote domain can
+        // invent any number of senders, so remote senders may use only half of that reserve.
         let is_local = sender.as_ref().is_some_and(|sender| sender.domain() == context.host.domain);
-        let reserve = self.messages_max / if is_local { 1 } else { 2 };
+        let reserve = if is_local { self.messages_max } else { self.messages_max / 2 };
         let per_sender_quota = self.messages_max / 10;
         let mut counts = cached.map(|it| it.counts).unwrap_or_default();
         let mut has_capacity = false;

@@ -61,7 +61,7 @@ async fn read(context: &mut Context<'_>, query: &StoredQuery) -> Result<Vec<(Sto
     Ok(page.iter().map(|it| (it.id, context.parse_offline_message(it))).collect())
 }
 
-/// Suspends the flush, and returns the requesting session.
+/// Stops the automatic delivery of offline messages to the requesting session, and returns that session.
 async fn begin<'a>(context: &Context<'a>, request: &IqRequest<'_>) -> Result<&'a Arc<Session>, StanzaError> {
     if request.scope == Scope::OtherAccount {
         return Err(Condition::Forbidden.into());
@@ -78,7 +78,8 @@ async fn headers(context: &mut Context<'_>, session: &Session) -> Result<Vec<(St
     let mut query = OFFLINE_QUERY;
     loop {
         let page = read(context, &query).await?;
-        query.after = page.get(PAGE_SIZE - 1).map(|it| it.0);
+        // Only a full page has a successor.
+        query.after = page.get(PAGE_SIZE - 1).map(|(id, _)| *id);
         for (id, message) in page {
             let sender = message.filter(|it| context.session_may_receive(session, it)).and_then(|it| it.from);
             all.push((id, sender.map(|it| it.to_string())));
@@ -97,7 +98,7 @@ impl DiscoNodes for Retrieval {
             return Ok(None);
         }
         let session = begin(context, request).await?;
-        let headers = headers(context, session).await?.into_iter().filter(|it| it.1.is_some());
+        let headers = headers(context, session).await?.into_iter().filter(|(_, sender)| sender.is_some());
         if query.namespace() == ns::DISCO_ITEMS {
             let item = |(id, name)| Item { jid: context.account.jid.clone().into(), node: Some(node_of(id)), name };
             return Ok(Some(Items { node, items: headers.map(item).collect() }.to_element()));
@@ -128,7 +129,7 @@ async fn handle(context: &mut Context<'_>, request: &IqRequest<'_>) -> Result<()
             (named_ids(context, &payload, removes).await?, removes)
         }
         Some((verb @ ("fetch" | "purge"), _)) => {
-            (headers(context, session).await?.into_iter().map(|it| it.0).collect(), verb == "purge")
+            (headers(context, session).await?.into_iter().map(|(id, _)| id).collect(), verb == "purge")
         }
         _ => return Err(StanzaError::new(Condition::BadRequest).with_text("Send items, <fetch/> or <purge/>.")),
     };
@@ -202,6 +203,7 @@ impl Transfer {
         Ok(())
     }
 
+    /// Schedules the rest of the transfer, from the message `next` on. Any progress resets the count of retries.
     fn continue_later(&self, context: &mut Context<'_>, next: StoredId) -> Result<(), StanzaError> {
         let ids = Vec::from_iter(self.ids.iter().copied().filter(|id| *id >= next));
         let retries = if ids.len() == self.ids.len() { self.retries + 1 } else { 0 };
