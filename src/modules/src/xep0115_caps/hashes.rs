@@ -21,10 +21,12 @@ pub(super) struct AdvertisedCaps {
 }
 
 fn hash_function(name: &str) -> Option<Hash> {
-    [("sha-1", Hash::Sha1), ("sha-256", Hash::Sha256), ("sha-512", Hash::Sha512)]
-        .into_iter()
-        .find(|it| it.0 == name)
-        .map(|it| it.1)
+    match name {
+        "sha-1" => Some(Hash::Sha1),
+        "sha-256" => Some(Hash::Sha256),
+        "sha-512" => Some(Hash::Sha512),
+        _ => None,
+    }
 }
 
 impl AdvertisedCaps {
@@ -52,19 +54,20 @@ impl AdvertisedCaps {
             })
         });
         let hashes = parent.child(CAPS2_NAMESPACE, "c").into_iter().flat_map(Element::children).filter_map(version_2);
+        // This takes the first candidate with a supported hash function, or else the first of all.
         hashes.chain(version_1).min_by_key(|it| it.hash_function.is_none())
     }
 
     /// Identifies the feature set independently of the client. `None` if the hash function is not supported.
     pub(super) fn cache_key(&self) -> Option<String> {
-        Some(format!("{}:{:?}:{}", u8::from(self.is_version_2) + 1, self.hash_function?, self.hash))
+        let version = if self.is_version_2 { 2 } else { 1 };
+        Some(format!("{}:{:?}:{}", version, self.hash_function?, self.hash))
     }
 
     pub(super) fn is_verified_by(&self, info: &Info) -> bool {
         let input = if self.is_version_2 { hash_input_v2(info) } else { hash_input_v1(info) };
-        input
-            .zip(self.hash_function)
-            .is_some_and(|(input, function)| encode_base64(&function.compute_digest(input.as_bytes())) == self.hash)
+        let (Some(input), Some(function)) = (input, self.hash_function) else { return false };
+        encode_base64(&function.compute_digest(input.as_bytes())) == self.hash
     }
 }
 
@@ -143,8 +146,11 @@ fn hash_input_v1(info: &Info) -> Option<String> {
     let form_types: Vec<_> = forms.iter().map(|form| form.form_type()).collect();
     let is_valid = is_unique(&identities) && is_unique(&features) && is_unique(&form_types) && !hides_notify_feature;
     let parts: Vec<&str> = identity_parts.iter().map(String::as_str).chain(features).chain(form_parts).collect();
-    (is_valid && !parts.iter().any(|part| part.contains('<')))
-        .then(|| parts.iter().flat_map(|part| [*part, "<"]).collect())
+    let contains_delimiter = parts.iter().any(|part| part.contains('<'));
+    if !is_valid || contains_delimiter {
+        return None;
+    }
+    Some(parts.iter().flat_map(|part| [*part, "<"]).collect())
 }
 
 /// The hash input of XEP-0390 §4.1. `None` if `info` has a form that the XEP forbids.
@@ -152,6 +158,7 @@ fn hash_input_v2(info: &Info) -> Option<String> {
     if info.forms.iter().any(|form| !has_form_type(form) || !form.reported.is_empty() || !form.items.is_empty()) {
         return None;
     }
+    // ASCII separators end the parts: 0x1f a text, 0x1e a field or an identity, 0x1d a form, and 0x1c a section.
     let unit = |text: &str| format!("{text}\x1f");
     let join = |parts: Vec<String>, end: &str| sorted(parts.into_iter()).concat() + end;
     let form = |form: &Form| {

@@ -103,7 +103,9 @@ impl Module for Capabilities {
         // This module is registered last, so the server's list of features is complete.
         let Ok(info) = Info::parse(&xep0030_disco::info_element(&hooks.server)) else { return };
         let (features, nodes): (Vec<_>, _) = hashes::build_caps_elements(SERVER_CAPS_NODE, &info).into_iter().unzip();
-        features.into_iter().for_each(|feature| hooks.stream_feature(feature));
+        for feature in features {
+            hooks.stream_feature(feature);
+        }
         hooks.nodes.push(Arc::new(ServerCapsNodes(nodes)));
     }
 }
@@ -126,6 +128,7 @@ impl DiscoNodes for ServerCapsNodes {
 
 fn advertised_caps(session: &Session) -> Option<AdvertisedCaps> {
     let presence = &session.available.as_ref()?.stanza;
+    // A presence without a payload advertises nothing, and need not be parsed.
     presence.payload.as_ref()?;
     AdvertisedCaps::parse(&presence.to_element().ok()?)
 }
@@ -136,12 +139,10 @@ fn session_caps<'a>(context: &'a Context<'_>, session: u64) -> Option<&'a Sessio
 
 /// Replaces a session's cached capabilities, and removes those of sessions that have ended.
 fn set_session_caps(context: &mut Context<'_>, session: u64, cached_caps: Option<SessionCaps>) {
-    let Some(mut sessions) = context
-        .account
-        .take_cached::<SessionCapsList>()
-        .or_else(|| cached_caps.as_ref().map(|_| SessionCapsList::default()))
-    else {
-        return;
+    let mut sessions = match context.account.take_cached::<SessionCapsList>() {
+        Some(sessions) => sessions,
+        None if cached_caps.is_some() => SessionCapsList::default(),
+        None => return,
     };
     let bound = context.sessions();
     sessions.0.retain(|it| it.session_id != session && bound.iter().any(|bound| bound.key.number == it.session_id));
@@ -188,7 +189,9 @@ impl Capabilities {
         listener: Arc<dyn InterestListener>,
     ) {
         let before = if is_initial { None } else { session_caps(context, session.key.number) };
-        if before.is_some_and(|before| advertised_caps(session).is_none_or(|now| now.node == before.node)) {
+        let is_unchanged =
+            before.is_some_and(|before| advertised_caps(session).is_none_or(|now| now.node == before.node));
+        if is_unchanged {
             return;
         }
         let before = before.map(|cached_caps| cached_caps.interests.clone()).unwrap_or_default();
@@ -218,15 +221,19 @@ impl Capabilities {
             node: advertised.node.clone(),
             interests: found.clone().unwrap_or(before),
         };
-        let is_found_or_requested = found.is_some() || {
-            let query = Element::new(ns::DISCO_INFO, "query").with("node", &advertised.node);
-            let handler =
-                Arc::new(CapsQuery { caps: self.clone(), session_id: number, advertised_caps: advertised, listener });
-            context.count_event("caps", "queried", 1);
-            context.request(IqType::Get, session.jid.clone().into(), &query, DISCO_TIMEOUT, handler).is_ok()
-        };
-        set_session_caps(context, number, is_found_or_requested.then_some(cached_caps));
-        found
+        if found.is_some() {
+            set_session_caps(context, number, Some(cached_caps));
+            return found;
+        }
+        let query = Element::new(ns::DISCO_INFO, "query").with("node", &advertised.node);
+        let handler =
+            Arc::new(CapsQuery { caps: self.clone(), session_id: number, advertised_caps: advertised, listener });
+        context.count_event("caps", "queried", 1);
+        let is_requested =
+            context.request(IqType::Get, session.jid.clone().into(), &query, DISCO_TIMEOUT, handler).is_ok();
+        // If the query could not be sent, nothing is cached, so that the next lookup tries again.
+        set_session_caps(context, number, is_requested.then_some(cached_caps));
+        None
     }
 
     async fn find_interests(&self, context: &Context<'_>, advertised: &AdvertisedCaps) -> Option<Interests> {

@@ -53,9 +53,10 @@ pub(crate) struct RemoteCapsTracker(pub(crate) Arc<Capabilities>, pub(crate) Arc
 impl RemoteCapsTracker {
     async fn handle_available(&self, context: &mut Context<'_>, resource: &Jid, advertised_caps: AdvertisedCaps) {
         let is_new = update_resources(context, |resources| {
-            let is_new = resources
-                .get(resource)
-                .map_or(resources.len() < TRACKED_RESOURCES_MAX, |(node, _)| *node != advertised_caps.node);
+            let is_new = match resources.get(resource) {
+                Some((node, _)) => *node != advertised_caps.node,
+                None => resources.len() < TRACKED_RESOURCES_MAX,
+            };
             if is_new {
                 resources.insert(resource.clone(), (advertised_caps.node.clone(), None));
             }
@@ -82,8 +83,12 @@ impl RemoteCapsTracker {
         interests: Interests,
     ) {
         let is_current = update_resources(context, |resources| {
-            let known = resources.get_mut(resource).filter(|(node, _)| *node == advertised.node);
-            known.map(|(_, known)| *known = Some(interests.clone())).is_some()
+            let Some((node, known_interests)) = resources.get_mut(resource) else { return false };
+            if *node != advertised.node {
+                return false;
+            }
+            *known_interests = Some(interests.clone());
+            true
         });
         if is_current {
             self.1.on_contact_interests(context, resource, &interests).await;
@@ -110,8 +115,11 @@ impl Interceptor for RemoteCapsTracker {
             Some(advertised) if context.presence_is_visible_to(from).await.is_ok_and(|it| it) => {
                 self.handle_available(context, from, advertised).await
             }
-            _ => drop(update_resources(context, |resources| resources.remove(from))),
+            _ => {
+                update_resources(context, |resources| resources.remove(from));
+            }
         }
+        // The tracker only observes the presence, which is still delivered.
         false
     }
 }
