@@ -55,6 +55,7 @@ pub(super) fn register(hooks: &mut Hooks) {
     register_json::<Decide, _>(hooks, Arc::new(Approvals));
 }
 
+/// The domain under which a host's pending registrations are stored.
 fn pending_domain(host: &str) -> String {
     format!("{}.registrations.invalid", hash_name(host))
 }
@@ -85,6 +86,7 @@ pub(super) async fn enqueue(context: &mut Context<'_>, password: &Secret) -> Res
     Ok(())
 }
 
+// Asks the future account's shard to approve or reject its registration.
 #[derive(Serialize, Deserialize)]
 struct Decide {
     is_approved: bool,
@@ -120,7 +122,9 @@ impl Respond<Decide, Error> for Approvals {
         let pending = with_domain(&account, &pending_domain(account.domain()))?;
         let mut credentials = Credentials { verifiers: Default::default() };
         for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
-            credentials.verifiers.extend(store.verifier(&pending, hash).await?.map(|it| (hash, it)));
+            if let Some(verifier) = store.verifier(&pending, hash).await? {
+                credentials.verifiers.insert(hash, verifier);
+            }
         }
         if credentials.verifiers.is_empty() {
             return Err(not_found!(
@@ -140,7 +144,8 @@ impl Respond<Decide, Error> for Approvals {
                 error => ErrorKind::Unavailable.because(error.to_string()),
             })?;
         }
-        Ok(store.remove_account(context.fence(), &pending).await.map(drop)?)
+        store.remove_account(context.fence(), &pending).await?;
+        Ok(())
     }
 }
 
