@@ -80,7 +80,7 @@ pub(super) fn read_access(affiliation: Affiliation, model: AccessModel, qualifie
     let row = READ_RULES.iter().find(|(affiliations, models, required, _)| {
         affiliations.contains(&affiliation) && models.contains(&model) && required.is_none_or(|it| it == qualifies)
     });
-    row.map_or(Access::Forbidden, |row| row.3)
+    row.map_or(Access::Forbidden, |(.., access)| *access)
 }
 
 /// A user's permission to change a node's items.
@@ -108,5 +108,5 @@ pub(super) fn write_access(affiliation: Affiliation, model: &str, is_subscribed:
             && required.is_none_or(|it| it == model)
             && subscribed.is_none_or(|it| it == is_subscribed)
     });
-    row.map_or(WriteAccess::Nothing, |row| row.3)
+    row.map_or(WriteAccess::Nothing, |(.., access)| *access)
 }

@@ -46,6 +46,7 @@ fn entry(name: String, node: &Node) -> CatalogEntry {
     let title = node.options.get("title");
     let is_public = may_discover(&Member::default(), node.options.access_model());
     CatalogEntry {
+        // One key for each order above. An empty key sorts by name, and `None` leaves the node out of that order.
         sort_keys: vec![Some(String::new()), is_public.then(String::new), Some(text_key(&name)), Some(text_key(title))],
         search_text: fold(&format!("{title} {name}")),
         summary: title.to_owned(),
@@ -75,9 +76,11 @@ pub(super) async fn read_discoverable(
     for row in &rows {
         memberships.remove(&row.name);
     }
+    // The member's other nodes are added, as far as they belong on this page. A full page ends at its last row.
     let last = if rows.len() == query.limit { rows.last() } else { None };
     memberships.retain(|name, _| {
-        is_within_bound(query, name) && last.is_none_or(|last| (*name > last.name) == query.descending)
+        let precedes_page_end = last.is_none_or(|last| (*name > last.name) == query.descending);
+        is_within_bound(query, name) && precedes_page_end
     });
     let addresses = Vec::from_iter(memberships.keys().filter_map(|name| node_address(service, name)));
     for batch in addresses.chunks(BATCH_SIZE) {

@@ -58,8 +58,9 @@ impl Item {
 
 /// The range of store positions (publication times in microseconds) of the items that have not expired.
 pub(super) fn unexpired_positions(node: &Node, now: Timestamp) -> RangeInclusive<u64> {
-    let lifetime = node.options.capped_number("item_expire", u64::MAX).saturating_mul(1_000);
-    now.0.checked_sub(lifetime).map_or(0, |oldest| (oldest + 1) * 1_000)..=*ALL_POSITIONS.end()
+    let lifetime_ms = node.options.capped_number("item_expire", u64::MAX).saturating_mul(1_000);
+    let first_position = now.0.checked_sub(lifetime_ms).map_or(0, |last_expired_ms| (last_expired_ms + 1) * 1_000);
+    first_position..=*ALL_POSITIONS.end()
 }
 
 pub(super) fn requested_count(action: &Element) -> Result<Option<usize>, Refusal> {
@@ -87,7 +88,9 @@ impl Transaction<'_> {
         }
         let node = self.node(name)?;
         let rights = self.check_write_access(context, request)?;
-        conditions.map_or(Ok(()), |form| node.options.check_preconditions(&form, &self.profile.limits))?;
+        if let Some(form) = conditions {
+            node.options.check_preconditions(&form, &self.profile.limits)?;
+        }
         let Some(item) = self.validate_published_item(request, node)? else {
             self.notify_subscribers(context, name, Element::new(ns::PUBSUB_EVENT, "items").with("node", name)).await?;
             return Ok(None);
@@ -147,6 +150,7 @@ impl Transaction<'_> {
         }
     }
 
+    /// Refuses to replace or retract another publisher's item, unless `rights` cover all items.
     async fn check_ownership(
         &mut self,
         context: &Context<'_>,
@@ -154,9 +158,10 @@ impl Transaction<'_> {
         rights: WriteAccess,
         id: &str,
     ) -> Result<(), Refusal> {
-        let item =
-            if rights < WriteAccess::AllItems { self.load_item(context, request.node()?, id).await? } else { None };
-        let Some(item) = item else { return Ok(()) };
+        if rights >= WriteAccess::AllItems {
+            return Ok(());
+        }
+        let Some(item) = self.load_item(context, request.node()?, id).await? else { return Ok(()) };
         // The item may be from an earlier owner of the name.
         let is_own = item.publisher == request.from.bare_str()
             && context
@@ -222,14 +227,16 @@ impl Transaction<'_> {
         Ok(())
     }
 
+    /// Adds an item to the changes and to the index, and removes expired and surplus items. After an error, the
+    /// transaction must not be committed.
     async fn store_item(&mut self, context: &Context<'_>, name: &str, item: &Item) -> Result<(), Refusal> {
         let limits = self.profile.limits;
         let value = item.to_bytes();
         let before = self.load_total_item_bytes(context).await?;
         let index = self.load_index(context, name).await?;
         let position = index.last().map_or(0, |last| last.position + 1).max(item.published_at.0 * 1_000);
-        let replaced =
-            index.iter().position(|entry| entry.key == item.id).map(|at| item_bytes(name, &index.remove(at)));
+        let replaced_at = index.iter().position(|entry| entry.key == item.id);
+        let replaced = replaced_at.map(|at| item_bytes(name, &index.remove(at)));
         let entry = ItemEntry { key: item.id.clone(), position, bytes: value.len() as u64 };
         let bytes = item_bytes(name, &entry);
         let count = index.len() as u64 + 1;
@@ -252,7 +259,11 @@ impl Transaction<'_> {
             return Err(pubsub_error(Condition::Conflict, "node-full")
                 .with_text(format!("The node can hold at most {max_items} items.")));
         }
-        self.state.total_item_bytes.filter(|all| *all > before).map_or(Ok(()), |all| self.check_item_quota(name, all))
+        // A change that does not grow the total is allowed even while the total is over the quota.
+        match self.state.total_item_bytes {
+            Some(total) if total > before => self.check_item_quota(name, total),
+            _ => Ok(()),
+        }
     }
 
     pub(super) async fn load_index(
@@ -374,7 +385,9 @@ impl Transaction<'_> {
         let newest = requested_count(request.action_element)?;
         let mut entries = self.unexpired_entries(context, name).await?;
         entries.retain(|entry| ids.is_empty() || ids.contains(&entry.key.as_str()));
-        entries.drain(..newest.map_or(0, |count| entries.len().saturating_sub(count)));
+        if let Some(count) = newest {
+            entries.drain(..entries.len().saturating_sub(count));
+        }
         let (range, set) = paging::select_page(request.pubsub, &entries, |entry| (&entry.key, entry.bytes))?;
         let mut items = Vec::new();
         // Items requested by id need not be adjacent, so each is read separately.

@@ -38,7 +38,9 @@ impl Transaction<'_> {
             return Err(unsupported("collections"));
         }
         match self.state.nodes.get(&name) {
+            // The first copy of this request has already created the node.
             Some(node) if request.is_retransmitted && node.creator.as_str() == request.from.bare_str() => {}
+            // Another user gets `forbidden` from `add_node` instead, and so does not learn that a personal node exists.
             Some(_) if !self.profile.is_pep || self.owns_all_nodes(request.from) => {
                 return Err(Condition::Conflict.into());
             }
@@ -164,8 +166,9 @@ impl Transaction<'_> {
             .await?;
         }
         self.clear_items(name)?;
-        self.changed_members
-            .extend(self.state.nodes.remove(name).into_iter().flat_map(|node| node.members.into_keys()));
+        if let Some(node) = self.state.nodes.remove(name) {
+            self.changed_members.extend(node.members.into_keys());
+        }
         self.has_node_changes = true;
         Ok(())
     }

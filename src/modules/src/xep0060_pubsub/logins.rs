@@ -14,7 +14,7 @@ use super::service::forward_presence;
 /// How long a service that has no nodes is assumed to stay so.
 const NODE_CHECK_INTERVAL_MS: u64 = 100;
 
-/// Spares the logins of a site without nodes their query.
+/// Remembers briefly that the service has no nodes, which saves each login a database query.
 #[derive(Debug, Default)]
 pub(super) struct NodeCheck {
     empty_until: AtomicU64,
@@ -27,7 +27,10 @@ impl NodeCheck {
 
     async fn has_nodes(&self, context: &Context<'_>, service: &BareJid) -> Result<bool, StoreError> {
         let now = context.now().0;
-        if (now + 1..=now + NODE_CHECK_INTERVAL_MS).contains(&self.empty_until.load(Ordering::Relaxed)) {
+        // The upper bound ignores a time that was stored before the clock was set back.
+        let is_known_empty =
+            (now + 1..=now + NODE_CHECK_INTERVAL_MS).contains(&self.empty_until.load(Ordering::Relaxed));
+        if is_known_empty {
             return Ok(false);
         }
         let has_nodes = context.store().catalog_size(service.domain(), NODES_KEY).await? > 0;

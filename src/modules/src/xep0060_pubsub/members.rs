@@ -20,7 +20,10 @@ pub(crate) fn authorization_form(stanza: &Envelope) -> Option<Form> {
     // A cheap check first, so that most messages need not be parsed.
     let may_have_form = stanza.flags.has(Flags::OTHER)
         && str::from_utf8(&stanza.content).is_ok_and(|content| content.contains("subscribe_authorization"));
-    let message = (is_message && may_have_form).then(|| stanza.to_element().ok())??;
+    if !is_message || !may_have_form {
+        return None;
+    }
+    let message = stanza.to_element().ok()?;
     let mut forms =
         message.children().filter(|child| child.is(ns::DATA_FORMS, "x")).filter_map(|x| Form::parse(x).ok());
     forms.find(|form| form.kind == FormKind::Submit && form.form_type() == Some(AUTHORIZATION_FORM_TYPE))
@@ -75,7 +78,11 @@ impl Transaction<'_> {
     ) -> Result<(), Refusal> {
         let node = self.node(name)?;
         let before = node.subscription(jid, context.now()).cloned();
-        if before.as_ref().map_or(!is_subscribed, |it| is_subscribed && !it.is_pending) {
+        let is_unchanged = match &before {
+            Some(existing) => is_subscribed && !existing.is_pending,
+            None => !is_subscribed,
+        };
+        if is_unchanged {
             return Ok(());
         }
         if is_subscribed {
@@ -87,6 +94,7 @@ impl Transaction<'_> {
                     return Err(Refusal::from(Condition::NotAcceptable)
                         .with_text(format!("The affiliation of {jid} forbids a subscription.")));
                 }
+                // The access model would refuse the subscriber, so the owner's decision also grants membership.
                 _ => self.change_member(name, jid, |member| member.affiliation = Affiliation::Member)?,
             }
         } else {
@@ -159,16 +167,21 @@ impl Transaction<'_> {
             };
             let affiliation =
                 Affiliation::from_name(affiliation_name).ok_or_else(|| bad_request("There is no such affiliation."))?;
-            match (self.profile.is_pep, self.owns_all_nodes(&jid), affiliation == Affiliation::Owner) {
-                (true, true, true) => continue,
-                (true, true, false) | (true, false, true) => {
+            if self.profile.is_pep {
+                let is_owner = self.owns_all_nodes(&jid);
+                let becomes_owner = affiliation == Affiliation::Owner;
+                if is_owner != becomes_owner {
                     return refuse("A personal node's only owner is its account.");
                 }
-                _ => {}
+                if is_owner {
+                    continue;
+                }
             }
             self.change_member(name, &jid, |member| {
                 member.affiliation = affiliation;
-                if access::read_access(affiliation, model, true) != Access::Granted {
+                // The subscriptions end only if the member would lack access even after meeting the model's condition.
+                let qualifies = true;
+                if access::read_access(affiliation, model, qualifies) != Access::Granted {
                     member.subscriptions.clear();
                 }
             })?;

@@ -85,7 +85,8 @@ impl Options {
     }
 
     pub(crate) fn get(&self, name: &str) -> &str {
-        let default = || OPTION_FIELDS.iter().find(|field| field.0 == name).map_or("", |field| field.2);
+        let default =
+            || OPTION_FIELDS.iter().find(|(known, ..)| *known == name).map_or("", |(_, _, default, _)| *default);
         self.0.get(name).and_then(|values| values.first()).map_or_else(default, String::as_str)
     }
 
@@ -198,7 +199,7 @@ impl Options {
         };
         OPTION_FIELDS
             .iter()
-            .filter(|row| !matches!(row.1, OptionKind::Unsupported))
+            .filter(|(_, option_kind, ..)| !matches!(option_kind, OptionKind::Unsupported))
             .map(field)
             .fold(Form::of_type(kind, FORM_TYPE), Form::with)
     }
@@ -217,7 +218,7 @@ pub(super) fn is_option_field(field: &Field) -> bool {
 
 fn field_definition(field: &Field) -> Option<&'static (&'static str, OptionKind, &'static str, &'static str)> {
     let name = field.name.as_deref()?.strip_prefix(FIELD_PREFIX)?;
-    OPTION_FIELDS.iter().find(|row| row.0 == name)
+    OPTION_FIELDS.iter().find(|(known, ..)| *known == name)
 }
 
 /// Validates and normalizes a field's values. Returns `None` if they are invalid, and an empty list for the default.

@@ -18,7 +18,9 @@ pub(crate) fn answer_from_items(
 ) -> Result<Option<Element>, Refusal> {
     let ids = requested_ids(request)?;
     items.retain(|(id, _)| ids.is_empty() || ids.contains(&id.as_str()));
-    items.drain(..requested_count(request)?.map_or(0, |count| items.len().saturating_sub(count)));
+    if let Some(count) = requested_count(request)? {
+        items.drain(..items.len().saturating_sub(count));
+    }
     let (range, set) = paging::select_page(pubsub, &items, |(id, payload)| {
         (id, payload.as_ref().map_or(0, |it| it.to_bytes("").len() as u64))
     })?;
@@ -53,9 +55,11 @@ impl Transaction<'_> {
     /// Sends a session `item` in place of a last item, unless the node's options disable last items. The node need not
     /// exist.
     pub(crate) fn send_as_last_item(&mut self, name: &str, item: Element, session: &Jid) {
-        if self.options(name).is_none_or(|it| {
-            it.get("send_last_published_item") == "on_sub_and_presence" && it.is_enabled("deliver_notifications")
-        }) {
+        let sends_last_item = self.options(name).is_none_or(|options| {
+            options.get("send_last_published_item") == "on_sub_and_presence"
+                && options.is_enabled("deliver_notifications")
+        });
+        if sends_last_item {
             self.queue_notification(name, MessageType::Headline, &[items_event(name, item)], vec![session.clone()]);
         }
     }

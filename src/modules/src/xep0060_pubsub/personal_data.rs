@@ -17,7 +17,8 @@ use super::requests::{AsOwner, Erase, Retract, Set};
 use super::transaction::Transaction;
 use crate::erasure::{erase_from_values, refers_to};
 
-/// The fields find the items that other users keep about an account.
+/// The pubsub part of an account's export, rename and erasure. Its fields identify the items that other users keep
+/// about the account.
 pub(crate) struct PubsubPersonalData {
     /// The node of read markers, whose item ids are addresses.
     pub(crate) markers_node: &'static str,
@@ -29,23 +30,29 @@ pub(crate) struct PubsubPersonalData {
 impl AccountData for PubsubPersonalData {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         let key = member_key(account);
-        Ok(export.add_memberships(database, "pubsub", &key, &key).await?)
+        // A member record both shows that the membership exists and holds its details.
+        let details_key = &key;
+        Ok(export.add_memberships(database, "pubsub", &key, details_key).await?)
     }
 
     /// Makes the new address the publisher of the account's items, and updates the accounts that have muted it.
     async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
-        let [old, new] = [&rename.old, &rename.new].map(stored_item_prefix);
+        let old_prefix = stored_item_prefix(&rename.old);
+        let new_prefix = stored_item_prefix(&rename.new);
         let mut after = database::Item::default();
         loop {
-            let mut items = call.database().items_about(&rename.old, &after, old.len()).await?;
+            let mut items = call.database().items_about(&rename.old, &after, old_prefix.len()).await?;
             let mut owners = BTreeSet::new();
             for item in &items {
-                if item.value_prefix == old && node_of_collection(&item.collection).is_some() {
-                    call.database().rewrite_item_prefix(rename, item, &new).await?;
-                    owners.extend(BareJid::parse(&item.owner));
+                let Some(node) = node_of_collection(&item.collection) else { continue };
+                let is_published_by_account = item.value_prefix == old_prefix;
+                if is_published_by_account {
+                    call.database().rewrite_item_prefix(rename, item, &new_prefix).await?;
+                    if let Ok(owner) = BareJid::parse(&item.owner) {
+                        owners.insert(owner);
+                    }
                 }
-                if node_of_collection(&item.collection)
-                    .is_some_and(|node| (self.is_setting_for)(node, &item.key, &rename.old))
+                if (self.is_setting_for)(node, &item.key, &rename.old)
                     && let Ok(owner) = BareJid::parse(&item.owner)
                 {
                     call.update_renamed_address(&owner, rename).await?;
@@ -68,24 +75,28 @@ impl AccountData for PubsubPersonalData {
 /// Retracts the account's items from all nodes, and others' read markers (XEP-0490) and notification settings
 /// (XEP-0492) for it.
 async fn retract_items(data: &PubsubPersonalData, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
-    let head = stored_item_prefix(&erasure.account);
+    let prefix = stored_item_prefix(&erasure.account);
     let mut after = database::Item::default();
     loop {
-        let mut items = call.database().items_about(&erasure.account, &after, head.len()).await?;
+        let mut items = call.database().items_about(&erasure.account, &after, prefix.len()).await?;
         for item in &items {
             let (Some(node), Ok(owner)) = (node_of_collection(&item.collection), BareJid::parse(&item.owner)) else {
                 continue;
             };
-            if item.value_prefix != head
-                && (node, item.key.as_str()) != (data.markers_node, erasure.account.as_str())
-                && !(data.is_setting_for)(node, &item.key, &erasure.account)
-            {
+            let is_published_by_account = item.value_prefix == prefix;
+            let is_read_marker = node == data.markers_node && item.key.as_str() == erasure.account.as_str();
+            let concerns_account =
+                is_published_by_account || is_read_marker || (data.is_setting_for)(node, &item.key, &erasure.account);
+            if !concerns_account {
                 continue;
             }
             let request = Set(Retract { node: node.into(), ids: vec![item.key.clone()] });
-            let outcome = match call.require_host(owner.domain()) {
-                Ok(()) => call.request(&owner, AsOwner(request)).await,
-                Err(_) => call.request(&owner, request).await,
+            // A personal node belongs to an account at a virtual host. Any other node belongs to the pubsub service.
+            let is_personal_node = call.require_host(owner.domain()).is_ok();
+            let outcome = if is_personal_node {
+                call.request(&owner, AsOwner(request)).await
+            } else {
+                call.request(&owner, request).await
             };
             erasure.record(&owner, outcome)?;
         }

@@ -82,7 +82,12 @@ impl Service for Pubsub {
             }
             _ => self.handle_node_request(context, from, &stanza, &mut notifications).await,
         };
-        if matches!((stanza.kind, &outcome), (StanzaType::Iq(_), _) | (StanzaType::Message(_), Err(_))) {
+        let needs_response = match stanza.kind {
+            StanzaType::Iq(_) => true,
+            StanzaType::Message(_) => outcome.is_err(),
+            StanzaType::Presence(_) => false,
+        };
+        if needs_response {
             respond(context, &stanza, outcome);
         }
         pass_on_dedup_key(&stanza, &mut notifications);
@@ -184,13 +189,16 @@ impl Pubsub {
         let was_member = nodes.has_member(from);
         let is_disco =
             stanza.payload.as_ref().is_some_and(|it| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*it.namespace));
-        let mut outcome = match (authorization_form(stanza), is_disco.then(|| payload_of(stanza)).flatten()) {
+        let disco_query = if is_disco { payload_of(stanza) } else { None };
+        let mut outcome = match (authorization_form(stanza), disco_query) {
             (Some(form), _) => nodes.apply_authorization_form(context, from, &form).await.map(|()| None),
             (_, Some(query)) if stanza.kind == StanzaType::Iq(IqType::Get) => {
                 nodes.answer_disco_query(context, from, &query).await.map(Some)
             }
             _ => nodes.handle_request(context, from, stanza).await,
         };
+        // Only now is it known whether the request has created the node or added a member. Nothing is committed yet, so
+        // a failed check undoes the request.
         if outcome.is_ok() && was_new && !nodes.state.nodes.is_empty() {
             self.node_check.reset();
             outcome = self.check_may_create_node(context, from).await.and(outcome);

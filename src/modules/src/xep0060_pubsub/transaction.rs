@@ -205,6 +205,7 @@ impl<'p> Transaction<'p> {
 
     /// Writes the changes, and returns the notifications to send.
     pub(crate) async fn commit(mut self, context: &mut Context<'_>) -> Result<Vec<Notification>, StoreError> {
+        // A node of the service is an entity of its own, so deleting the node removes the entity.
         if !self.profile.is_pep && self.has_node_changes && self.state.nodes.is_empty() {
             context.remove_entity().await?;
             return Ok(self.notifications);
@@ -226,7 +227,8 @@ impl<'p> Transaction<'p> {
                 key: NODES_KEY.into(),
                 value: Element::new("", "nodes").with_children(nodes).to_bytes(""),
             });
-            if !std::mem::replace(&mut self.state.is_stored, true) && !self.profile.is_pep {
+            let was_stored = std::mem::replace(&mut self.state.is_stored, true);
+            if !was_stored && !self.profile.is_pep {
                 context.create_entity().await?;
             }
         }
@@ -315,6 +317,7 @@ impl<'p> Transaction<'p> {
             && jids.iter().any(|jid| self.affiliation(node, jid) == Affiliation::None)
         {
             if self.profile.is_pep {
+                // The shared groups are loaded only if the personal roster does not already admit everybody.
                 let personal = context.personal_contacts().await?;
                 let needs_groups = !jids.iter().all(|jid| is_contact(&personal, jid));
                 rosters.push(if needs_groups {
@@ -416,7 +419,9 @@ async fn load_state(context: &mut Context<'_>, profile: &ServiceProfile) -> Resu
                 .map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
             for member in parse_stored_xml(&value)?.children().map(Member::parse) {
                 let (name, member) = member?;
-                nodes.entry(name).and_modify(|node| drop(node.members.insert(jid.clone(), member)));
+                if let Some(node) = nodes.get_mut(&name) {
+                    node.members.insert(jid.clone(), member);
+                }
             }
         }
     }
