@@ -78,8 +78,9 @@ impl Profile {
     }
 }
 
-/// Saves an administrator's edit. A changed email address also gets the password reset links. An unchanged one does
-/// not, because a client may have written it. Neither does a back end's, because a back end may not replace passwords.
+/// Saves an administrator's edit. If the edit changes the email address, password reset links go to the new address.
+/// An unchanged address is not trusted for that, because a client may have written it. Nor is an address from a back
+/// end, because a back end may not replace passwords.
 pub async fn save_profile(call: &CommandContext, account: &BareJid, profile: Profile) -> Result<()> {
     let email_of = |profile: &Profile| profile.email.as_deref().unwrap_or_default().trim().to_owned();
     let old_email = email_of(&Profile::load_from_database(call, account).await?);
@@ -106,13 +107,19 @@ pub async fn write_profile(call: &CommandContext, account: &BareJid, profile: Pr
 
 /// Replaces the first occurrence of a field, which stays ahead of the others.
 fn write_field(card: &mut Element, (outer, inner): (&'static str, Option<&'static str>), value: Option<String>) {
-    let mut occurrences = Vec::from_iter(std::iter::from_fn(|| card.take_child(ns::VCARD, outer))).into_iter();
+    let mut taken = Vec::new();
+    while let Some(occurrence) = card.take_child(ns::VCARD, outer) {
+        taken.push(occurrence);
+    }
+    let mut occurrences = taken.into_iter();
     let mut first = occurrences.next().unwrap_or_else(|| Element::new(ns::VCARD, outer));
     let mut replacement = value.map(|value| Element::new(ns::VCARD, inner.unwrap_or(outer)).with_text(value));
     if let Some(inner) = inner {
         first.take_child(ns::VCARD, inner);
         // Keep other text, such as the organisation's unit.
-        replacement = Some(first.with_children(replacement)).filter(|it| it.children().any(|it| !it.text().is_empty()));
+        let field = first.with_children(replacement);
+        let has_text = field.children().any(|child| !child.text().is_empty());
+        replacement = has_text.then_some(field);
     }
     for element in replacement.into_iter().chain(occurrences) {
         card.push(element);

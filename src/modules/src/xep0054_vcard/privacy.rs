@@ -31,10 +31,19 @@ pub(crate) async fn record_source(context: &Context<'_>, card: &Element, is_from
     }
     let old = store.data(account, super::STORAGE_KEY).await?.and_then(|it| Element::parse(&it).ok());
     let old = old.as_ref().map(contact_details).unwrap_or_default();
-    let source = match is_from_app {
-        true if new.iter().any(|it| !old.contains(it)) => APP_SOURCE,
-        false if old.is_empty() && store.data(account, SOURCE_KEY).await?.is_none() => "other",
-        _ => return Ok(()),
+    let source = if is_from_app {
+        let adds_details = new.iter().any(|it| !old.contains(it));
+        if !adds_details {
+            return Ok(());
+        }
+        APP_SOURCE
+    } else {
+        // Another writer counts as the source only of the account's first contact details.
+        let is_first = old.is_empty() && store.data(account, SOURCE_KEY).await?.is_none();
+        if !is_first {
+            return Ok(());
+        }
+        "other"
     };
     context.write(vec![Change::DataPut { key: SOURCE_KEY.into(), value: source.into() }]).await
 }
@@ -47,6 +56,8 @@ pub(crate) async fn redact(context: &Context<'_>, account: &BareJid, card: &mut 
     Ok(())
 }
 
+/// Whether an app has set the account's contact details. Without a stored source, an app is assumed if the account is
+/// linked only to login tokens, or if it has no linked identity and the host has a back end.
 async fn is_from_app(context: &Context<'_>, account: &BareJid) -> Result<bool, StoreError> {
     if let Some(source) = context.store().data(account, SOURCE_KEY).await? {
         return Ok(source == APP_SOURCE);
