@@ -45,6 +45,7 @@ impl<'a> RoomSummary<'a> {
         let mut fields = row.summary.split(SEPARATOR);
         let [flags, created_at, generation, name, description, language] =
             std::array::from_fn(|_| fields.next().unwrap_or_default());
+        // The flags are digits, in the order in which `describe` writes them.
         let flag = |index: usize| flags.as_bytes().get(index) == Some(&b'1');
         Self {
             address: &row.name,
@@ -88,6 +89,8 @@ fn describe(stored: &StaleValue) -> CatalogEntry {
         attribute("locked").is_some(),
     ]
     .map(|flag| u8::from(flag).to_string());
+    // The keys of `ALL_ROOMS` and `PUBLIC_ROOMS` come first. Those of `SORT_FIELDS` follow, which end with the first
+    // five flags.
     let mut sort_keys = vec![Some(String::new()), config.is_public.then(String::new)];
     let keys = [text_key(address.as_str()), text_key(&config.name), number_key(stored.created_at.0)];
     sort_keys.extend(keys.into_iter().chain(flags.clone()).take(SORT_FIELDS.len()).map(Some));

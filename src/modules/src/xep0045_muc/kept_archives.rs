@@ -32,7 +32,8 @@ fn name_key(room: &BareJid) -> String {
 
 /// Each archive is checked daily, at the time at which its room has ended.
 fn check_key(now: Timestamp) -> String {
-    format!("ended-room-check:{}", now.0 / 1_000 % 86_400 / UPDATE_INTERVAL.as_secs())
+    let second_of_day = now.0 / 1_000 % 86_400;
+    format!("ended-room-check:{}", second_of_day / UPDATE_INTERVAL.as_secs())
 }
 
 /// Moves the messages of the context's room aside, if it is temporary and the policy keeps them.
@@ -56,7 +57,8 @@ pub(super) async fn keep(context: &mut Context<'_>, policy: TemporaryRooms) -> R
     values.push((KEPT_ARCHIVE_KEY.into(), Element::new("", "room").with("secret", secret).to_bytes("")));
     values.extend([name_key(&room), check_key(context.now())].map(|key| (key, Default::default())));
     let changes = values.into_iter().map(|(key, value)| Change::DataPut { key, value }).collect();
-    context.move_messages(&new_address(context)?, changes).await.map(drop)
+    context.move_messages(&new_address(context)?, changes).await?;
+    Ok(())
 }
 
 fn new_address(context: &Context<'_>) -> Result<BareJid, StoreError> {
@@ -78,7 +80,9 @@ pub async fn archives_of(store: &dyn Store, room: &BareJid) -> Result<Vec<BareJi
 /// Those of [`archives_of`] that are no room.
 pub(super) async fn kept_archives_of(store: &dyn Store, address: &BareJid) -> Result<Vec<BareJid>, StoreError> {
     let is_room = store.data(address, KEPT_ARCHIVE_KEY).await?.is_none();
-    Ok(archives_of(store, address).await?.split_off(is_room.into()))
+    // The list begins with `address` itself, which stays only if it is a kept archive.
+    let first_kept = usize::from(is_room);
+    Ok(archives_of(store, address).await?.split_off(first_kept))
 }
 
 /// Deletes the context's entity if it is a kept archive.

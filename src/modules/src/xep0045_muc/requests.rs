@@ -85,37 +85,134 @@ pub(crate) struct Author {
     pub(crate) ids: Vec<AccountId>,
 }
 
-/// Declares requests whose payload already has an encoding, mostly the one that clients use.
-macro_rules! payload_requests {
-    ($($kind:ident $name:ident { $($field:ident: $type:ty),* } -> $response:ty = $payload:expr;)*) => {$(
-        pub(crate) struct $name { $(pub(crate) $field: $type),* }
+// The requests below implement `ShardRequest` themselves, because their payload already has an encoding, mostly the one
+// that clients use.
 
-        impl ShardRequest for $name {
-            type Response = $response;
-
-            fn to_iq(&self) -> (bool, Element) {
-                $(let $field = self.$field.clone();)*
-                (stringify!($kind) == "set", $payload)
-            }
-        }
-    )*};
-}
+/// The two values of the flag with which `ShardRequest::to_iq` says whether the IQ is a `set`.
+const IQ_GET: bool = false;
+const IQ_SET: bool = true;
 
 /// The namespace of [`ListDirectedPresence`], which an account answers.
 pub(super) const DIRECTED_PRESENCE_NAMESPACE: &str = "urn:vesta:rooms:directed-presence";
 
-payload_requests! {
-    get ListDirectedPresence {} -> RealAddresses = Element::new(DIRECTED_PRESENCE_NAMESPACE, "list");
-    get GetConfiguration {} -> ConfigurationForm = owner::Query::Configure(None).to_element();
-    set Configure { form: Form } -> () = owner::Query::Configure(Some(form)).to_element();
-    set Close { destroy: owner::Destroy } -> () = owner::Query::Destroy(destroy).to_element();
-    get ListItems { filter: Item } -> ItemList = ItemList { items: vec![filter] }.encode();
-    set ChangeItems { items: Vec<Item>, invites: bool } -> () =
-        ItemList { items }.encode().with_optional("invite", (!invites).then_some("false"));
-    set SetGroupAffiliation { grant: GroupAffiliation } -> () = grant.encode();
-    set Subscribe { account: BareJid, nick: Option<String>, nodes: Nodes } -> Subscribed =
-        protocol::element("subscribe", Some(&account), nick.as_deref(), nodes);
-    set Unsubscribe { account: BareJid } -> () = protocol::element("unsubscribe", Some(&account), None, Nodes::default());
+/// Asks an account for the addresses to which it has sent directed presence.
+pub(crate) struct ListDirectedPresence {}
+
+impl ShardRequest for ListDirectedPresence {
+    type Response = RealAddresses;
+
+    fn to_iq(&self) -> (bool, Element) {
+        (IQ_GET, Element::new(DIRECTED_PRESENCE_NAMESPACE, "list"))
+    }
+}
+
+/// Asks for a room's configuration form.
+pub(crate) struct GetConfiguration {}
+
+impl ShardRequest for GetConfiguration {
+    type Response = ConfigurationForm;
+
+    fn to_iq(&self) -> (bool, Element) {
+        (IQ_GET, owner::Query::Configure(None).to_element())
+    }
+}
+
+/// Submits a room's configuration form.
+pub(crate) struct Configure {
+    pub(crate) form: Form,
+}
+
+impl ShardRequest for Configure {
+    type Response = ();
+
+    fn to_iq(&self) -> (bool, Element) {
+        (IQ_SET, owner::Query::Configure(Some(self.form.clone())).to_element())
+    }
+}
+
+/// Destroys a room.
+pub(crate) struct Close {
+    pub(crate) destroy: owner::Destroy,
+}
+
+impl ShardRequest for Close {
+    type Response = ();
+
+    fn to_iq(&self) -> (bool, Element) {
+        (IQ_SET, owner::Query::Destroy(self.destroy.clone()).to_element())
+    }
+}
+
+/// Lists the users who have the affiliation or the role that `filter` names.
+pub(crate) struct ListItems {
+    pub(crate) filter: Item,
+}
+
+impl ShardRequest for ListItems {
+    type Response = ItemList;
+
+    fn to_iq(&self) -> (bool, Element) {
+        let query = ItemList { items: vec![self.filter.clone()] };
+        (IQ_GET, query.encode())
+    }
+}
+
+/// Changes affiliations or roles.
+pub(crate) struct ChangeItems {
+    pub(crate) items: Vec<Item>,
+    /// Whether a members-only room invites its new members.
+    pub(crate) invites: bool,
+}
+
+impl ShardRequest for ChangeItems {
+    type Response = ();
+
+    fn to_iq(&self) -> (bool, Element) {
+        let query = ItemList { items: self.items.clone() };
+        let invite = if self.invites { None } else { Some("false") };
+        (IQ_SET, query.encode().with_optional("invite", invite))
+    }
+}
+
+/// Sets the affiliation that a room gives to the members of a group.
+pub(crate) struct SetGroupAffiliation {
+    pub(crate) grant: GroupAffiliation,
+}
+
+impl ShardRequest for SetGroupAffiliation {
+    type Response = ();
+
+    fn to_iq(&self) -> (bool, Element) {
+        (IQ_SET, self.grant.encode())
+    }
+}
+
+/// Subscribes an account to a room (MUC/Sub).
+pub(crate) struct Subscribe {
+    pub(crate) account: BareJid,
+    pub(crate) nick: Option<String>,
+    pub(crate) nodes: Nodes,
+}
+
+impl ShardRequest for Subscribe {
+    type Response = Subscribed;
+
+    fn to_iq(&self) -> (bool, Element) {
+        (IQ_SET, protocol::element("subscribe", Some(&self.account), self.nick.as_deref(), self.nodes))
+    }
+}
+
+/// Ends an account's subscription to a room.
+pub(crate) struct Unsubscribe {
+    pub(crate) account: BareJid,
+}
+
+impl ShardRequest for Unsubscribe {
+    type Response = ();
+
+    fn to_iq(&self) -> (bool, Element) {
+        (IQ_SET, protocol::element("unsubscribe", Some(&self.account), None, Nodes::default()))
+    }
 }
 
 /// Reads [`ChangeItems::invites`]: whether a members-only room invites its new members.
@@ -123,37 +220,63 @@ pub(super) fn invites_new_members(payload: &Element) -> bool {
     payload.attribute("invite") != Some("false")
 }
 
-/// Declares each [`Place`] with an expression that writes the value, and one that reads it.
-macro_rules! places {
-    ($($place:ident($element:ident, $value:ident: $type:ty) { $write:expr, $read:expr $(,)? })*) => {$(
-        struct $place;
+/// Encodes an optional data form as a child element.
+struct DataForm;
 
-        impl Place<$type> for $place {
-            fn write(self, $value: &$type, $element: Element) -> Element { $write }
-            fn read(self, $element: &Element) -> Option<$type> { $read }
-        }
-    )*};
+impl Place<Option<Form>> for DataForm {
+    fn write(self, form: &Option<Form>, element: Element) -> Element {
+        element.with_children(form.as_ref().map(Form::to_element))
+    }
+
+    /// Returns `Some(None)` if the element has no form, and `None` if its form is invalid.
+    fn read(self, element: &Element) -> Option<Option<Form>> {
+        element.child(ns::DATA_FORMS, "x").map(Form::parse).transpose().ok()
+    }
 }
 
-places! {
-    DataForm(it, form: Option<Form>) {
-        it.with_children(form.iter().map(Form::to_element)),
-        it.child(ns::DATA_FORMS, "x").map(Form::parse).transpose().ok(),
+/// Encodes items as the `<item/>` children of a `muc#admin` query.
+struct AdminItems;
+
+impl Place<Vec<Item>> for AdminItems {
+    fn write(self, items: &Vec<Item>, element: Element) -> Element {
+        element.with_children(items.iter().map(|item| item.to_element(ns::MUC_ADMIN)))
     }
-    AdminItems(it, items: Vec<Item>) {
-        it.with_children(items.iter().map(|item| item.to_element(ns::MUC_ADMIN))),
-        Some(admin::Query::parse(it).ok()?.items),
+
+    fn read(self, element: &Element) -> Option<Vec<Item>> {
+        let query = admin::Query::parse(element).ok()?;
+        Some(query.items)
     }
-    AffiliationName(it, affiliation: Affiliation) {
-        it.with("affiliation", affiliation.name()),
-        Affiliation::from_name(it.attribute("affiliation")?),
+}
+
+/// Encodes an affiliation by its name, in the attribute `affiliation`.
+struct AffiliationName;
+
+impl Place<Affiliation> for AffiliationName {
+    fn write(self, affiliation: &Affiliation, element: Element) -> Element {
+        element.with("affiliation", affiliation.name())
     }
-    NameAndIds(it, author: Author) {
-        it.with("jid", &author.name).with("ids", Vec::from_iter(author.ids.iter().map(AccountId::as_str)).join(" ")),
+
+    fn read(self, element: &Element) -> Option<Affiliation> {
+        Affiliation::from_name(element.attribute("affiliation")?)
+    }
+}
+
+/// Encodes an author in two attributes: the name in `jid`, and the ids, separated by spaces, in `ids`.
+struct NameAndIds;
+
+impl Place<Author> for NameAndIds {
+    fn write(self, author: &Author, element: Element) -> Element {
+        let ids = Vec::from_iter(author.ids.iter().map(AccountId::as_str));
+        element.with("jid", &author.name).with("ids", ids.join(" "))
+    }
+
+    fn read(self, element: &Element) -> Option<Author> {
+        let name = element.attribute("jid");
+        // An earlier release sends only the name, which then serves as the id.
+        let ids = element.attribute("ids").or(name)?;
         Some(Author {
-            name: it.attribute("jid").unwrap_or_default().into(),
-            // An earlier release sends only the name.
-            ids: it.attribute("ids").or(it.attribute("jid"))?.split_whitespace().map(AccountId::new).collect(),
-        }),
+            name: name.unwrap_or_default().into(),
+            ids: ids.split_whitespace().map(AccountId::new).collect(),
+        })
     }
 }

@@ -126,8 +126,8 @@ impl<'a> RoomMessages<'a> {
             self.unread = Some(ids);
         }
         let (Some((room, id)), Some(ids)) = (&self.room_and_occupant_id, self.unread.take()) else { return Ok(None) };
-        let mut messages;
-        (messages, self.unread) = self.database.messages_in_range(room, id, ids).await?;
+        let (mut messages, unread) = self.database.messages_in_range(room, id, ids).await?;
+        self.unread = unread;
         // Check the sender, because another occupant's message may quote the id.
         messages.retain(|message| Element::parse(&message.stanza).is_ok_and(|it| is_from_occupant(&it, id)));
         Ok(Some((room.clone(), messages)))
@@ -136,6 +136,7 @@ impl<'a> RoomMessages<'a> {
     /// The next room, with its record and the ids to read.
     async fn next_room(&mut self) -> Result<Option<(BareJid, Vec<u8>, Ids)>, StoreError> {
         let Some(holders) = &mut self.holders else {
+            // Without the index, go through all rooms and kept archives in the order of their addresses.
             let last = self.room_and_occupant_id.as_ref().map_or("", |(room, _)| room.as_str());
             let mut next = None;
             for key in RECORD_KEYS {

@@ -27,7 +27,9 @@ impl Configuration {
 
     /// Adds the current `archived` if only `logging_notice` is given. A room would otherwise give both the same value.
     pub(super) fn keep_archiving(&mut self, current: Option<bool>) {
-        self.archived = self.archived.or(self.logging_notice.and(current));
+        if self.archived.is_none() && self.logging_notice.is_some() {
+            self.archived = current;
+        }
     }
 }
 

@@ -22,6 +22,8 @@ use crate::xep0045_muc::room::{DirectoryEntry, ROOM_KEY};
 
 /// The number of rooms whose titles are read at once.
 const TITLE_BATCH_SIZE: usize = 64;
+/// The most members that the notice about a group's ban names as exempt.
+const NAMED_EXEMPTIONS_MAX: usize = 10;
 
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Groups. Lists the groups whose members are affiliated with the room.";
@@ -84,6 +86,7 @@ async fn set_affiliation(
     if is_referenced && affiliation == Affiliation::None {
         call.require_unsynchronized(group.domain.as_str(), &group.name, Some(&room)).await?;
     } else {
+        // This fails if the group does not exist.
         group.sharing(&call).await?;
     }
     let mut exempt = Vec::new();
@@ -98,7 +101,7 @@ async fn set_affiliation(
     let affiliation = name;
     let saved =
         notice!("group-affiliation-set", "The affiliation of the group {group:?} is now {affiliation}.", affiliation);
-    let names = exempt[..count.min(10)].join(", ");
+    let names = exempt[..count.min(NAMED_EXEMPTIONS_MAX)].join(", ");
     let exemptions = notice!(
         "room-ban-exemptions",
         "A personal affiliation exempts {count} of its members, including {names}.",
@@ -131,6 +134,7 @@ impl AsMut<RoomRow> for RoomRow {
 }
 
 async fn list_rooms(call: CommandContext, RoomsQuery { group, listing }: RoomsQuery) -> Result<Page<RoomRow>> {
+    // This fails if the group does not exist.
     group.sharing(&call).await?;
     let mut rows = Vec::new();
     for service in services(&call, group.domain.as_str())? {

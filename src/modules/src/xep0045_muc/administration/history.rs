@@ -84,7 +84,8 @@ async fn clear(call: CommandContext, OneRoom { room }: OneRoom) -> Result<Done> 
     for archive in &kept {
         call.request(archive, RemoveArchive {}).await?;
     }
-    if none_if_not_found(clear_room(&call, &room).await)?.is_none() && kept.is_empty() {
+    let room_exists = none_if_not_found(clear_room(&call, &room).await)?.is_some();
+    if !room_exists && kept.is_empty() {
         return Err(super::no_room(&room));
     }
     done!("room-history-cleared", "Cleared the history of {room}.", room)

@@ -86,6 +86,7 @@ async fn list(
     call: CommandContext,
     ListRooms { domain, service, only_public, with_occupants, listing }: ListRooms,
 ) -> Result<Page<RoomRow>> {
+    // This fails if rooms are disabled.
     main_service(&call, domain.as_str())?;
     let services = match service {
         Some(name) => vec![service_named(&call, domain.as_str(), &name)?],
@@ -101,7 +102,8 @@ async fn list(
         return page_by_occupants(&call, &services, &listing, filter).await;
     };
     let Page { items, next, total } = ROOMS.page(call.database(), &services, &listing, order, filter).await?;
-    // For a long list, the total would be that of all rooms.
+    // Before the last page of a long filtered list, the total is the number of all rooms. A list of the public rooms
+    // omits it.
     let total = total.filter(|it| !only_public || next.is_none() || *it <= EXACT_TOTAL_MAX);
     let mut page = Page { items: items.iter().map(room_row).collect(), next, total };
     if with_occupants && let Err(error) = add_occupant_counts(&call, &mut page.items).await {
@@ -137,7 +139,8 @@ async fn page_by_occupants(
     Ok(Page { total: total.or(page.total), ..page })
 }
 
-/// Enough of the empty and of the occupied rooms to reach the end of the page with either.
+/// The rooms that can be on the pages up to the requested one: the first empty rooms by name, and the first occupied
+/// rooms by their number of occupants. `counts` has only the occupied rooms.
 async fn first_by_occupants(
     call: &CommandContext,
     services: &[BareJid],
@@ -151,7 +154,8 @@ async fn first_by_occupants(
     occupied.sort_by_key(|(_, count)| if listing.descending { u64::MAX - **count } else { **count });
     occupied.truncate(if listing.descending { limit } else { limit - rows.len() });
     for (room, _) in occupied {
-        let (Ok(owner), end) = (BareJid::from_prepared(room), successor(room)) else { continue };
+        let Ok(owner) = BareJid::from_prepared(room) else { continue };
+        let end = successor(room);
         let stored =
             call.database().values_in_domain(owner.domain(), ROOM_KEY, room.as_str()..end.as_str(), 1).await?.pop();
         let stored = stored.map(|it| StaleValue {

@@ -128,7 +128,8 @@ async fn add_members(
         let subscription =
             call.database().data(room, &subscription_key(account)).await?.and_then(|it| Subscription::parse(&it));
         let subscribed_as = subscription.as_ref().map(|it| it.nick.as_str());
-        // Another domain may have the same user name, and a renamed member keeps it as a nickname.
+        // The user name serves as the nickname only at the room's own host, and only if nobody has reserved it. Another
+        // domain may have the same user name, and a renamed member keeps the old one as a nickname.
         let is_unique = |name: &&str| {
             call.engine().host_of(room.domain()) == Some(account.domain())
                 && current.values().all(|(_, it)| it.as_deref() != Some(name))
@@ -138,11 +139,10 @@ async fn add_members(
             .or(subscribed_as)
             .or_else(|| account.local().filter(is_unique))
             .unwrap_or(account.as_str());
-        let wanted = affiliation.max(if owners.iter().any(|it| it.0 == *account) {
-            Affiliation::Owner
-        } else {
-            Affiliation::Member
-        });
+        let is_owner = owners.iter().any(|it| it.0 == *account);
+        let requested = if is_owner { Affiliation::Owner } else { Affiliation::Member };
+        // A user who already has a higher affiliation keeps it.
+        let wanted = affiliation.max(requested);
         if (affiliation, reserved) != (wanted, Some(nick)) {
             items.push(Item { nick: Some(nick.into()), ..affiliation_item(account, wanted) });
         }

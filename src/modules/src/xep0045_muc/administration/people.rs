@@ -185,6 +185,7 @@ struct Kick {
 }
 
 async fn kick(call: CommandContext, Kick { room, nick, reason }: Kick) -> Result<Done> {
+    // This fails if the room does not exist, so "not found" below is about the occupant.
     read_configuration(&call, &room).await?;
     let item = Item { role: Some(Role::None), nick: Some(nick.clone()), reason, ..Item::default() };
     let kicked = none_if_not_found(send_to_room(&call, &room, ChangeItems { items: vec![item], invites: true }).await)?;

@@ -30,8 +30,10 @@ impl AccountData for RoomPersonalData {
         let key = subscription_key(account);
         export.add_memberships(database, "room-subscription", &key, &key).await?;
         let Some(owner) = database.name_owner(account).await? else { return Ok(()) };
-        // An earlier release has given a name's former owners the same id.
-        let since = if owner.id.as_str().contains('@') { owner.since } else { Timestamp(0) };
+        // An earlier release used the name as the id, so the name's former owners share it. Their messages are left
+        // out.
+        let is_name_as_id = owner.id.as_str().contains('@');
+        let since = if is_name_as_id { owner.since } else { Timestamp(0) };
         let mut messages = RoomMessages::find(database, account, owner.id).await?;
         while let Some((room, page)) = messages.next().await? {
             for message in page.into_iter().filter(|it| it.id.arrival_time() >= since) {

@@ -154,16 +154,19 @@ async fn create(
     let value_of = |setting: &str, name| setting.trim_start_matches(FIELD_PREFIX).strip_prefix(name).map(str::to_owned);
     let is_persistent =
         |setting: &str| value_of(setting, "persistentroom=").map(|it| crate::entity::parse_boolean(&it) == Some(true));
-    if fields.configuration.persistent.replace(true) == Some(false)
-        || settings.iter().any(|it| is_persistent(it) == Some(false))
-    {
+    let asks_for_temporary_room =
+        fields.configuration.persistent == Some(false) || settings.iter().any(|it| is_persistent(it) == Some(false));
+    if asks_for_temporary_room {
         return Err(invalid!("room-not-persistent", "a new room is empty, so it must be persistent").at("persistent"));
     }
+    fields.configuration.persistent = Some(true);
     settings.retain(|setting| is_persistent(setting).is_none());
     fields.apply_preset();
     let mut notice = notice!("room-created", "Created {room}.", room);
     // A `roomname` setting overrides the `title` field, for compatibility with release 0.1.1.
-    if fields.configuration.title.take_if(|_| settings.iter().any(|it| value_of(it, "roomname=").is_some())).is_some() {
+    let has_name_setting = settings.iter().any(|it| value_of(it, "roomname=").is_some());
+    if has_name_setting && fields.configuration.title.is_some() {
+        fields.configuration.title = None;
         notice = notice.followed_by(notice!("room-title-replaced", "The setting roomname has replaced the title."));
     }
     let form = build_form(&fields, Some(&owner), &settings)?;
@@ -193,6 +196,7 @@ pub(super) async fn put_private(
         match create(call.clone(), NewRoom { room: room.clone(), owner: Vec::new(), fields, settings: Vec::new() })
             .await
         {
+            // Somebody else has just created the room, so it is checked and updated like any existing one.
             Err(error) if error.code() == "room-exists" => {}
             outcome => return outcome.map(drop),
         }
@@ -201,8 +205,8 @@ pub(super) async fn put_private(
     let old = get(call.clone(), OneRoom { room: room.clone() }).await?;
     let has_other_owner = old.owner.iter().any(|owner| members.iter().all(|it| it.as_str() != owner.as_str()));
     fields.apply_preset();
-    if has_other_owner || (old.configuration.members_only != Some(true) && fields.configuration.members_only.is_none())
-    {
+    let would_stay_open = old.configuration.members_only != Some(true) && fields.configuration.members_only.is_none();
+    if has_other_owner || would_stay_open {
         return Err(failure!(
             Conflict,
             "room-not-private",

@@ -94,7 +94,8 @@ async fn affiliations(
             }
         }
     }
-    // The last entry for a room wins.
+    // The map keeps the last entry for each room. So the groups come in rising precedence, and personal affiliations
+    // last.
     found.sort_by_key(|(_, (affiliation, _))| PRECEDENCE.iter().rev().position(|it| it == affiliation));
     let personal = call.database().values_granted_to(account, AFFILIATION_KEY_PREFIX, u32::MAX).await?;
     found.extend(personal.into_iter().map(|(room, value)| (room, (stored_affiliation(&value), None))));
@@ -104,14 +105,13 @@ async fn affiliations(
 /// The account's nicknames. Each room confirms one, because a session still lists a room that has removed it.
 async fn nicks(call: &CommandContext, account: &BareJid) -> Result<BTreeMap<BareJid, String>> {
     let mut nicks = BTreeMap::new();
+    // This fails if rooms are disabled.
     call.service_of(MODULE_NAME, account.domain())?;
     for target in call.request(account, ListDirectedPresence {}).await?.addresses {
-        let (room, Some(nick)) = (target.to_bare(), target.resource()) else { continue };
-        if real_addresses(call, &room, std::slice::from_ref(&target))
-            .await?
-            .iter()
-            .any(|it| it.bare_str() == account.as_str())
-        {
+        let Some(nick) = target.resource() else { continue };
+        let room = target.to_bare();
+        let holders = real_addresses(call, &room, std::slice::from_ref(&target)).await?;
+        if holders.iter().any(|it| it.bare_str() == account.as_str()) {
             nicks.insert(room, nick.to_owned());
         }
     }

@@ -56,10 +56,8 @@ pub(super) async fn check(
         && (needs_no_contact || context.contacts_of(account).await?.contains(requester))
         && context.would_receive(account, &message_from(Jid::clone(requester))).await?;
     if !is_allowed {
-        return Err({
-            StanzaError::new(Condition::Forbidden)
-                .with_text("You cannot subscribe this user. Send an invitation instead.")
-        });
+        return Err(StanzaError::new(Condition::Forbidden)
+            .with_text("You cannot subscribe this user. Send an invitation instead."));
     }
     Ok(())
 }
@@ -116,7 +114,8 @@ impl Hook<Signal> for RecordLeftRoom {
     }
 }
 
-/// Has the rooms end the subscriptions that somebody whom the account now blocks has made for it.
+/// Asks the rooms to review the account's subscriptions that a moderator has made, if the account may now block that
+/// moderator.
 pub(crate) async fn withdraw_after_block(context: &Context<'_>, blocked: &BTreeSet<String>) -> Result<(), StanzaError> {
     let account = &context.account.jid;
     if !context.all_routers_support(ClusterFeature::ConsentReviews)
@@ -129,7 +128,9 @@ pub(crate) async fn withdraw_after_block(context: &Context<'_>, blocked: &BTreeS
             continue;
         }
         let Some(id) = subscription.added_by else { continue };
-        if blocked.iter().any(|it| it.starts_with(room.as_str()))
+        // Only the room can tell whether a blocked nickname is the moderator's.
+        let blocks_address_in_room = blocked.iter().any(|it| it.starts_with(room.as_str()));
+        if blocks_address_in_room
             || name_of(context, &id).await?.is_some_and(|it| !context.may_receive(&message_from(it.into())))
         {
             context.ask_shard(&room, ReviewConsent { account: account.clone() }).await?;

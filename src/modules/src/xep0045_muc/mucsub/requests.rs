@@ -52,6 +52,8 @@ pub(crate) async fn handle(
     }
 }
 
+/// Checks the address, consent and limits of a new subscriber. `is_imposed` means that an administrator subscribes
+/// another user, and needs no consent.
 async fn check_new_subscriber(
     context: &Context<'_>,
     room: &Room,
@@ -96,9 +98,9 @@ fn check_rules_allow_join(context: &Context<'_>, account: &BareJid) -> Result<()
         .with_from(account.clone())
         .with_to(context.account.jid.clone());
     if !context.allows_implied_stanza(join, &[]) {
-        return Err({
+        return Err(
             StanzaError::new(Condition::PolicyViolation).with_text("A server rule keeps the user out of this room.")
-        });
+        );
     }
     Ok(())
 }

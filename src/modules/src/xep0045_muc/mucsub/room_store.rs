@@ -33,12 +33,8 @@ pub(crate) struct WrappedMessage {
 
 impl SubscribedRoom {
     fn new(context: &Context<'_>, jid: BareJid, Subscription { since, nodes, .. }: Subscription) -> Option<Self> {
-        (nodes.contains(Node::Messages) && is_in_force(context, &jid)).then_some(Self {
-            jid,
-            since,
-            nodes,
-            ended_id: None,
-        })
+        let gets_messages = nodes.contains(Node::Messages) && is_in_force(context, &jid);
+        gets_messages.then_some(Self { jid, since, nodes, ended_id: None })
     }
 
     /// All such rooms, sorted by JID.
@@ -64,6 +60,7 @@ impl SubscribedRoom {
         let current = Self::load_all(context).await?;
         let ended = Period::load_all(context).await?;
         let ended = ended.iter().filter_map(|(room, periods)| Self::from_periods(context, room, periods));
+        // For a room that is in both lists, the map keeps the entry of the ended subscriptions.
         Ok(BTreeMap::from_iter(current.into_iter().chain(ended).map(|it| (it.jid.clone(), it))).into_values().collect())
     }
 

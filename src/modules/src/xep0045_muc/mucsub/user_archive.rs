@@ -123,6 +123,8 @@ impl MergedArchive {
         let before =
             self.locate(context, before)?.into_iter().chain(self.locate(context, query.before_id.as_ref())?).min();
         let store_query = |store: usize, since: Option<StoredId>, peer: Option<Jid>| {
+            // Equal ids are ordered by store. So a later store includes the id of `after`, and an earlier one that of
+            // `before`.
             let after = after.map(|(id, other)| StoredId(id.0.saturating_sub((store > other).into())));
             let before = before.map(|(id, other)| StoredId(id.0.saturating_add((store < other).into())));
             let after = after.max(since).max(query.start.and_then(last_id_before));

@@ -226,7 +226,8 @@ impl Room {
             affiliate.hats.clear();
             self.set_affiliation(account, Affiliation::None, None, &PresenceUpdate::default(), &mut effects);
         }
-        if self.creator.take_if(|creator| creator == account).is_some() {
+        if self.creator.as_ref() == Some(account) {
+            self.creator = None;
             self.store_config(&mut effects);
         }
         effects.store_changes.push(store::Change::DataRemove { key: creator_key(account) });
@@ -324,7 +325,9 @@ impl Room {
                 Change::Affiliation { user, new_affiliation: Affiliation::Owner, .. } => {
                     owners.insert(user.clone());
                 }
-                Change::Affiliation { user, .. } => drop(owners.remove(user)),
+                Change::Affiliation { user, .. } => {
+                    owners.remove(user);
+                }
                 Change::Role { .. } => {}
             }
         }
@@ -358,9 +361,9 @@ impl Room {
         }
         self.store_affiliate(person, effects);
         let to = self.listed_affiliation(person);
-        effects
-            .membership_events
-            .extend((from != to).then(|| (MessageEventKind::Affiliation, person.clone(), to.name())));
+        if from != to {
+            effects.membership_events.push((MessageEventKind::Affiliation, person.clone(), to.name()));
+        }
         let versions = self.affiliations_version.record_change(person, from, to);
         (from != to).then_some(versions)
     }

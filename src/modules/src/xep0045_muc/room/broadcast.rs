@@ -123,7 +123,9 @@ impl Room {
             let mut update = PresenceUpdate::available(other);
             if update.content.len() > LARGE_PRESENCE_THRESHOLD_BYTES {
                 bytes += update.content.len();
-                update.content.truncate(if bytes > LARGE_PRESENCES_BYTES_MAX { 0 } else { usize::MAX });
+                if bytes > LARGE_PRESENCES_BYTES_MAX {
+                    update.content.clear();
+                }
             }
             effects.send_to(session, self.presence_of(other, &update, with_real_jid, false));
         }
@@ -157,7 +159,8 @@ impl Room {
         Ok(effects)
     }
 
-    /// Retransmits the newest archived message to an occupant. If it lacks that one, it also gets those before it.
+    /// Retransmits the newest archived message to an occupant. A session that lacks this message then also gets those
+    /// before it.
     pub(crate) fn send_newest_message(&self, session: &Jid, effects: &mut Effects) {
         if self.occupant(session).is_some()
             && let Some(newest) = self.history.in_flight_messages().last()
@@ -194,6 +197,7 @@ impl Room {
         self.config.is_non_anonymous || has_privilege(occupant.role, Privilege::SeeRealJids)
     }
 
+    /// Builds an occupant's presence. `is_own` selects the variant for the occupant's own sessions.
     pub(super) fn presence_of(
         &self,
         occupant: &Occupant,

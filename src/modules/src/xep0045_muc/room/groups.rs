@@ -104,7 +104,7 @@ impl Room {
         let mut all = BTreeMap::new();
         all.extend(groups.flat_map(|(affiliation, group)| group.members.iter().map(|it| (it.to_bare(), *affiliation))));
         let personal = self.affiliates.iter().map(|(user, it)| (user.clone(), it.affiliation));
-        all.extend(personal.filter(|it| it.1 != Affiliation::None));
+        all.extend(personal.filter(|(_, affiliation)| *affiliation != Affiliation::None));
         all
     }
 
@@ -113,8 +113,12 @@ impl Room {
         groups.sort_by_key(|(affiliation, _)| PRECEDENCE.iter().position(|it| it == affiliation));
         let identity = |(affiliation, group): &(Affiliation, Arc<Group>)| (*affiliation, Arc::as_ptr(group));
         let mut effects = Effects::default();
-        if self.groups.resolved.as_ref().is_some_and(|known| known.iter().map(identity).eq(groups.iter().map(identity)))
-        {
+        let is_unchanged = self
+            .groups
+            .resolved
+            .as_ref()
+            .is_some_and(|known| known.iter().map(identity).eq(groups.iter().map(identity)));
+        if is_unchanged {
             return effects;
         }
         self.subscribers.needs_review = true;
@@ -159,15 +163,18 @@ impl Room {
         let mut changed = Vec::new();
         for occupant in self.occupants.values_mut() {
             let before = std::mem::replace(&mut occupant.group_affiliation, self.groups.affiliation(&occupant.jid));
-            changed.extend((before != occupant.group_affiliation).then(|| (before, occupant.clone())));
+            if before != occupant.group_affiliation {
+                changed.push((before, occupant.clone()));
+            }
         }
         for (before, occupant) in changed {
-            if self.is_administrator(&occupant.jid)
-                || self.personal_affiliation(occupant.jid.as_str()) != Affiliation::None
-            {
+            let overrides_groups = self.is_administrator(&occupant.jid)
+                || self.personal_affiliation(occupant.jid.as_str()) != Affiliation::None;
+            if overrides_groups {
                 effects.records_to_put.push(occupant.to_record_change());
             } else {
-                let change = (before >= Affiliation::Admin, self.affiliation(&occupant.jid));
+                let was_administrator = before >= Affiliation::Admin;
+                let change = (was_administrator, self.affiliation(&occupant.jid));
                 self.apply_affiliation(&[occupant], change, &PresenceUpdate::default(), effects);
             }
         }

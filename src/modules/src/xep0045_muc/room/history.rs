@@ -32,63 +32,71 @@ const DEFAULT_STANZA_COUNT: usize = 20;
 /// The maximum total size in bytes of the messages in memory. They must fit into a joining user's outbound queue.
 const HISTORY_BYTES_MAX: usize = 1 << 20;
 
-/// The newest messages, oldest first, each with its author's id.
+/// The newest messages, oldest first.
 #[derive(Debug, Default)]
-pub(super) struct History(VecDeque<(Timestamp, Arc<Envelope>, Option<AccountId>)>);
+pub(super) struct History(VecDeque<Entry>);
+
+#[derive(Debug)]
+struct Entry {
+    /// When the message was sent.
+    at: Timestamp,
+    message: Arc<Envelope>,
+    author: Option<AccountId>,
+}
 
 impl History {
     pub(super) fn push(&mut self, message: Arc<Envelope>, at: Timestamp, author: Option<AccountId>) {
         let mut bytes: usize =
-            self.0.iter().map(|(_, it, _)| it.content_size()).sum::<usize>() + message.content_size();
+            self.0.iter().map(|it| it.message.content_size()).sum::<usize>() + message.content_size();
         while (self.0.len() == HISTORY_MESSAGES_MAX || bytes > HISTORY_BYTES_MAX)
-            && let Some((_, oldest, _)) = self.0.pop_front()
+            && let Some(oldest) = self.0.pop_front()
         {
-            bytes -= oldest.content_size();
+            bytes -= oldest.message.content_size();
         }
-        self.0.push_back((at, message, author));
+        self.0.push_back(Entry { at, message, author });
     }
 
     pub(super) fn size_bytes(&self) -> usize {
-        self.0.iter().map(|(_, it, _)| size_of::<Envelope>() + it.content.len()).sum()
+        self.0.iter().map(|it| size_of::<Envelope>() + it.message.content.len()).sum()
     }
 
     /// Drops the messages for which `is_erased` holds.
     pub(super) fn erase(&mut self, mut is_erased: impl FnMut(&Envelope) -> bool) {
-        self.0.retain(|(_, message, _)| !is_erased(message));
+        self.0.retain(|it| !is_erased(&it.message));
     }
 
     /// Replaces the message that has the same archive id as `message`.
     pub(super) fn replace(&mut self, message: Envelope) {
-        if let Some((_, stored, _)) = self.0.iter_mut().find(|(_, stored, _)| stored.stored_id() == message.stored_id())
-        {
-            *stored = Arc::new(message);
+        if let Some(entry) = self.0.iter_mut().find(|it| it.message.stored_id() == message.stored_id()) {
+            entry.message = Arc::new(message);
         }
     }
 
     /// The newest message for which `is_wanted` holds.
     pub(super) fn newest(&self, is_wanted: impl Fn(&Envelope) -> bool) -> Option<Arc<Envelope>> {
-        self.0.iter().map(|(_, it, _)| it).rfind(|it| is_wanted(it)).cloned()
+        self.0.iter().map(|it| &it.message).rfind(|it| is_wanted(it)).cloned()
     }
 
     pub(super) fn unarchived(&self) -> impl DoubleEndedIterator<Item = Element> {
-        self.0.iter().filter(|(_, it, _)| it.stored_id() == 0).filter_map(|(_, it, _)| it.to_element().ok())
+        self.0.iter().filter(|it| it.message.stored_id() == 0).filter_map(|it| it.message.to_element().ok())
     }
 
     pub(super) fn find_by_removal_id(&self, id: &str) -> Option<Arc<Envelope>> {
-        self.0.iter().find(|(at, it, _)| removal_id(*at, it) == id).map(|(_, it, _)| it.clone())
+        self.0.iter().find(|it| removal_id(it.at, &it.message) == id).map(|it| it.message.clone())
     }
 
     /// Retransmissions of the archived messages that may not have reached every occupant yet, oldest first.
     pub(super) fn in_flight_messages(&self) -> impl Iterator<Item = Envelope> {
-        let times = || self.0.iter().rev().map(|(at, ..)| at.0);
+        let times = || self.0.iter().rev().map(|it| it.at.0);
         let gaps = times().zip(times().skip(1)).map(|(later, at)| later.saturating_sub(at).min(MESSAGE_GAP_CAP_MS));
         let ages = gaps.scan(0, |age, gap| {
             *age += gap;
             Some(*age)
         });
+        // The newest message is always in flight, and so are this many before it.
         let older = ages.take_while(|age| *age <= IN_FLIGHT_WINDOW_MS).count();
         let newest = self.0.iter().skip(self.0.len().saturating_sub(older + 1));
-        newest.filter(|(_, message, _)| message.stored_id() > 0).scan(None, |previous, (_, message, _)| {
+        newest.filter(|it| it.message.stored_id() > 0).scan(None, |previous, Entry { message, .. }| {
             let id = message.stored_id();
             let mut message = Envelope::clone(message);
             set_direct_previous_id(&mut message, StoredId(previous.replace(id).unwrap_or(id - 1)));
@@ -116,8 +124,8 @@ impl History {
         let mut characters = request.max_characters;
         let mut selected = Vec::new();
         // A joining user receives the subject separately.
-        let stored = self.0.iter().rev().filter(|(_, message, _)| !sets_subject(message));
-        for (at, message, _) in stored.take(limit).take_while(|(at, ..)| at.0 >= earliest) {
+        let stored = self.0.iter().rev().filter(|it| !sets_subject(&it.message));
+        for Entry { at, message, .. } in stored.take(limit).take_while(|it| it.at.0 >= earliest) {
             let message = with_delay(message, room, *at);
             // XEP-0045 §7.2.14: the limit counts the characters of whole stanzas, not only of their bodies.
             if let Some(left) = &mut characters {
@@ -152,7 +160,7 @@ impl Room {
         }
         if self.unarchived_authors.len() >= 2 * HISTORY_MESSAGES_MAX {
             self.unarchived_authors
-                .retain(|it| self.history.0.iter().any(|(.., author)| author.as_ref() == Some(&it.id)));
+                .retain(|it| self.history.0.iter().any(|entry| entry.author.as_ref() == Some(&it.id)));
         }
         self.unarchived_authors.push(UnarchivedAuthor::new(id.clone(), self.jid.clone()));
     }
@@ -165,15 +173,16 @@ impl Room {
     /// The messages with a body that a joining user can get, newest first.
     pub(crate) fn join_history(&self, now: Timestamp) -> Vec<HistoryItem> {
         let cutoff = self.expired_before(now);
-        let messages = self.history.0.iter().rev().filter(|(at, message, _)| *at >= cutoff && !sets_subject(message));
-        let items = messages.take(self.config.history_messages_max as usize).filter_map(|(at, message, author)| {
-            let id = removal_id(*at, message);
-            let message = message.to_element().ok()?;
-            let from = message.attribute("from").map(str::to_owned);
-            let body = message.child(ns::CLIENT, "body")?.text();
-            let author = author.as_ref().map(|it| it.as_str().to_owned());
-            Some(HistoryItem { id: Some(id), time: Some(at.0), author, from, body })
-        });
+        let messages = self.history.0.iter().rev().filter(|it| it.at >= cutoff && !sets_subject(&it.message));
+        let items =
+            messages.take(self.config.history_messages_max as usize).filter_map(|Entry { at, message, author }| {
+                let id = removal_id(*at, message);
+                let message = message.to_element().ok()?;
+                let from = message.attribute("from").map(str::to_owned);
+                let body = message.child(ns::CLIENT, "body")?.text();
+                let author = author.as_ref().map(|it| it.as_str().to_owned());
+                Some(HistoryItem { id: Some(id), time: Some(at.0), author, from, body })
+            });
         items.collect()
     }
 }

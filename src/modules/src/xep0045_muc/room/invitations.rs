@@ -90,7 +90,9 @@ impl Room {
         let message = self.invitation_message(&self.jid, &invitation, password);
         let mut effects = Effects::default();
         let banned = Banned { users: banned };
-        invited.iter().for_each(|user| effects.send_to(user, message.clone()));
+        for user in &invited {
+            effects.send_to(user, message.clone());
+        }
         (effects, banned)
     }
 
@@ -126,10 +128,9 @@ impl Room {
         let (Some(from), Some(to)) = (&stanza.from, &decline.to) else { return Err(Condition::BadRequest.into()) };
         let is_addressed = |it: &&Occupant| it.address.as_str() == to.as_str() || it.jid.as_str() == to.bare_str();
         let mut sessions = Vec::from_iter(self.occupants().filter(is_addressed).flat_map(Occupant::session_jids));
-        if sessions.is_empty()
-            && (self.subscribers.get(to).is_some() || self.affiliation(to) >= Affiliation::Member)
-            && to.local().is_some()
-        {
+        // An inviter who has left gets the decline only as a subscriber or member.
+        let belongs_to_room = || self.subscribers.get(to).is_some() || self.affiliation(to) >= Affiliation::Member;
+        if sessions.is_empty() && belongs_to_room() && to.local().is_some() {
             sessions.push(to.to_bare().into());
         }
         let to = sessions;

@@ -65,11 +65,15 @@ impl Room {
     ) -> Result<(AcceptedMessage, Effects), StanzaError> {
         let from = stanza.from.as_ref().ok_or(Condition::BadRequest)?;
         let is_stored = is_stored(stanza) || stanza.flags.has(Flags::STORE);
-        if from.as_str() != self.jid.as_str() {
+        let is_from_user = from.as_str() != self.jid.as_str();
+        if is_from_user {
             let known = self.occupant_by_account(from.bare_str()).cloned().or_else(|| self.subscriber(from));
             let nick =
                 stanza.to_element().ok().and_then(|it| it.child(submission::NAMESPACE, "nick").map(Element::text));
-            let sender = known.map_or_else(|| self.absent_sender(from, sender_id, nick.as_deref()), Ok)?;
+            let sender = match known {
+                Some(sender) => sender,
+                None => self.absent_sender(from, sender_id, nick.as_deref())?,
+            };
             let mut stanza = stanza.clone();
             stanza
                 .remove_children(|namespace, _| namespace == submission::NAMESPACE)
@@ -245,6 +249,7 @@ impl Room {
         if hides_author(&recipient.jid) {
             audit::add_author(&mut message, &sender.account_id);
         }
+        // A recipient without sessions is a subscriber who has not joined.
         if recipient.sessions.is_empty() {
             let outgoing = self.private_message_for(&recipient.jid, message)?;
             return Ok(Effects { outgoing_stanzas: vec![outgoing], ..Effects::default() });

@@ -321,9 +321,9 @@ impl Room {
         }
         match self.listed_affiliation(user) {
             // §9.1: a whole domain may be banned. The ban does not apply to users with an affiliation of their own.
-            Affiliation::None => Some(self.personal_affiliation(user.domain()))
-                .filter(|it| *it == Affiliation::Outcast)
-                .unwrap_or_default(),
+            Affiliation::None if self.personal_affiliation(user.domain()) == Affiliation::Outcast => {
+                Affiliation::Outcast
+            }
             own => own,
         }
     }

@@ -112,7 +112,10 @@ impl Room {
     /// Parses an accepted message as a retraction, if it is one (XEP-0424 §3). A message from the room itself may
     /// retract any author's.
     pub(crate) fn parse_retraction(&self, stanza: &Envelope) -> Option<Retraction> {
-        let (element, target) = stanza.flags.has(Flags::VISIBLE_CONTENT).then(|| retraction::parse(stanza))??;
+        if !stanza.flags.has(Flags::VISIBLE_CONTENT) {
+            return None;
+        }
+        let (element, target) = retraction::parse(stanza)?;
         // Up to version 0.3, XEP-0424 names the message by its origin id. That is also the only id that a back end gets
         // on sending.
         let is_target =
@@ -128,8 +131,11 @@ impl Room {
     /// its corrections.
     pub(crate) fn apply_retraction(&mut self, original: &Element, tombstones: &[StoredMessage]) -> Vec<Change> {
         for tombstone in tombstones {
-            tombstone.read(&self.jid, self.archive_ids).into_iter().for_each(|it| self.history.replace(it));
+            if let Some(message) = tombstone.read(&self.jid, self.archive_ids) {
+                self.history.replace(message);
+            }
         }
+        // An unarchived message has no tombstone. Its first version and all corrections are erased from the history.
         let earlier = self.history.unarchived().rev().skip_while(|it| it != original).skip(1);
         let first = first_version(original, earlier.map(|it| ((), it)));
         let original = first.as_ref().map_or(original, |((), it)| it);
@@ -158,10 +164,9 @@ impl Retraction {
         let original =
             stored.map_or_else(|| self.recent.as_ref()?.to_element().ok(), |it| Element::parse(&it.stanza).ok())?;
         let occupant_id = original.child(ns::OCCUPANT_ID, "occupant-id").and_then(|it| it.attribute("id"));
-        self.author
-            .as_deref()
-            .is_none_or(|id| occupant_id == Some(id) && stored.is_none_or(|it| it.id.arrival_time() >= self.since))
-            .then_some(original)
+        let is_of_current_owner = stored.is_none_or(|it| it.id.arrival_time() >= self.since);
+        let may_retract = self.author.as_deref().is_none_or(|id| occupant_id == Some(id) && is_of_current_owner);
+        may_retract.then_some(original)
     }
 
     /// The announcement for all occupants. It comes from the room's JID, the only sender allowed to announce it
@@ -199,7 +204,9 @@ impl Retraction {
 
     /// Adds the moderator and the reason, if any, to `element`.
     fn add_moderation_details(&self, element: &mut Element) {
-        self.moderated_element.iter().for_each(|moderated| element.push(moderated.clone()));
+        if let Some(moderated) = &self.moderated_element {
+            element.push(moderated.clone());
+        }
         if let Some(reason) = &self.reason {
             element.push(Element::new(ns::RETRACTION, "reason").with_text(reason));
         }

@@ -75,7 +75,8 @@ impl Room {
         let mut effects = if items.is_empty() {
             Effects::default()
         } else {
-            self.apply_changes(requester, &admin::Query { items }, true)?
+            let invites = true;
+            self.apply_changes(requester, &admin::Query { items }, invites)?
         };
         let before = std::mem::replace(&mut self.config, config);
         let old_days = before.retention_days;
@@ -146,6 +147,7 @@ impl Room {
         if before.is_non_anonymous != self.config.is_non_anonymous {
             statuses.push(if self.config.is_non_anonymous { Status::NonAnonymous } else { Status::SemiAnonymous });
         }
+        // Those two options have status codes of their own, so they are left out of the comparison.
         let without_privacy =
             |config: &RoomConfig| RoomConfig { is_logged: true, is_non_anonymous: true, ..config.clone() };
         if without_privacy(before) != without_privacy(&self.config) {

@@ -119,10 +119,13 @@ impl Room {
         let mut effects = Effects { records_to_put: vec![occupant.to_record_change()], ..Effects::default() };
         self.put_occupant(occupant.clone());
         // XEP-0463 §5.2.1: the affiliation list is sent before any presence.
-        let versions = join.versions.as_ref().and_then(|known| {
-            self.affiliations_since(session, known).into_iter().for_each(|message| effects.send_to(session, message));
-            self.current_version()
-        });
+        let mut versions = None;
+        if let Some(known) = &join.versions {
+            if let Some(message) = self.affiliations_since(session, known) {
+                effects.send_to(session, message);
+            }
+            versions = self.current_version();
+        }
         self.send_occupant_list(&occupant, session, &mut effects);
         let room_statuses = [
             (self.config.is_non_anonymous, Status::RealAddressesSeen),
@@ -158,35 +161,34 @@ impl Room {
         let holder = self.occupant_by_nick(request.nick);
         let is_occupant = self.occupant(request.session).is_some();
         let limit = Some(self.config.occupants_max as usize).filter(|limit| *limit > 0).unwrap_or(OCCUPANTS_MAX);
-        #[rustfmt::skip]
-        let refusals = [
-            // §7.2.7
-            (affiliation == Affiliation::Outcast,                                   Condition::Forbidden),
-            // §10.1.3
-            (self.is_locked && affiliation < Affiliation::Owner,                    Condition::ItemNotFound),
-            // §7.2.6
-            (self.config.is_members_only && affiliation < Affiliation::Member,      Condition::RegistrationRequired),
-            // §7.2.5
-            (!is_occupant && is_wrong_password,                                         Condition::NotAuthorized),
-            // §7.2.8
-            (holder.is_some_and(|it| it.jid.as_str() != account),                   Condition::Conflict),
-            // §7.2.8
-            (self.is_reserved_by_other(request.nick, account),                         Condition::Conflict),
-            // §7.2.8
-            (holder.is_some_and(|it| it.sessions.len() >= SESSIONS_PER_NICK_MAX) && !is_occupant, Condition::Conflict),
-            (holder.is_none() && self.occupants.len() >= limit && affiliation < Affiliation::Admin,
-                                                                                    // §7.2.9
-                                                                                    Condition::ServiceUnavailable),
-        ];
-        match refusals.into_iter().find(|(applies, _)| *applies) {
-            // The error is temporary, because an occupant may leave.
-            Some((_, Condition::ServiceUnavailable)) => {
-                Err(StanzaError::new(Condition::ServiceUnavailable).with_type(ErrorType::Wait))
-            }
-            Some((_, condition)) => Err(condition.into()),
-            None if is_occupant => Ok(()),
-            None => self.check_reserved_nick(request.session, request.nick),
+        // §7.2.7
+        if affiliation == Affiliation::Outcast {
+            return Err(Condition::Forbidden.into());
         }
+        // §10.1.3
+        if self.is_locked && affiliation < Affiliation::Owner {
+            return Err(Condition::ItemNotFound.into());
+        }
+        // §7.2.6
+        if self.config.is_members_only && affiliation < Affiliation::Member {
+            return Err(Condition::RegistrationRequired.into());
+        }
+        // §7.2.5
+        if !is_occupant && is_wrong_password {
+            return Err(Condition::NotAuthorized.into());
+        }
+        // §7.2.8
+        let is_used_by_other = holder.is_some_and(|it| it.jid.as_str() != account);
+        let has_too_many_sessions = !is_occupant && holder.is_some_and(|it| it.sessions.len() >= SESSIONS_PER_NICK_MAX);
+        if is_used_by_other || self.is_reserved_by_other(request.nick, account) || has_too_many_sessions {
+            return Err(Condition::Conflict.into());
+        }
+        // §7.2.9. The error is temporary, because an occupant may leave.
+        let is_full = self.occupants.len() >= limit;
+        if holder.is_none() && is_full && affiliation < Affiliation::Admin {
+            return Err(StanzaError::new(Condition::ServiceUnavailable).with_type(ErrorType::Wait));
+        }
+        if is_occupant { Ok(()) } else { self.check_reserved_nick(request.session, request.nick) }
     }
 
     /// Refuses a nick other than the user's reserved one, if the room requires that one.

@@ -77,13 +77,15 @@ impl RoleChange {
         // §8.2, §8.4, §9.7: a user with a lower affiliation cannot demote the target. Administrators and owners can be
         // kicked, but are demoted only through their affiliation.
         let is_demotion = self.new_role < current_role;
-        if is_demotion && (target > requester || (target >= Admin && self.new_role != Role::None)) {
+        let is_kick = self.new_role == Role::None;
+        let is_target_protected = target > requester || (target >= Admin && !is_kick);
+        if is_demotion && is_target_protected {
             return Err(Condition::NotAllowed.into());
         }
         // §5.1.3, §9.6, §9.7: only administrators and owners may grant or revoke the moderator role, or kick a
         // moderator.
         if (self.new_role == Moderator || current_role == Moderator) && requester < Admin {
-            return Err(if self.new_role == Role::None { Condition::NotAllowed } else { Condition::Forbidden }.into());
+            return Err(if is_kick { Condition::NotAllowed } else { Condition::Forbidden }.into());
         }
         Ok(())
     }

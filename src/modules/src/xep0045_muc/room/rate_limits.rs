@@ -71,6 +71,7 @@ impl LeakyBucket {
     }
 
     fn take_many(&mut self, count: u64, per_minute: u32, now: Timestamp) -> Result<(), StanzaError> {
+        // A limit of 0 means no limit, so the stanza then costs nothing.
         let cost = count * MICROS_PER_MINUTE.checked_div(per_minute.into()).unwrap_or(0);
         if self.try_add(cost, MICROS_PER_MINUTE, now) {
             Ok(())
@@ -136,8 +137,9 @@ impl RateLimiter {
         let now = self.clock.advance(now);
         let Limits { presences_per_minute, room_presences_per_minute, .. } = self.limits;
         self.account_buckets(account).presences.take(presences_per_minute, now)?;
-        self.domain_buckets(account)
-            .map_or(Ok(()), |it| it.presences.take(room_presences_per_minute.div_ceil(2), now))?;
+        if let Some(domain) = self.domain_buckets(account) {
+            domain.presences.take(room_presences_per_minute.div_ceil(2), now)?;
+        }
         self.presences.take(room_presences_per_minute, now)
     }
 
@@ -166,10 +168,13 @@ impl RateLimiter {
     /// # Errors
     /// `wait / policy-violation` if the limit is exceeded.
     pub(super) fn check_message(&mut self, account: &BareJid, now: Timestamp) -> Result<(), StanzaError> {
+        // Private and groupchat messages share the sender's bucket.
         self.check_private_message(account, now)?;
         let now = self.clock.advance(now);
         let per_minute = self.limits.room_messages_per_minute;
-        self.domain_buckets(account).map_or(Ok(()), |it| it.messages.take(per_minute.div_ceil(2), now))?;
+        if let Some(domain) = self.domain_buckets(account) {
+            domain.messages.take(per_minute.div_ceil(2), now)?;
+        }
         self.messages.take(per_minute, now)
     }
 

@@ -137,7 +137,9 @@ impl Room {
                 }
             } else if name.starts_with(REFERENCE_KEY_PREFIX) {
                 match Element::parse(value).ok().as_ref().and_then(GroupAffiliation::decode) {
-                    Some(it) => drop(room.groups.affiliations.insert(it.group, it.affiliation)),
+                    Some(it) => {
+                        room.groups.affiliations.insert(it.group, it.affiliation);
+                    }
                     None => {
                         tracing::error!(room = %jid, "skipping a corrupt reference to a group; add the group again")
                     }
@@ -200,7 +202,9 @@ impl Room {
     pub(crate) fn store_all(&self) -> Effects {
         let mut effects = Effects::default();
         self.store_config(&mut effects);
-        self.affiliates.keys().for_each(|person| self.store_affiliate(person, &mut effects));
+        for person in self.affiliates.keys() {
+            self.store_affiliate(person, &mut effects);
+        }
         effects
     }
 
@@ -243,7 +247,9 @@ impl Room {
         let jid = BareJid::from_prepared(stored.attribute("jid")?).ok()?;
         let sessions = stored.children().map(|session| {
             let mut presence = Vec::new();
-            session.children().for_each(|child| child.write(&mut presence, ns::CLIENT));
+            for child in session.children() {
+                child.write(&mut presence, ns::CLIENT);
+            }
             Some(OccupantSession {
                 jid: Jid::from_prepared(session.attribute("jid")?).ok()?,
                 presence: presence.into(),

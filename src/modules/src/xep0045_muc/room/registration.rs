@@ -62,7 +62,9 @@ impl Room {
         let person = requester.to_bare();
         self.rate_limiter.check_request(&person, now)?;
         let mut effects = Effects::default();
-        if affiliation == Affiliation::Outcast || !(self.config.allows_registration || request.remove) {
+        // A member can cancel even while registration is off.
+        let is_request_allowed = self.config.allows_registration || request.remove;
+        if affiliation == Affiliation::Outcast || !is_request_allowed {
             return Err(Condition::NotAllowed.into());
         }
         if request.remove {
@@ -117,7 +119,9 @@ impl Room {
         let mut effects = Effects::default();
         let is_unaffiliated = self.affiliation(&person.clone().into()) == Affiliation::None;
         if is_unaffiliated && matches!(form.value(ALLOW_FIELD), Some("1" | "true")) {
-            nick.map_or(Ok(()), |nick| self.check_nick_available(nick, &person))?;
+            if let Some(nick) = nick {
+                self.check_nick_available(nick, &person)?;
+            }
             let actor = self.occupant(administrator).map(|it| Actor { jid: None, nick: Some(it.nick().to_owned()) });
             let update = PresenceUpdate { actor, ..PresenceUpdate::default() };
             self.set_affiliation(&person, Affiliation::Member, nick.map(str::to_owned), &update, &mut effects);

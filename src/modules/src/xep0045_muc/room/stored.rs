@@ -33,7 +33,9 @@ pub(crate) fn is_persistent(room: &[u8]) -> bool {
 
 /// The configuration in a room's stored record.
 pub(crate) fn config_of(room: &[u8]) -> Option<RoomConfig> {
-    RoomConfig::default().with_form(&Form::parse(Element::parse(room).ok()?.child(ns::DATA_FORMS, "x")?).ok()?).ok()
+    let record = Element::parse(room).ok()?;
+    let form = Form::parse(record.child(ns::DATA_FORMS, "x")?).ok()?;
+    RoomConfig::default().with_form(&form).ok()
 }
 
 /// Whether a room's message is from the occupant with this id (XEP-0421), or records a moderation by that occupant

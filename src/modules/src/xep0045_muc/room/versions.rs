@@ -50,7 +50,8 @@ impl AffiliationsVersion {
         let first = self.changes.iter().rposition(|(before, ..)| format_version(*before) == version)?;
         let mut changed = BTreeMap::new();
         for (_, person, [from, to]) in self.changes.iter().skip(first) {
-            changed.entry(person.clone()).or_insert([*from, *to])[1] = *to;
+            let [_, latest] = changed.entry(person.clone()).or_insert([*from, *to]);
+            *latest = *to;
         }
         Some(changed)
     }
@@ -96,11 +97,13 @@ impl Room {
             return None;
         }
         if self.check_list_access(session, Affiliation::Member).is_err() {
+            // The refusal has the form of an error reply, so it is built from a request that the session never sent.
             let request = Envelope::new(StanzaType::Message(MessageType::Normal)).with_from(session.clone());
             let refusal = request.with_to(self.jid.clone()).error(&Condition::Forbidden.into())?;
             return Some(Envelope { to: None, ..refusal });
         }
         let changed = known.since.as_deref().and_then(|since| self.affiliations_version.changes_since(since));
+        // Without `since`, the update holds the whole list.
         let since = if changed.is_some() { known.since.clone() } else { None };
         let all =
             || self.listed_affiliations().into_iter().map(|(person, it)| (person, [Affiliation::None, it])).collect();

@@ -133,6 +133,7 @@ impl Requester {
     }
 }
 
+/// The form that asks for the input of the command `create` or `destroy`.
 fn input_form(name: &str, title: &str) -> Form {
     let field = |name, kind, label: &str, required| Field {
         kind: Some(kind),
@@ -186,7 +187,7 @@ async fn room_list_form(context: &Context<'_>, title: &str) -> Result<Form, Stan
     let label = |name, label: &str| Field { label: Some(label.into()), ..Field::new(name, Vec::<String>::new()) };
     Ok(Form {
         title: Some(title.into()),
-        instructions: has_more.then(|| "The list is incomplete.".to_owned()).into_iter().collect(),
+        instructions: if has_more { vec!["The list is incomplete.".to_owned()] } else { Vec::new() },
         reported: vec![label(ROOM_FIELD, "Address"), label(NAME_FIELD, "Name")],
         items: rooms.into_iter().map(row).collect(),
         ..Form::new(FormKind::Result)

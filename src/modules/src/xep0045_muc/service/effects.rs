@@ -41,9 +41,11 @@ pub(super) async fn broadcast_message(
     effects: Effects,
 ) -> Result<Option<Arc<Envelope>>, StanzaError> {
     let now = context.now();
-    // First, so that a failure reaches the sender, and a retransmission repeats it.
+    // A retraction is applied before anything is sent, so that a failure reaches the sender and a retransmission
+    // repeats the retraction.
     if let Some(mut retraction) = room.parse_retraction(&accepted.message) {
-        // An earlier release has given a name's former owners the same id.
+        // An earlier release used the account's name as the author's id, which all owners of that name share. The
+        // retraction may therefore only reach messages from the time of the current owner.
         if let Some(sender) = stanza.sender_bare_jid()
             && accepted.author.as_ref().is_some_and(|it| it.as_str().contains('@'))
             && let Some(owner) = context.store().name_owner(&sender).await?
@@ -63,11 +65,11 @@ pub(super) async fn broadcast_message(
             Some(author) if context.all_routers_support(ClusterFeature::AccountIds) => {
                 audit::add_author(&mut archive_copy, author)
             }
-            _ => drop(
+            _ => {
                 archive_copy
                     .remove_children(|namespace, _| namespace == audit::NAMESPACE)
-                    .map_err(|_| Condition::BadRequest)?,
-            ),
+                    .map_err(|_| Condition::BadRequest)?;
+            }
         }
         match delivery::store_and_notify(context, stanza, message, &archive_copy, recipients, subscribers).await {
             Ok(message) => message,
@@ -132,11 +134,11 @@ async fn commit_and_send(
     if !effects.ended_subscriptions.is_empty() {
         Box::pin(ended::record(context, &mut effects)).await?;
     }
-    if effects
+    let announces_new_config = effects
         .notifications
         .iter()
-        .any(|it| it.node == Node::Config && matches!(it.stanza.kind, StanzaType::Message(_)))
-    {
+        .any(|it| it.node == Node::Config && matches!(it.stanza.kind, StanzaType::Message(_)));
+    if announces_new_config {
         let value = StoredId::first_at_or_after(context.now()).0.to_string().into();
         effects.store_changes.push(Change::DataPut { key: CONFIG_CHANGED_KEY.into(), value });
     }
@@ -171,7 +173,7 @@ pub(super) async fn apply_effects(
     mut effects: Effects,
 ) -> Outcome {
     let removals = std::mem::take(&mut effects.records_to_remove);
-    let ends = effects.destroys_room;
+    let destroys_room = effects.destroys_room;
     if !commit_and_send(service, context, request, effects).await? {
         return Ok(());
     }
@@ -179,10 +181,11 @@ pub(super) async fn apply_effects(
         return Ok(());
     }
     // An administrator who closes a room deletes its messages. Its owner cannot.
-    let is_closed = request.from.as_ref().is_none_or(|it| it.as_str() == room.jid.domain())
-        && request.payload.as_ref().is_some_and(|it| it.is(ns::MUC_OWNER, "query"));
-    let archive = if is_closed { TemporaryRooms::Delete } else { service.temporary_rooms };
-    if ends {
+    let is_from_service = request.from.as_ref().is_none_or(|it| it.as_str() == room.jid.domain());
+    let is_closed_by_administrator =
+        is_from_service && request.payload.as_ref().is_some_and(|it| it.is(ns::MUC_OWNER, "query"));
+    let archive = if is_closed_by_administrator { TemporaryRooms::Delete } else { service.temporary_rooms };
+    if destroys_room {
         Box::pin(ended::remove_room(context, room.subscribers.settings.offline_messages_max, archive)).await?
     } else {
         cache_room(context, room)

@@ -56,8 +56,9 @@ impl MucService {
             (_, Some(GroupChanged { name, is_deleted: true })) => {
                 GroupAffiliation { group: name, affiliation: Affiliation::None }
             }
-            // Loading the room has applied the change.
-            (None, change) => return Ok(change.map(|_| Effects::default())),
+            // The group's members have changed. Loading the room has already applied that change.
+            (None, Some(_)) => return Ok(Some(Effects::default())),
+            (None, None) => return Ok(None),
         };
         if grant.affiliation != Affiliation::None && self.groups.group(context, &grant.group).await?.is_none() {
             let notice = notice!("group-not-found", "There is no group {name:?}.", name = grant.group);

@@ -10,13 +10,19 @@ use crate::xep0175_anonymous::check_guest_may_send_to;
 /// Refuses a guest's stanza that invites a remote user or grants one an affiliation. Banning or removing a remote user
 /// is allowed.
 pub(super) fn check_recipients(context: &Context<'_>, from: &Jid, stanza: &Envelope) -> Result<(), StanzaError> {
-    let Some(stanza) = context.is_guest(from).then(|| stanza.to_element().ok()).flatten() else { return Ok(()) };
-    let named = stanza.children().flat_map(Element::children).flat_map(invited_or_affiliated_addresses);
-    named
-        .filter_map(|text| Jid::parse(text.trim()).ok())
-        .try_for_each(|named| check_guest_may_send_to(context, from, &named))
+    if !context.is_guest(from) {
+        return Ok(());
+    }
+    let Ok(stanza) = stanza.to_element() else { return Ok(()) };
+    let addresses = stanza.children().flat_map(Element::children).flat_map(invited_or_affiliated_addresses);
+    for recipient in addresses.filter_map(|text| Jid::parse(text.trim()).ok()) {
+        check_guest_may_send_to(context, from, &recipient)?;
+    }
+    Ok(())
 }
 
+/// The addresses in an invitation, in a grant of an affiliation, or among the admins and owners of a configuration
+/// form.
 fn invited_or_affiliated_addresses(element: &Element) -> Vec<String> {
     let attribute = |name| element.attribute(name).map(str::to_owned).into_iter().collect();
     match (element.namespace(), element.name()) {

@@ -59,7 +59,8 @@ pub(super) async fn follow_subscriptions(
             _ => {}
         }
     }
-    // A write that does both moves a renamed account's subscription, and the engine then moves its position.
+    // A write that both begins and ends a subscription moves a renamed account's subscription, and the engine then
+    // moves its position.
     if begun.is_empty() || ended.is_empty() {
         changes.extend(begun.into_iter().chain(ended));
     }
@@ -79,10 +80,8 @@ pub(super) async fn record_join(
         && context.routes.is_host(from.domain())
         && room.occupant(from).is_some()
         && room.subscribers.get(&from.to_bare()).is_none();
-    if !is_reader
-        || context.store().is_away()
-        || !presence.to_element().is_ok_and(|it| it.child(ns::MUC, "x").is_some())
-    {
+    let is_join = || presence.to_element().is_ok_and(|it| it.child(ns::MUC, "x").is_some());
+    if !is_reader || context.store().is_away() || !is_join() {
         return;
     }
     let record = async {

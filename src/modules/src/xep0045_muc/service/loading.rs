@@ -78,9 +78,10 @@ impl MucService {
         if request.to.as_ref().is_some_and(Jid::is_full) {
             return Err(Condition::ItemNotFound.into());
         }
+        // Check the nick first, so that an invalid request creates no room.
         let nick = mucsub::protocol::Request::parse(from, &payload)?.nick;
         mucsub::protocol::subscriber_address(&context.account.jid, nick)?;
-        // The first subscription stores both changes.
+        // The room stores the two changes below together with its first subscription.
         let mut room = self.create_for(context, from).await?;
         room.is_locked = false;
         room.config.allows_subscription = true;
@@ -189,6 +190,7 @@ impl MucService {
         }
         let is_destroyed = effects.destroys_room;
         Box::pin(apply_effects(self, context, room, request, effects)).await?;
+        // `apply_effects` has cached the room, unless the room was destroyed or the shard has a new leader.
         match context.account.take_cached() {
             None if !is_destroyed => Err(vesta_engine::ports::OutcomeUnknown.into()),
             room => Ok(room),

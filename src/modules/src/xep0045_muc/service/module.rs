@@ -189,7 +189,9 @@ impl Module for MucService {
         rename::register(self.clone(), hooks);
         mucsub::ended::register(hooks);
         super::occupancy::register(hooks);
-        self.administrators.iter().for_each(|account| hooks.grant_privilege(account.clone(), Privilege::Operator));
+        for account in self.administrators.iter() {
+            hooks.grant_privilege(account.clone(), Privilege::Operator);
+        }
         let mut domains = Vec::new();
         for (index, subdomain) in self.config.subdomains().iter().enumerate() {
             let domain = format!("{subdomain}.{}", hooks.host().domain);

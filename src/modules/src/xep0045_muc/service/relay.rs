@@ -36,10 +36,14 @@ pub(super) fn real_address(context: &Context<'_>, room: &Room, target: Jid) -> O
 /// Applies the operator's rules to a private message, request or invitation, using the recipients' real JIDs.
 pub(super) fn apply_rules(context: &Context<'_>, room: &Room, stanza: &Arc<Envelope>) -> Decision {
     let recipients = Vec::from_iter(relay_targets(stanza).into_iter().filter_map(|it| real_address(context, room, it)));
-    recipients.iter().fold(Decision::Pass(stanza.clone()), |decision, recipient| match decision {
-        Decision::Pass(stanza) => context.filter_relayed_stanza(stanza, recipient),
-        stop => stop,
-    })
+    let mut filtered = stanza.clone();
+    for recipient in &recipients {
+        match context.filter_relayed_stanza(filtered, recipient) {
+            Decision::Pass(stanza) => filtered = stanza,
+            stop => return stop,
+        }
+    }
+    Decision::Pass(filtered)
 }
 
 /// Whether the user behind `nick` blocks the real sender of a private message, or of a request such as a call.
@@ -109,6 +113,7 @@ fn relay_account_response(room: &Room, account: &Jid, nick: &str, stanza: &Envel
     relay_response(queried, room.occupant_by_nick(nick)?, id, stanza)
 }
 
+/// Prefixes an IQ id with a hash of the JID, by which the room later finds that JID without revealing it.
 fn id_with_jid_hash(session: &Jid, id: &str) -> String {
     format!("{:016x}-{id}", digest128(&[session.as_str().as_bytes()]) as u64)
 }

@@ -99,10 +99,11 @@ impl MucService {
             && !is_presence
             && !stanza.kind.is_error()
         {
-            // An error would tell the sender who is behind the nickname.
             match Box::pin(relay::is_blocked(context, &room, &nick, stanza)).await {
                 Ok(false) => {}
-                blocked => handled = blocked.map(|_| Effects::default()).map_err(Into::into),
+                // The stanza is dropped silently, because an error would tell the sender who is behind the nickname.
+                Ok(true) => handled = Ok(Effects::default()),
+                Err(error) => handled = Err(error.into()),
             }
         }
         if is_presence

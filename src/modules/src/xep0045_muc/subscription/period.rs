@@ -15,6 +15,7 @@ use super::{NAMESPACE, Node, Nodes};
 pub(crate) const KEY_PREFIX: &str = "former-subscriber:";
 /// How long a period waits for its account, unless the room's retention is shorter.
 const KEPT_DAYS: u32 = 30;
+const DAY_MS: u64 = 86_400_000;
 
 /// An ended subscription.
 #[derive(Debug)]
@@ -34,6 +35,7 @@ pub(crate) fn key(account: &BareJid) -> String {
     [KEY_PREFIX, account.as_str()].concat()
 }
 
+/// The change that stores an account's periods, or removes the value if there are none.
 pub(crate) fn save(key: String, periods: &[Period]) -> Change {
     let value = Element::new(NAMESPACE, "periods").with_children(periods.iter().map(Period::to_element)).to_bytes("");
     if periods.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } }
@@ -46,7 +48,8 @@ impl Period {
     }
 
     pub(crate) fn expiry(&self) -> Timestamp {
-        Timestamp(self.ended_at.0 + u64::from(self.retention_days.unwrap_or(KEPT_DAYS).min(KEPT_DAYS)) * 86_400_000)
+        let days = self.retention_days.unwrap_or(KEPT_DAYS).min(KEPT_DAYS);
+        Timestamp(self.ended_at.0 + u64::from(days) * DAY_MS)
     }
 
     /// An account's periods in one room, oldest first.
@@ -65,7 +68,8 @@ impl Period {
     }
 
     pub(crate) fn parse_all(value: &[u8]) -> Vec<Self> {
-        Element::parse(value).iter().flat_map(Element::children).filter_map(Self::parse).collect()
+        let Ok(stored) = Element::parse(value) else { return Vec::new() };
+        stored.children().filter_map(Self::parse).collect()
     }
 
     fn parse(stored: &Element) -> Option<Self> {
@@ -84,7 +88,9 @@ impl Period {
 
     fn to_element(&self) -> Element {
         let mut notice = Vec::new();
-        self.notice.iter().for_each(|(_, stanza)| stanza.write_standalone(&mut notice));
+        if let Some((_, stanza)) = &self.notice {
+            stanza.write_standalone(&mut notice);
+        }
         Element::new(NAMESPACE, "period")
             .with("since", self.since.0.to_string())
             .with("until", self.until.0.to_string())

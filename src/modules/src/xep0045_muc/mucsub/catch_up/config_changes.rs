@@ -37,7 +37,11 @@ pub(super) async fn report(
     let mut missed = Positions::new();
     for (room, change) in rooms.into_iter().zip(changes) {
         let position = positions.get(&room.jid).copied().unwrap_or(room.since);
-        missed.extend(change.filter(|change| *change > position).map(|change| (room.jid.clone(), change)));
+        if let Some(change) = change
+            && change > position
+        {
+            missed.insert(room.jid.clone(), change);
+        }
     }
     if missed.is_empty() {
         return Ok(());

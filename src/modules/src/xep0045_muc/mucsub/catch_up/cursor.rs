@@ -61,7 +61,8 @@ impl Cursor {
         }
         let Some(mut room) = current else { return Ok(true) };
         self.bound_backlog(context, &mut room, page.len(), before, backlog_max).await?;
-        Ok(self.deliver(context, session, &room, &page).await? && page.len() < PAGE_MESSAGES as usize)
+        let is_last_page = page.len() < PAGE_MESSAGES as usize;
+        Ok(self.deliver(context, session, &room, &page).await? && is_last_page)
     }
 
     /// Like [`Cursor::deliver_page`], for an ended subscription.
@@ -76,13 +77,15 @@ impl Cursor {
     ) -> Result<bool, StoreError> {
         let before = before.unwrap_or(StoredId(u64::MAX));
         let end = before.min(StoredId(period.until.0 + 1));
-        if self.id.0 + 1 < end.0
+        let has_unread_ids = self.id.0 + 1 < end.0;
+        if has_unread_ids
             && let Some(mut room) = SubscribedRoom::from_periods(context, jid, std::slice::from_ref(period))
         {
             let query = StoredQuery { after: Some(self.id), before: Some(end), limit: PAGE_MESSAGES, ..ARCHIVE_QUERY };
             let mut page = context.store().log_page(jid, &query).await?;
             let is_last_page = page.len() < PAGE_MESSAGES as usize;
             match page.len() {
+                // The room may have been destroyed, and then keeps the messages outside its archive.
                 0 => page = retained::read(context, jid, period, self.id, end, backlog_max).await?,
                 count => self.bound_backlog(context, &mut room, count, Some(end), backlog_max).await?,
             }
@@ -117,7 +120,8 @@ impl Cursor {
     ) -> Result<(), StoreError> {
         room.skip_expired(context).await?;
         self.id = self.id.max(room.since);
-        if !self.is_backlog_bounded && (count >= PAGE_MESSAGES as usize || count > backlog_max as usize) {
+        let may_exceed_limit = count >= PAGE_MESSAGES as usize || count > backlog_max as usize;
+        if !self.is_backlog_bounded && may_exceed_limit {
             self.skip_to_newest(context, &room.jid, before, backlog_max).await?;
             self.is_backlog_bounded = true;
         }

@@ -114,8 +114,8 @@ impl CatchUp {
         progress.step(context, session).await
     }
 
-    /// Has all rooms checked for a session that this leader has inherited, because its queued messages may have been
-    /// lost.
+    /// Schedules a check of all rooms for a session that this leader has inherited, because its queued messages may
+    /// have been lost.
     fn check_inherited(self, state: &mut State, session: &Session) {
         let progress = self.progress(state, session);
         if progress.scan == Scan::NotStarted {
@@ -152,7 +152,9 @@ async fn update_positions(
             Some(progress) => progress.confirmed_id(marks, jid),
             None => marks.newest_confirmed(jid),
         });
-        Some((jid.clone(), confirmed.chain(stored.get(jid).copied()).max().filter(|id| id > since)?))
+        let newest = confirmed.chain(stored.get(jid).copied()).max()?;
+        // A position that is not past the subscription's start need not be stored.
+        if newest > *since { Some((jid.clone(), newest)) } else { None }
     }));
     let suspended = stored.iter().filter(|(room, _)| !is_in_force(context, room));
     positions.extend(suspended.map(|(room, id)| (room.clone(), *id)));

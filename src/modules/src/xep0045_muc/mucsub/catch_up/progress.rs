@@ -115,6 +115,7 @@ impl Progress {
             return Ok(false);
         };
         let id = StoredId(stanza.stored_id());
+        // The session needs all messages up to this id before it may get the stanza.
         let needed = if is_announcement(stanza) { id } else { previous_id(stanza) };
         let known = match self.known_id(&marks, &room) {
             Some(known) if known >= id => return Ok(false),
@@ -128,11 +129,14 @@ impl Progress {
             self.cursors.insert(room.clone(), Cursor::continuing(known));
             self.pending_rooms.insert(room.clone());
             let before = Some(StoredId(needed.0 + 1));
-            if !(context.has_capacity(session.key) && self.deliver_page(context, session, &room, before).await?) {
+            let is_gap_filled =
+                context.has_capacity(session.key) && self.deliver_page(context, session, &room, before).await?;
+            if !is_gap_filled {
                 return Ok(false);
             }
         }
-        self.cursors.insert(room, Cursor::new(id, false));
+        let may_have_ended = false;
+        self.cursors.insert(room, Cursor::new(id, may_have_ended));
         Ok(true)
     }
 
@@ -154,6 +158,7 @@ impl Progress {
         Ok(true)
     }
 
+    /// The id up to which a room's messages have been queued for the session, or skipped.
     fn known_id(&self, marks: &FeedMarks, room: &BareJid) -> Option<StoredId> {
         marks.newest_queued(room).max(self.cursors.get(room).map(|it| it.id))
     }

@@ -74,7 +74,10 @@ pub(crate) async fn record(context: &Context<'_>, effects: &mut Effects) -> Resu
     let mut notice_ids = BTreeMap::new();
     for (account, mut period) in std::mem::take(&mut effects.ended_subscriptions) {
         period.ended_at = context.now();
-        notice_ids.extend(period.notice.as_ref().map(|(_, stanza)| (Arc::as_ptr(stanza).addr(), period.last_id())));
+        // A period and its notification share one `Arc`, so its address finds the notification below.
+        if let Some((_, stanza)) = &period.notice {
+            notice_ids.insert(Arc::as_ptr(stanza).addr(), period.last_id());
+        }
         if context.routes.is_host(account.domain()) {
             let mut periods = if has_earlier { Period::load(context, room, &account).await? } else { Vec::new() };
             summary = Summary { count: summary.count + 1, first_expiry: summary.first_expiry.min(period.expiry()) };
@@ -84,7 +87,9 @@ pub(crate) async fn record(context: &Context<'_>, effects: &mut Effects) -> Resu
                 .push(period::save(period::key(&account), &periods[periods.len().saturating_sub(PERIODS_MAX)..]));
         }
     }
-    effects.store_changes.extend((summary.count > 0).then(|| summary.to_change()));
+    if summary.count > 0 {
+        effects.store_changes.push(summary.to_change());
+    }
     for notification in &mut effects.notifications {
         if let Some(id) = notice_ids.get(&Arc::as_ptr(&notification.stanza).addr()) {
             Arc::make_mut(&mut notification.stanza).logged = id.0;
@@ -140,7 +145,8 @@ impl Hook<Signal> for Release {
 async fn release(context: &mut Context<'_>, account: &BareJid, up_to: StoredId) -> Result<(), StoreError> {
     let Some(mut summary) = Summary::load(context).await? else { return Ok(()) };
     let mut periods = Period::load(context, &context.account.jid, account).await?;
-    summary.count = summary.count.saturating_sub(periods.extract_if(.., |it| it.last_id() <= up_to).count());
+    let released = periods.extract_if(.., |it| it.last_id() <= up_to).count();
+    summary.count = summary.count.saturating_sub(released);
     context.write(vec![period::save(period::key(account), &periods), summary.to_change()]).await?;
     if summary.count == 0 { prune(context).await } else { Ok(()) }
 }

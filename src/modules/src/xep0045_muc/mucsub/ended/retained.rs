@@ -26,8 +26,8 @@ const SECRETS_KEY: &str = "undelivered-secrets";
 const BYTES_MAX: usize = 8 << 20;
 const PAGE_MESSAGES: u32 = 64;
 
-/// The ids that a period may read. The first subscriber of an empty room has a `since` below the messages of an earlier
-/// room.
+/// The ids that a period may read. The first subscriber of an empty room has a `since` of at most 1, which is below the
+/// messages of an earlier room. Such a period therefore starts at the time of the subscription.
 fn readable_ids(period: &Period) -> RangeInclusive<u64> {
     let first =
         if period.since.0 > 1 { period.since.0 + 1 } else { StoredId::first_at_or_after(period.subscribed_at).0 };
@@ -139,6 +139,8 @@ pub(super) async fn erase(context: &Context<'_>, authors: &[AccountId]) -> Resul
         messages.iter().filter(|it| Element::parse(&it.stanza).is_ok_and(|it| is_from_any(&it, &secrets, authors)));
     let mut changes = Vec::from_iter(erased.map(|it| remove(it.id.0..=it.id.0)));
     changes.extend(authors.iter().map(|it| Mark::Retained.remove(it)));
-    changes.extend(messages.is_empty().then(|| Mark::Retained.remove(&unknown_author())));
+    if messages.is_empty() {
+        changes.push(Mark::Retained.remove(&unknown_author()));
+    }
     context.write(changes).await
 }

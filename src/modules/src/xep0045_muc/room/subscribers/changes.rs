@@ -58,8 +58,12 @@ impl Room {
         let Subscription { since, nodes, subscribed_at, .. } = subscription;
         let until = StoredId(self.newest_archive_id);
         let settings = self.subscribers.settings;
+        // A subscription without the messages node covers no messages, so its period is empty.
         let since = if nodes.contains(Node::Messages) { since } else { until };
-        if settings.enabled && settings.offline_messages_max > 0 && (since < until || notice.is_some()) {
+        let sends_missed_events = settings.enabled && settings.offline_messages_max > 0;
+        let has_events = since < until || notice.is_some();
+        if sends_missed_events && has_events {
+            // The shorter retention applies. 0 means that there is no limit.
             let retention_days =
                 [self.config.retention_days, self.domain_retention_days].into_iter().filter(|days| *days > 0).min();
             let period = Period { since, until, nodes, subscribed_at, ended_at: subscribed_at, retention_days, notice };
@@ -120,6 +124,7 @@ impl Room {
         subscription: Subscription,
         effects: &mut Effects,
     ) {
+        // If the new address has another affiliation, the room's groups may still list the old one.
         let former_address = (self.affiliation(new) != subscription.affiliation).then(|| old.clone());
         self.subscribers.needs_review |= former_address.is_some();
         let subscription =
@@ -169,8 +174,8 @@ impl Room {
         outdated.map(|(account, _)| account.clone()).collect()
     }
 
-    /// Updates or ends these accounts' subscriptions. Those of accounts that are being renamed from an address in
-    /// `renamed` wait.
+    /// Updates or ends these accounts' subscriptions. A subscription is left for a later review if its account's
+    /// current or former address is in `renamed`.
     pub(crate) fn review_subscribers_except(
         &mut self,
         accounts: Vec<BareJid>,
@@ -195,14 +200,18 @@ impl Room {
                 Err(status) => {
                     let notice =
                         self.notify_of_removal(&account, Node::Affiliations, &removal(status, update), effects);
-                    ended.extend(self.close_subscription(&account, notice, effects).map(|it| (account, it.nick)));
+                    if let Some(closed) = self.close_subscription(&account, notice, effects) {
+                        ended.push((account, closed.nick));
+                    }
                 }
             }
         }
         if ended.len() > ANNOUNCEMENTS_MAX {
             return self.broadcast_statuses(vec![Status::ConfigurationChanged], effects);
         }
-        ended.iter().for_each(|(account, nick)| self.notify_of_subscription("unsubscribe", account, nick, effects));
+        for (account, nick) in &ended {
+            self.notify_of_subscription("unsubscribe", account, nick, effects);
+        }
     }
 
     /// The subscription under the account's current affiliation, or the reason why it ends.

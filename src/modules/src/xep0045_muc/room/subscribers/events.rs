@@ -32,15 +32,16 @@ impl Room {
             it.nodes.contains(node)
                 && (audience == Audience::Everyone || sees_real_jids == (audience == Audience::WithRealJids))
         };
-        let to =
-            self.subscribers.recipients.get_or_init(Box::default)[node as usize][audience as usize].get_or_init(|| {
-                let recipients = self.subscribers.by_account.iter().filter(|(_, it)| is_recipient(it));
-                recipients.map(|(account, _)| Jid::from(account.clone())).collect()
-            });
+        let cached_lists = self.subscribers.recipients.get_or_init(Box::default);
+        let to = cached_lists[node as usize][audience as usize].get_or_init(|| {
+            let recipients = self.subscribers.by_account.iter().filter(|(_, it)| is_recipient(it));
+            recipients.map(|(account, _)| Jid::from(account.clone())).collect()
+        });
         if to.is_empty() {
             return None;
         }
-        // Occupants get no stanza about subscriptions, so joined sessions need that event too.
+        // A session that has joined gets the stanza itself, and is therefore excluded from the event. Occupants get no
+        // stanza about subscriptions, so nobody is excluded from that event.
         let joined = self.occupants().filter(|it| node != Node::Subscribers && self.subscribers.get(&it.jid).is_some());
         let except = joined.flat_map(Occupant::session_jids).collect();
         Some(Notification { node, stanza: Arc::new(stanza()), to: to.clone(), except })
@@ -73,8 +74,9 @@ impl Room {
             (Node::Presence, !changes_affiliation || update.is_unavailable),
             (Node::Participants, update.is_join || (update.is_unavailable && update.new_nick.is_none())),
         ];
+        let is_own = false;
         for (node, _) in nodes.into_iter().filter(|(_, applies)| *applies) {
-            self.notify_by_audience(node, |with_jid| self.presence_of(occupant, update, with_jid, false), effects);
+            self.notify_by_audience(node, |with_jid| self.presence_of(occupant, update, with_jid, is_own), effects);
         }
     }
 
@@ -98,9 +100,15 @@ impl Room {
         effects: &mut Effects,
     ) -> Option<(Node, Arc<Envelope>)> {
         let (subscriber, subscription) = self.subscriber(account).zip(self.subscribers.get(account))?;
-        let node = [node, Node::System].into_iter().find(|it| subscription.nodes.contains(*it));
-        let node = node.or(update.destroy.as_ref().map(|_| Node::System))?;
-        let stanza = Arc::new(self.presence_of(&subscriber, update, true, true));
+        let subscribed_node = [node, Node::System].into_iter().find(|it| subscription.nodes.contains(*it));
+        let node = match subscribed_node {
+            Some(node) => node,
+            None if update.destroy.is_some() => Node::System,
+            None => return None,
+        };
+        let with_real_jid = true;
+        let is_own = true;
+        let stanza = Arc::new(self.presence_of(&subscriber, update, with_real_jid, is_own));
         let to = Subscribers::from_iter([Jid::from(account.clone())]);
         effects.notifications.push(Notification { node, stanza: stanza.clone(), to, except: Vec::new() });
         Some((node, stanza))

@@ -51,7 +51,7 @@ impl Room {
         }
         let mut nick = request.nick;
         let mut nodes = request.nodes;
-        // An admin command may leave out both.
+        // An admin command may omit the nick and the nodes.
         if is_from_service {
             nick = nick.or(existing.map(|it| it.nick.as_str())).or(self.reserved_nick(account)).or(account.local());
             if nodes == Nodes::default() {
@@ -102,16 +102,19 @@ impl Room {
     pub(crate) fn check_subscriber_limit(&self, account: &BareJid, is_remote: bool) -> Result<(), StanzaError> {
         let limit = self.subscribers.settings.subscribers_per_room as usize;
         let accounts = self.subscribers.by_account.keys();
-        let text = if limit == 0 {
+        if limit == 0 {
             return Ok(());
-        } else if accounts.len() >= limit {
-            format!("The room has reached its limit of {limit} subscribers.")
-        } else if is_remote && accounts.filter(|it| it.domain() == account.domain()).count() >= limit.div_ceil(2) {
-            format!("The room has reached its limit of {} subscribers from one remote domain.", limit.div_ceil(2))
-        } else {
-            return Ok(());
-        };
-        Err(refusal(Condition::PolicyViolation, &text))
+        }
+        if accounts.len() >= limit {
+            let text = format!("The room has reached its limit of {limit} subscribers.");
+            return Err(refusal(Condition::PolicyViolation, &text));
+        }
+        if is_remote && accounts.filter(|it| it.domain() == account.domain()).count() >= limit.div_ceil(2) {
+            let text =
+                format!("The room has reached its limit of {} subscribers from one remote domain.", limit.div_ceil(2));
+            return Err(refusal(Condition::PolicyViolation, &text));
+        }
+        Ok(())
     }
 
     /// Stores a subscription that [`Room::authorize_subscription`] has returned.
