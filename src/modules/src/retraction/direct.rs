@@ -78,13 +78,15 @@ impl Retractor {
             return Ok(());
         };
         let store = context.store();
-        let is_own = author(&request).0 == context.account.jid.as_str();
+        let (retractor, _) = author(&request);
+        let is_own = retractor == context.account.jid.as_str();
         // A name's next owner cannot retract the messages of an earlier one.
         let owner =
             if !is_own && context.routes.is_host(peer.domain()) { store.name_owner(&peer).await? } else { None };
         let after = owner.and_then(|it| StoredId::first_at_or_after(it.since).0.checked_sub(1)).map(StoredId);
         let is_target = |it: &Element| {
-            let is_author = if is_own { author(it).0 == author(&request).0 } else { author(it) == author(&request) };
+            let (sender, _) = author(it);
+            let is_author = if is_own { sender == retractor } else { author(it) == author(&request) };
             is_author && retraction::target(it).is_none() && sender_assigned_ids(it).any(|id| id == target)
         };
         let is_paused = context
@@ -129,24 +131,38 @@ async fn find_newest(
     Ok(None)
 }
 
-macro_rules! impl_hook {
-    ($event:ty, $peer:ident) => {
-        #[async_trait]
-        impl Hook<$event> for Retractor {
-            fn applies(&self, event: &$event) -> bool {
-                matches!(event.stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal))
-                    && event.stanza.flags.has(Flags::VISIBLE_CONTENT)
-            }
-
-            async fn on(&self, context: &mut Context<'_>, event: &mut $event) -> Flow {
-                let outcome = self.retract(context, &event.stanza, event.stanza.$peer.as_ref()).await;
-                outcome.map_or_else(|error| Flow::Reject(error.into()), |()| Flow::Continue)
-            }
-        }
-    };
+fn may_be_retraction(stanza: &Envelope) -> bool {
+    matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal))
+        && stanza.flags.has(Flags::VISIBLE_CONTENT)
 }
-impl_hook!(OutboundMessage, to);
-impl_hook!(InboundMessage, from);
+
+#[async_trait]
+impl Hook<OutboundMessage> for Retractor {
+    fn applies(&self, event: &OutboundMessage) -> bool {
+        may_be_retraction(&event.stanza)
+    }
+
+    async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
+        match self.retract(context, &event.stanza, event.stanza.to.as_ref()).await {
+            Ok(()) => Flow::Continue,
+            Err(error) => Flow::Reject(error.into()),
+        }
+    }
+}
+
+#[async_trait]
+impl Hook<InboundMessage> for Retractor {
+    fn applies(&self, event: &InboundMessage) -> bool {
+        may_be_retraction(&event.stanza)
+    }
+
+    async fn on(&self, context: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
+        match self.retract(context, &event.stanza, event.stanza.from.as_ref()).await {
+            Ok(()) => Flow::Continue,
+            Err(error) => Flow::Reject(error.into()),
+        }
+    }
+}
 
 /// Replaces the entry with this id by a tombstone.
 #[derive(Serialize, Deserialize)]
@@ -215,9 +231,8 @@ pub(crate) async fn remove_from_both_archives(
     let mut peer = query.peer.map(|it| it.to_bare());
     let mut known_as = account.clone();
     // The sender of a private message in a room has stored it under the room's address.
-    if let Some(room) =
-        peer.take_if(|_| is_local_occupant(call.engine().routes(), message.attribute("from").unwrap_or_default()))
-    {
+    let is_from_occupant = is_local_occupant(call.engine().routes(), message.attribute("from").unwrap_or_default());
+    if is_from_occupant && let Some(room) = peer.take() {
         let sender = Senders::default().name(call.database(), audit::author(&message)).await?.sender;
         peer = sender.and_then(|it| BareJid::parse(&it).ok());
         known_as = room;

@@ -54,6 +54,7 @@ pub(crate) struct Tombstone {
 }
 
 impl Tombstone {
+    /// The tombstone for one version of a message. It keeps the children that identify the message and its author.
     fn replace(&self, stored: &StoredMessage, message: &Element, is_correction: bool) -> StoredMessage {
         let is_direct = message.attribute("type") != Some("groupchat");
         let was_retracted = is_tombstone(&stored.stanza);
@@ -84,6 +85,7 @@ impl Tombstone {
         let conversation = StoredQuery { ids: None, limit: BATCH_SIZE, ..conversation };
         let mut original = crate::entity::parse_stored_xml(&stored.stanza)?;
         let mut stored = stored.clone();
+        // The message may be a correction, so first go back to its first version.
         let mut earlier = Scan::new(StoredQuery { before: Some(stored.id), backwards: true, ..conversation.clone() });
         while corrected_id(&original).is_some()
             && let Some(batch) = earlier.next(store, owner).await?
@@ -93,6 +95,7 @@ impl Tombstone {
             (stored, original) = first_version(&original, batch).unwrap_or((stored, original));
         }
         let mut replaced = vec![self.replace(&stored, &original, false)];
+        // Then replace all corrections of that version.
         let mut corrections = Corrections::of(&original);
         let mut later =
             Scan::new(StoredQuery { after: Some(stored.id), before: None, backwards: false, ..conversation });

@@ -4,6 +4,10 @@ use vesta_engine::message_store::{StoredMessage, StoredQuery};
 use vesta_engine::{Store, StoreError};
 use vesta_xmpp::BareJid;
 
+/// A scan stops after this many messages or bytes.
+const REACH_MESSAGES: usize = 10_000;
+const REACH_BYTES: usize = 16 << 20;
+
 pub(crate) struct Scan {
     /// The query for the next batch. `None` once all messages are read.
     pub(crate) rest: Option<StoredQuery>,
@@ -13,7 +17,7 @@ pub(crate) struct Scan {
 
 impl Scan {
     pub(crate) fn new(query: StoredQuery) -> Self {
-        Self { rest: Some(query), messages_left: 10_000, bytes_left: 16 << 20 }
+        Self { rest: Some(query), messages_left: REACH_MESSAGES, bytes_left: REACH_BYTES }
     }
 
     pub(crate) fn doubled(self) -> Self {
@@ -26,7 +30,11 @@ impl Scan {
         store: &dyn Store,
         owner: &BareJid,
     ) -> Result<Option<Vec<StoredMessage>>, StoreError> {
-        let Some(query) = self.rest.take_if(|_| self.messages_left > 0 && self.bytes_left > 0) else { return Ok(None) };
+        let is_at_end_of_reach = self.messages_left == 0 || self.bytes_left == 0;
+        if is_at_end_of_reach {
+            return Ok(None);
+        }
+        let Some(query) = self.rest.take() else { return Ok(None) };
         let batch = store.log_page(owner, &query).await?;
         self.messages_left = self.messages_left.saturating_sub(batch.len());
         self.bytes_left = self.bytes_left.saturating_sub(batch.iter().map(|it| it.stanza.len()).sum());
