@@ -68,7 +68,9 @@ impl Validity {
         let is_checked = self.checked_leaderships.get(&fence.shard) == Some(&fence)
             || (self.checked_second == Some(context.now().0 / 1_000)
                 && !context.all_routers_support(ClusterFeature::GroupSignals));
-        Some(if is_checked { self.required } else { self.started + 1 }).filter(|it| *it > self.finished)
+        // Without a check, only a catch-up that starts from now on is recent enough.
+        let needed = if is_checked { self.required } else { self.started + 1 };
+        if needed > self.finished { Some(needed) } else { None }
     }
 }
 
@@ -169,7 +171,8 @@ impl HostGroups {
             if let Some(found) = query(&mut lock(&self.index)) {
                 return Ok(found);
             }
-            if let count @ 1.. = Box::pin(self.read_missing(context.store())).await? {
+            let count = Box::pin(self.read_missing(context.store())).await?;
+            if count > 0 {
                 context.count_event("groups", "loaded", count);
             }
         }
@@ -181,6 +184,7 @@ impl HostGroups {
         let mut count = 0;
         let read = async {
             let permit = self.enter_gate(store).await;
+            // This read starts now, so the queries that lack an entry from here on must share the next one.
             *lock(&self.next_read) = SharedRead::default();
             let _permit = permit?;
             count = self.loader(store).read_missing().await?;
@@ -225,7 +229,8 @@ impl HostGroups {
         Ok(())
     }
 
-    /// While the database is down, each caller fails by itself instead of waiting for the failures of all before it.
+    /// Waits for the turn to read from the store. While the database is down, a caller that had to wait fails at once,
+    /// so that the callers do not each wait for the failed reads of all before them.
     async fn enter_gate(&self, store: &dyn Store) -> Result<async_lock::SemaphoreGuard<'_>, StoreError> {
         if let Some(permit) = self.read_gate.try_acquire() {
             return Ok(permit);

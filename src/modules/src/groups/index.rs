@@ -92,7 +92,9 @@ impl GroupIndex {
     /// The inner `None` means that the group does not exist.
     fn header(&mut self, id: GroupId) -> Option<Option<Arc<Header>>> {
         let found = self.headers.get_mut(&id).map(|it| it.touch().header.clone());
-        self.missing.headers.extend(found.is_none().then_some(id));
+        if found.is_none() {
+            self.missing.headers.insert(id);
+        }
         found
     }
 
@@ -103,7 +105,9 @@ impl GroupIndex {
             return Some(None);
         }
         let found = self.groups.get_mut(&id).map(|it| it.touch().clone());
-        self.missing.groups.extend(found.is_none().then_some(id));
+        if found.is_none() {
+            self.missing.groups.insert(id);
+        }
         found.map(Some)
     }
 
@@ -116,6 +120,7 @@ impl GroupIndex {
         if self.has_no_groups {
             return Some(Memberships::default());
         }
+        // The entry is valid only while each of its groups still has the generation in which the account was a member.
         let found = self.accounts.get_mut(account).map(|it| it.touch().clone()).filter(|groups| {
             groups.iter().all(|(id, seen)| self.headers.get_mut(id).is_some_and(|it| it.touch().generation == *seen))
         });
@@ -137,7 +142,9 @@ impl GroupIndex {
             return Some(Vec::new());
         }
         let found = self.shown_to.get_mut(viewers).map(|it| it.touch().clone());
-        self.missing.shown_to.extend(found.is_none().then(|| viewers.to_owned()));
+        if found.is_none() {
+            self.missing.shown_to.insert(viewers.to_owned());
+        }
         let headers = join(found?.into_iter().map(|id| self.header(id)))?.into_iter();
         Some(headers.filter(|it| it.sharing.viewers().any(|it| it == viewers)).map(|it| it.name.clone()).collect())
     }
@@ -246,7 +253,9 @@ impl GroupIndex {
     /// Also drops the views, which queries rebuild from memory.
     pub(super) fn forget_accounts<'a>(&mut self, accounts: impl Iterator<Item = &'a Jid>) {
         self.views = HashMap::new();
-        accounts.for_each(|account| drop(self.accounts.remove(account)));
+        for account in accounts {
+            self.accounts.remove(account);
+        }
     }
 
     pub(super) fn forget_all_accounts(&mut self) {
@@ -254,6 +263,7 @@ impl GroupIndex {
         self.views = Default::default();
     }
 
+    /// If there have been this many additions since the last eviction, evicts the entries that were not used meanwhile.
     /// Keeps the members that a room, a rule or an online account holds, because evicting them would free nothing.
     pub(super) fn evict_after(&mut self, additions: usize) {
         if self.additions < additions {

@@ -51,7 +51,9 @@ pub(super) struct GroupLoader<'a> {
 
 fn ids_by_key(rows: Vec<(String, BareJid)>) -> HashMap<String, BTreeSet<GroupId>> {
     let mut found = HashMap::<_, BTreeSet<_>>::new();
-    rows.into_iter().for_each(|(key, group)| found.entry(key).or_default().extend(GroupId::of_address(&group)));
+    for (key, group) in rows {
+        found.entry(key).or_default().extend(GroupId::of_address(&group));
+    }
     found
 }
 
@@ -124,6 +126,7 @@ impl GroupLoader<'_> {
         Ok(())
     }
 
+    /// Brings one group's entries up to its stored `header`. `record` is its pending change, if it has one.
     async fn apply_header(
         &self,
         id: GroupId,
@@ -135,9 +138,11 @@ impl GroupLoader<'_> {
         let is_lookup = matches!(cause, Cause::Query | Cause::Command);
         let known = lock(self.index).known(id).filter(|it| it.is_confirmed || cause != Cause::Log);
         match (known, header, record) {
+            // The cached version is current.
             (Some(known), header, _) if known.header == header && (known.is_confirmed || is_lookup) => {}
             // Every router that leads a shard has been told of this version. Any other finds it in the log.
             (None, header, None) if is_lookup => lock(self.index).put_header(id, header, false),
+            // The record leads from the cached version to the stored one, so only the difference is read.
             (Some(known), Some(header), Some(change))
                 if known.header.as_deref() == Some(&change.before)
                     && change.new_version.as_ref() == Some(&header.version) =>
@@ -152,6 +157,7 @@ impl GroupLoader<'_> {
                 members.extend(change.removed.into_iter().map(|it| (it, None)));
                 lock(self.index).edit(id, header, known.is_confirmed || !is_lookup, members);
             }
+            // The difference is unknown.
             (_, header, _) => self.replace_group(id, address, header).await?,
         }
         Ok(())

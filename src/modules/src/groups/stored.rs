@@ -26,6 +26,7 @@ pub(super) const ALL_ACCOUNTS_KEY: &str = "all-accounts";
 /// Has the former name while a rename is incomplete.
 pub(super) const RENAMED_FROM_KEY: &str = "renamed-from";
 pub(super) const MEMBER_KEY_PREFIX: &str = "group:member:";
+/// All keys with that prefix: `;` is the character after `:`.
 pub(super) const MEMBER_KEYS: Range<&str> = MEMBER_KEY_PREFIX.."group:member;";
 /// Stands for all accounts of the host, in place of a viewer group's name.
 pub(super) const EVERYBODY: &str = "";
@@ -188,7 +189,7 @@ pub(super) async fn read_member_page(
     start: &str,
     limit: usize,
 ) -> Result<BTreeMap<Jid, String>, StoreError> {
-    // PostgreSQL's text cannot hold a NUL.
+    // PostgreSQL's text cannot hold a NUL. No address has U+0001 either, so with it the page starts at the same member.
     let start = [MEMBER_KEY_PREFIX, start].concat().replace('\0', "\u{1}");
     parse_members(group, store.first_data_in_range(group, &start..MEMBER_KEYS.end, limit).await?)
 }
@@ -248,7 +249,8 @@ impl LoadedGroup {
         for (member, name) in members {
             let update =
                 |set: &mut BTreeSet<Jid>| if name.is_some() { set.insert(member.clone()) } else { set.remove(&member) };
-            if update(&mut roster.members) && member.domain() != host {
+            let has_joined_or_left = update(&mut roster.members);
+            if has_joined_or_left && member.domain() != host {
                 update(Arc::make_mut(&mut self.other_domains));
             }
             match name.filter(|it| !it.is_empty()) {

@@ -143,12 +143,13 @@ impl Bookmark {
     }
 
     pub(crate) fn to_element_without_accounts(&self) -> Element {
+        let nickname = NICKNAME_VALUES.iter().find(|(nickname, _)| *nickname == self.nickname).map(|(_, text)| *text);
         Element::new(NAMESPACE, "bookmark")
             .with("name", &self.name)
             .with("address", self.target.as_str())
             .with_optional("label", self.label.as_ref())
             .with_optional("autojoin", self.autojoin.then_some("true"))
-            .with_optional("nickname", NICKNAME_VALUES.iter().find(|it| it.0 == self.nickname).map(|it| it.1))
+            .with_optional("nickname", nickname)
             .with_optional("rss", self.is_feed.then_some("true"))
             .with_optional("everybody", self.is_for_everybody.then_some("true"))
             .with_children(self.groups.iter().map(|name| Element::new(NAMESPACE, "group").with("name", name)))
@@ -162,14 +163,14 @@ impl Encoded for Bookmark {
 
     fn decode(element: &Element) -> Option<Self> {
         let has = |name| element.attribute(name).is_some();
-        let nickname = NICKNAME_VALUES.iter().find(|it| Some(it.1) == element.attribute("nickname"));
+        let nickname = NICKNAME_VALUES.iter().find(|(_, text)| Some(*text) == element.attribute("nickname"));
         let groups = element.children().filter(|it| it.name() == "group");
         Some(Self {
             name: element.attribute("name")?.to_owned(),
             label: element.attribute("label").map(str::to_owned),
             target: Target::parse(element.attribute("address")?).ok()?,
             autojoin: has("autojoin"),
-            nickname: nickname.map_or(Nickname::None, |it| it.0),
+            nickname: nickname.map_or(Nickname::None, |(nickname, _)| *nickname),
             is_feed: has("rss"),
             is_for_everybody: has("everybody"),
             groups: groups.map(|it| attribute_or_empty(it, "name")).collect(),

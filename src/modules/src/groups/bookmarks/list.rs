@@ -62,7 +62,8 @@ impl BookmarkList {
     pub fn insert(&mut self, bookmark: Bookmark) -> Result<(), Notice> {
         bookmark.check()?;
         let others = self.by_name.values().filter(|it| it.name != bookmark.name);
-        if others.map(|it| size_in_clients(it)).sum::<u64>() + size_in_clients(&bookmark) > LIST_BYTES_MAX {
+        let size_of_others: u64 = others.map(|it| size_in_clients(it)).sum();
+        if size_of_others + size_in_clients(&bookmark) > LIST_BYTES_MAX {
             return Err(notice!("bookmark-list-full", "a domain's shared bookmarks can take at most 512 KiB"));
         }
         self.by_name.insert(bookmark.name.clone(), Arc::new(bookmark));
@@ -95,6 +96,7 @@ impl BookmarkList {
         Ok(list)
     }
 
+    /// Returns `None` if the value is corrupt.
     fn add_stored_value(&mut self, key: &str, value: Bytes) -> Option<()> {
         if key == VERSION_KEY {
             self.version = Some(value);

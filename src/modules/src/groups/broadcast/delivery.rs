@@ -62,7 +62,11 @@ async fn resume_interrupted(call: CommandContext, host: BareJid) -> coded::Resul
     for service in call.services_of("broadcast", host.as_str())? {
         for (entity, value) in stored_values(call.database(), service.as_str(), PROGRESS_KEY).await? {
             let idle = Duration::from_millis(call.now().0.abs_diff(decode_stored::<Progress>(&value)?.saved_at));
-            while idle > RESUME_INTERVAL && call.request(&entity, Resume).await?.is_some() {}
+            let mut should_resume = idle > RESUME_INTERVAL;
+            while should_resume {
+                // Each request delivers one batch, and its response says whether there are more.
+                should_resume = call.request(&entity, Resume).await?.is_some();
+            }
         }
     }
     Ok(())
@@ -97,7 +101,8 @@ pub(super) async fn start(
     let id = context.stanza_key();
     if let Some(mut earlier) = Progress::load(context).await? {
         let is_complete = earlier.run(context).await;
-        if earlier.id == id {
+        let is_retransmission = earlier.id == id;
+        if is_retransmission {
             return Ok(());
         } else if !is_complete {
             return Err(StanzaError::new(Condition::ResourceConstraint)
@@ -150,6 +155,7 @@ impl Progress {
         let store = context.store();
         let members = read_member_page(store, &self.group, &successor(&self.last), BATCH_SIZE).await?;
         let has_sender = store.account_exists(&self.sender).await?;
+        // The broadcast ends after the last member, or as soon as the sender's account is gone.
         let last_member = if has_sender { members.last_key_value() } else { None };
         let Some((last, _)) = last_member else {
             let has_group = store.account_exists(&self.group).await?;
@@ -175,7 +181,8 @@ impl Progress {
         }
         self.missed += outcomes.iter().filter(|it| **it != Some(true)).count() as u64;
         self.last = last.to_string();
-        self.save(context).await.map(|()| true)
+        self.save(context).await?;
+        Ok(true)
     }
 
     /// Whether the member has the message. `None` if that is unknown.
@@ -193,9 +200,9 @@ impl Progress {
             return Some(context.domain_kind(member.domain()).is_some());
         }
         let request = Step::Deliver.request(&copy.with_to(member.clone()));
-        Some(
-            context.send_admin_iq(&member.to_bare(), request).await.ok()?.is_none_or(|it| parse_refusal(&it).is_none()),
-        )
+        let response = context.send_admin_iq(&member.to_bare(), request).await.ok()?;
+        let is_refused = response.is_some_and(|it| parse_refusal(&it).is_some());
+        Some(!is_refused)
     }
 
     fn tell_sender(&self, context: &Context<'_>, text: &str) {

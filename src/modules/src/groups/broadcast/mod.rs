@@ -69,9 +69,8 @@ impl Module for Broadcast {
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         // Until the module is configured, a component may have this address.
-        if (self.config.members || !self.config.senders.is_empty())
-            && let Some(service) = service_address(None, "broadcast", &hooks.host().domain)
-        {
+        let is_configured = self.config.members || !self.config.senders.is_empty();
+        if is_configured && let Some(service) = service_address(None, "broadcast", &hooks.host().domain) {
             hooks.service(service.domain().to_owned(), self);
             hooks.server.item(DiscoItem { jid: service.into(), node: None, name: Some("Broadcast".into()) });
         }
@@ -140,21 +139,27 @@ impl Broadcast {
         let service = group_address(host, None).ok_or(Condition::ItemNotFound)?;
         let names = names_in_any_case(context.store(), &service, &name).await?;
         let group = if let [name] = &names[..] { group_address(host, Some(name)) } else { None };
-        let is_allowed = match &group {
+        let is_allowed = if !context.routes.is_host(sender.domain()) {
             // Another server would refuse a copy in the name of a remote sender.
-            _ if !context.routes.is_host(sender.domain()) => false,
-            _ if self.config.senders.iter().any(|it| it.0 == *sender) => true,
-            Some(group) if self.config.members => {
-                context.store().data(group, &member_key(sender)).await?.is_some()
-                    && !self.new_accounts.is_limited(context, sender).await?
-            }
-            _ => false,
+            false
+        } else if self.config.senders.iter().any(|it| it.0 == *sender) {
+            true
+        } else if self.config.members
+            && let Some(group) = &group
+        {
+            let is_member = context.store().data(group, &member_key(sender)).await?.is_some();
+            is_member && !self.new_accounts.is_limited(context, sender).await?
+        } else {
+            false
         };
-        let (condition, text) = match names.len() {
-            _ if !is_allowed => (Condition::NotAllowed, "You are not allowed to broadcast to this group."),
-            0 if name != ALL => (Condition::ItemNotFound, "There is no group of this name."),
-            2.. => (Condition::Conflict, "The names of several groups differ only in case. Rename one of them."),
-            _ => return Ok(group),
+        let (condition, text) = if !is_allowed {
+            (Condition::NotAllowed, "You are not allowed to broadcast to this group.")
+        } else if names.is_empty() && name != ALL {
+            (Condition::ItemNotFound, "There is no group of this name.")
+        } else if names.len() > 1 {
+            (Condition::Conflict, "The names of several groups differ only in case. Rename one of them.")
+        } else {
+            return Ok(group);
         };
         Err(StanzaError::new(condition).with_text(text))
     }

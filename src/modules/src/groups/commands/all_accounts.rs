@@ -19,7 +19,7 @@ pub(super) async fn is_marked(call: &CommandContext, group: &BareJid) -> Result<
     Ok(call.database().data(group, ALL_ACCOUNTS_KEY).await?.is_some())
 }
 
-/// The number of accounts that such a group has.
+/// The number of members that a group of all accounts should have: the host's accounts without its probe accounts.
 pub(super) async fn count(call: &CommandContext, host: &str) -> Result<usize> {
     let start = BareJid::parse(&format!("{}.@{host}", probe_name::PREFIX)).ok();
     let candidates = call.database().accounts(host, start.as_ref(), PROBE_ACCOUNTS_MAX).await?;
@@ -39,7 +39,8 @@ pub(super) async fn fill(call: &CommandContext, host: &str, group: &BareJid, pag
     // This request also waits for the additions of the accounts that are being created.
     call.request(group, Request::CheckSize(wanted)).await?;
     for _ in 0..pages_max {
-        if database.group_size(group).await? >= wanted as u64 || !is_marked(call, group).await? {
+        let is_complete = database.group_size(group).await? >= wanted as u64;
+        if is_complete || !is_marked(call, group).await? {
             break;
         }
         let accounts = database.accounts(host, after.as_ref(), PAGE_SIZE).await?;

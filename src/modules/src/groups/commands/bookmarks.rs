@@ -80,7 +80,8 @@ impl OneBookmark {
 
     async fn send_request(&self, call: &CommandContext, request: impl ShardRequest) -> Result<()> {
         let answer = call.request(&resolve_entity(call, &self.domain)?, request).await;
-        self.require(none_if_not_found(answer)?).map(drop)
+        self.require(none_if_not_found(answer)?)?;
+        Ok(())
     }
 }
 
@@ -138,6 +139,7 @@ async fn list(call: CommandContext, ListBookmarks { domain, listing }: ListBookm
 }
 
 async fn list_of_group(call: CommandContext, group: Group) -> Result<Page<Summary>> {
+    // This fails if the group does not exist.
     group.sharing(&call).await?;
     let all = read_list(&call, &group.domain).await?;
     Ok(all.by_name.values().filter(|it| it.groups.contains(&group.name)).map(|it| Summary::of(it)).collect())
@@ -232,13 +234,15 @@ impl WholeBookmark {
 async fn replace(call: CommandContext, input: WholeBookmark) -> Result<Saved<Details>> {
     let (bookmark, subject) = input.parse()?;
     subject.send_request(&call, requests::Update { bookmark: bookmark.clone() }).await?;
-    saved(false, subject.domain, &bookmark)
+    let is_new = false;
+    saved(is_new, subject.domain, &bookmark)
 }
 
 async fn create(call: CommandContext, input: WholeBookmark) -> Result<Saved<Details>> {
     let (bookmark, subject) = input.parse()?;
     subject.send_request(&call, requests::Create { bookmark: bookmark.clone() }).await?;
-    saved(true, subject.domain, &bookmark)
+    let is_new = true;
+    saved(is_new, subject.domain, &bookmark)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -259,7 +263,8 @@ async fn update(call: CommandContext, Update { subject, target, fields }: Update
     }
     let bookmark = fields.apply_to(current, &subject.domain)?;
     subject.send_request(&call, requests::Update { bookmark: bookmark.clone() }).await?;
-    saved(false, subject.domain, &bookmark)
+    let is_new = false;
+    saved(is_new, subject.domain, &bookmark)
 }
 
 async fn delete(call: CommandContext, subject: OneBookmark) -> Result<Done> {

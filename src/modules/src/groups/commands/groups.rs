@@ -108,6 +108,7 @@ impl AccountData for GroupPersonalData {
             let before = notes.properties.clone();
             for line in &mut notes.properties {
                 if let Some((key @ ("admin" | "administrators"), list)) = line.split_once('=') {
+                    // With a comma at each end, only whole entries match. The next line removes those commas again.
                     let list = format!(",{list},").replace(&format!(",{},", rename.old), &format!(",{},", rename.new));
                     *line = format!("{key}={}", &list[1..list.len() - 1]);
                 }
@@ -227,11 +228,8 @@ impl Group {
         let host = self.domain.as_str();
         let old = label.unwrap_or(name);
         let has_rules = call.engine().hooks(host).is_some_and(|it| it.has_module("blocking"));
-        if old != new
-            && sharing != Sharing::Nobody
-            && has_rules
-            && call.database().group_size(&self.address(call)?).await? > 0
-        {
+        let changes_in_rosters = old != new && sharing != Sharing::Nobody;
+        if changes_in_rosters && has_rules && call.database().group_size(&self.address(call)?).await? > 0 {
             for (account, _) in stored_values(call.database(), host, &privacy_reference_key(&old)).await? {
                 none_if_not_found(call.request(&account, GroupRenamed { old: old.clone(), new: new.into() }).await)?;
             }
@@ -243,9 +241,8 @@ impl Group {
     pub async fn create(&self, call: &CommandContext, label: Option<String>, sharing: Sharing) -> Result<()> {
         self.check_sharing(call, label.as_deref(), &sharing).await?;
         self.send_request(call, Request::Create { name: self.name.clone() }).await?;
-        if (label.is_some() || sharing != Sharing::Members)
-            && let Err(error) = self.set_sharing(call, label, sharing).await
-        {
+        let differs_from_default = label.is_some() || sharing != Sharing::Members;
+        if differs_from_default && let Err(error) = self.set_sharing(call, label, sharing).await {
             self.send_request(call, Request::Delete).await?;
             return Err(error);
         }
@@ -266,6 +263,7 @@ impl Group {
         self.change_members(call, Request::Add, Vec::from_iter(desired_members - &existing)).await
     }
 
+    /// Fails if the group always contains every account, so that its members cannot be chosen.
     async fn require_listed_members(&self, call: &CommandContext) -> Result<()> {
         if all_accounts::is_marked(call, &self.address(call)?).await? {
             return Err(failure!(
@@ -322,7 +320,7 @@ impl Group {
         self.send_request(call, Request::Delete).await
     }
 
-    /// Shows another group, or none, the groups that are shared with this one.
+    /// In each group that is shared with this one, replaces this viewer group by `new`, or just removes it.
     pub(super) async fn replace_as_viewer(&self, call: &CommandContext, new: Option<&str>) -> Result<()> {
         let service = service_domain(self.domain.as_str());
         for (_, shown) in call.database().groups_shown_to(&service, std::slice::from_ref(&self.name)).await? {
@@ -478,8 +476,8 @@ async fn configure_sharing(
     RosterSharing { group, label, hidden, sharing }: RosterSharing,
 ) -> Result<Done> {
     // In release 0.1.1, omitting `hidden` reveals the group. That holds only for a request without the newer fields.
-    let hidden = Some(hidden)
-        .filter(|is_hidden| *is_hidden || (sharing.shared_with.is_none() && sharing.viewer_groups.is_none()));
+    let has_newer_fields = sharing.shared_with.is_some() || sharing.viewer_groups.is_some();
+    let hidden = if hidden || !has_newer_fields { Some(hidden) } else { None };
     let before = group.header(&call).await?.sharing;
     let sharing = sharing.apply_to(&before, hidden)?;
     let mut notice = notice!("group-sharing-saved", "Saved the sharing of {name:?}.", name = group.name);

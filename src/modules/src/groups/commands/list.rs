@@ -116,7 +116,7 @@ pub(super) async fn page(
     let filter = has_search(listing).then_some::<Filter<'_>>(&matches);
     let Page { items, next, total } = match order {
         Some(order) => GROUPS.page(call.database(), &[service], listing, order, filter).await?,
-        // The catalog does not know which groups come from a directory.
+        // The catalog has no order by `from_directory`, so all matches are read here, and sorted in memory below.
         None => Page::from_iter(GROUPS.read(call.database(), &service, &listing_query(listing, 0), &matches).await?),
     };
     let names = items.iter().map(|it| it.name.clone()).collect();
@@ -128,7 +128,7 @@ pub(super) async fn page(
     }
 }
 
-/// The names of the groups that are `name` in lower case.
+/// The names of the groups whose name, in lower case, equals `name`.
 pub(crate) async fn names_in_any_case(
     store: &dyn Store,
     service: &BareJid,
@@ -136,7 +136,10 @@ pub(crate) async fn names_in_any_case(
 ) -> std::result::Result<Vec<String>, StoreError> {
     /// The order by name also ignores accents, so other names may come first.
     const CANDIDATES_MAX: usize = 32;
-    let query = CatalogQuery { order: 1, bound: Some(text_key(name)), limit: CANDIDATES_MAX, ..Default::default() };
+    /// The position of `name` in `ORDERS`.
+    const BY_NAME: usize = 1;
+    let query =
+        CatalogQuery { order: BY_NAME, bound: Some(text_key(name)), limit: CANDIDATES_MAX, ..Default::default() };
     let rows = GROUPS.read(store, service, &query, &|_| true).await?;
     Ok(rows.into_iter().map(|it| it.name).filter(|it| it.to_lowercase() == name).collect())
 }

@@ -83,7 +83,8 @@ async fn rooms_of(call: &CommandContext, group: &Group) -> Result<Vec<BareJid>> 
 async fn create_copy(call: &CommandContext, old: &Group, new: &Group) -> Result<()> {
     let source = old.address(call)?;
     let copy = new.address(call)?;
-    if call.database().data(&copy, RENAMED_FROM_KEY).await?.is_none_or(|name| name != old.name) {
+    let has_copy = call.database().data(&copy, RENAMED_FROM_KEY).await?.is_some_and(|name| name == old.name);
+    if !has_copy {
         new.create(call, None, Sharing::Nobody).await.map_err(|error| error.at("new_name"))?;
         if let Err(error) = new.send_request(call, Request::RenameFrom(Some(old.name.clone()))).await {
             new.delete(call).await?;
@@ -92,7 +93,9 @@ async fn create_copy(call: &CommandContext, old: &Group, new: &Group) -> Result<
     }
     call.save_properties(&copy, &call.properties(&source).await?).await?;
     new.send_request(call, Request::Delegate(rights::is_delegated(call, &source).await?)).await?;
-    new.send_request(call, Request::IncludeAll(all_accounts::is_marked(call, &source).await?.then_some(0))).await
+    // The copy only takes over the mark, so the count of 0 asks for no room for members.
+    let count = if all_accounts::is_marked(call, &source).await? { Some(0) } else { None };
+    new.send_request(call, Request::IncludeAll(count)).await
 }
 
 async fn copy_members(call: &CommandContext, old: &Group, new: &Group) -> Result<()> {

@@ -48,8 +48,8 @@ async fn controls_rooms(call: &CommandContext, host: &str, name: &str) -> Result
     let key = reference_key(name);
     let domains = call.engine().owning_hosts_by_domain();
     for (domain, owner) in domains {
-        if owner == host && domain != host && !call.database().data_by_account(&domain, &key, None, 1).await?.is_empty()
-        {
+        let is_service_of_host = owner == host && domain != host;
+        if is_service_of_host && !call.database().data_by_account(&domain, &key, None, 1).await?.is_empty() {
             return Ok(false);
         }
     }

@@ -5,7 +5,8 @@ use serde::Serialize;
 use vesta_management::coded::Result;
 use vesta_management::list::{Listing, Page};
 
-/// The items that a listing needs. A search or another order needs all.
+/// The part of a sorted list that must be read for one page. With a search, or in another order than the default, that
+/// is the whole list.
 pub(super) struct Window<'a> {
     listing: &'a Listing,
     /// The smallest key.
@@ -15,7 +16,9 @@ pub(super) struct Window<'a> {
 
 impl<'a> Window<'a> {
     pub(super) fn of(listing: &'a Listing) -> Self {
-        if listing.has_default_order() && listing.matches_search("") {
+        // Only a search without any words matches the empty text.
+        let has_no_search = listing.matches_search("");
+        if listing.has_default_order() && has_no_search {
             Self { listing, start: listing.paging.start_key(), length: listing.paging.fetch_limit() as usize }
         } else {
             Self { listing, start: "", length: usize::MAX }

@@ -32,6 +32,7 @@ impl PendingBookmarks {
                 let current = recipients(context, &groups, after).await?;
                 let is_edited = !after.looks_like(before);
                 if after.target == before.target {
+                    // Tell those who gain or lose the bookmark, and those who keep it if it looks different.
                     to = to.combine(&current, |had, has| had != has || (has && is_edited))
                 } else {
                     signal(context, &[after.target.as_str()], current).await?
@@ -80,9 +81,8 @@ pub(crate) async fn signal_moved_members(
 /// saved right now.
 pub(crate) async fn forget_group(context: &Context<'_>, name: &str) -> Result<(), StanzaError> {
     let Some(entity) = bookmarks_address(&context.host.domain) else { return Ok(()) };
-    context
-        .ask_shard(&entity, ForgetGroup { name: name.into() })
-        .await
-        .map(drop)
-        .map_err(|_| unreachable_router_error(context))
+    match context.ask_shard(&entity, ForgetGroup { name: name.into() }).await {
+        Ok(_) => Ok(()),
+        Err(_) => Err(unreachable_router_error(context)),
+    }
 }

@@ -61,6 +61,7 @@ impl PendingChange {
             Some(_) => Some(groups.query(context, |it| it.group(&name)).await?.ok_or(Condition::ItemNotFound)?),
             None => None,
         };
+        // The members before the change.
         let members = match &after {
             Some(group) => &(group.members() - &self.added) | &self.removed,
             // The members of a deleted group are stored until its deletion is published.
@@ -141,6 +142,7 @@ async fn tell_rooms(context: &Context<'_>, event: &GroupChanged) -> Result<bool,
     Ok(has_told_all)
 }
 
+/// Tells the online members of a change with `LEGACY_SIGNAL`, while some routers know no other.
 fn signal_members(context: &Context<'_>, before: &LoadedGroup, after: &LoadedGroup) {
     if [before, after].iter().all(|it| it.roster.is_hidden || it.members().is_empty()) {
         return;

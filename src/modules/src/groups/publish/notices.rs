@@ -94,25 +94,28 @@ pub(super) fn plan(
     after: &LoadedGroup,
     renamed: &BTreeSet<Jid>,
 ) -> Vec<(Audience, Notice)> {
-    let members = [before, after].map(|group| Audience::from_iter(group.members().iter().cloned()));
-    let viewers = [before, after].map(|group| related.audience(host, group));
-    let mut notices = vec![(viewers[1].clone(), Notice { contacts: renamed.clone(), ..Notice::default() })];
+    let [old_members, new_members] = [before, after].map(|group| Audience::from_iter(group.members().iter().cloned()));
+    let [old_viewers, new_viewers] = [before, after].map(|group| related.audience(host, group));
+    let is_relabelled = before.roster.name != after.roster.name;
+    let mut notices = vec![(new_viewers.clone(), Notice { contacts: renamed.clone(), ..Notice::default() })];
     for (saw, sees) in [(true, true), (true, false), (false, true)] {
-        let class = viewers[0].combine(&viewers[1], |old, new| (old, new) == (saw, sees));
-        let is_relabelled = before.roster.name != after.roster.name;
-        let contacts =
-            members[0].combine(&members[1], |old, new| (old && saw) != (new && sees) || (new && sees && is_relabelled));
+        let class = old_viewers.combine(&new_viewers, |old, new| (old, new) == (saw, sees));
+        // The members who appear in or vanish from this class's rosters, or who stay under a new label.
+        let contacts = old_members
+            .combine(&new_members, |old, new| (old && saw) != (new && sees) || (new && sees && is_relabelled));
         for (was_member, is_member) in [(true, true), (true, false), (false, true), (false, false)] {
-            let to = class.combine(&members[0], |in_class, old| in_class && old == was_member);
-            let to = to.combine(&members[1], |in_class, new| in_class && new == is_member);
+            let to = class.combine(&old_members, |in_class, old| in_class && old == was_member);
+            let to = to.combine(&new_members, |in_class, new| in_class && new == is_member);
             if !to.is_empty() {
-                let viewers = viewers[0].combine(&viewers[1], |old, new| (old && was_member) != (new && is_member));
+                // The users who begin or cease to see these recipients.
+                let viewers = old_viewers.combine(&new_viewers, |old, new| (old && was_member) != (new && is_member));
+                // An audience without a domain consists of exactly its exceptions.
                 notices.push((to, Notice { contacts: contacts.exceptions.clone(), viewers }));
             }
         }
     }
     // Those who have joined or left also gain or lose the groups that are shared with this one.
-    let moved = members[0].combine(&members[1], |old, new| old != new);
+    let moved = old_members.combine(&new_members, |old, new| old != new);
     if !moved.is_empty() {
         let shown = Audience::from_iter(related.shown.iter().flat_map(LoadedGroup::members).cloned());
         notices.push((moved.clone(), Notice { contacts: shown.exceptions.clone(), ..Notice::default() }));

@@ -48,10 +48,14 @@ impl Groups {
         let name = attribute_or_empty(&change, "name");
         let mut contacts = members_of(&change)?;
         let known = groups.query(context, |it| Some(it.known(GroupId::of_name(&name)))).await?;
-        if known.filter(|it| it.is_confirmed).and_then(|it| it.header).is_none_or(|it| it.version != *signal.topic) {
+        // The signal's topic is the group's new version.
+        let confirmed_header = known.filter(|it| it.is_confirmed).and_then(|it| it.header);
+        let is_current = confirmed_header.is_some_and(|it| it.version == *signal.topic);
+        if !is_current {
             groups.reload(context.store(), &name, Cause::Announcement).await?;
         }
-        if change.attribute("hidden").is_some() && change.name() != "configure" {
+        let stays_hidden = change.attribute("hidden").is_some() && change.name() != "configure";
+        if stays_hidden {
             return Ok(Notice::default());
         }
         if contacts.contains(context.account.jid.as_str()) {

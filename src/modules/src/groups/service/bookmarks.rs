@@ -25,10 +25,11 @@ pub(super) async fn administer(
 ) -> Result<(), StanzaError> {
     let before = cache.current(context).await?.reload_bookmarks(context.store()).await?;
     let mut after = BookmarkList::clone(&before);
-    match (BookmarkRequest::decode(true, payload), ReferenceRequest::decode(true, payload)) {
+    let is_set = true;
+    match (BookmarkRequest::decode(is_set, payload), ReferenceRequest::decode(is_set, payload)) {
         (Some(request), _) => change_bookmarks(context, &mut after, request).await?,
         (_, Some(ReferenceRequest::GroupRenamed { old, new })) => {
-            // Deleting the old group removes its name.
+            // The old name stays for now. It is removed when the rename deletes the old group.
             for bookmark in after.by_name.values_mut().filter(|it| it.groups.contains(&old)) {
                 Arc::make_mut(bookmark).groups.insert(new.clone());
             }
@@ -108,7 +109,8 @@ async fn check_new_recipients(
         }
     }
     for account in before.map_or_else(|| after.accounts.clone(), |it| &after.accounts - &it.accounts) {
-        if account.domain() != *host || account.local().is_none() || !store.account_exists(&account.to_bare()).await? {
+        let is_local_user = account.domain() == *host && account.local().is_some();
+        if !is_local_user || !store.account_exists(&account.to_bare()).await? {
             return Err(context.refusal(Condition::NotAcceptable, not_an_account(&account, host)));
         }
     }

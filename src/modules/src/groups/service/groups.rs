@@ -42,9 +42,11 @@ impl Service for Groups {
             let groups = self.cache.current(context).await?;
             match request {
                 RouterRequest::GroupChanged { name, .. } => {
-                    drop(groups.reload(context.store(), &name, Cause::Announcement).await?)
+                    groups.reload(context.store(), &name, Cause::Announcement).await?;
                 }
-                RouterRequest::BookmarksChanged {} => drop(groups.reload_bookmarks(context.store()).await?),
+                RouterRequest::BookmarksChanged {} => {
+                    groups.reload_bookmarks(context.store()).await?;
+                }
             }
             return Ok(Some(LedShards(context.led_shards()).encode()));
         }
@@ -164,12 +166,13 @@ impl Groups {
             | Request::Show
             | Request::Publish => {}
         }
-        if header == *before && change.added.is_empty() && change.removed.is_empty() && change.renamed.is_empty() {
+        let has_same_members = change.added.is_empty() && change.removed.is_empty() && change.renamed.is_empty();
+        if header == *before && has_same_members {
             return Ok(());
         }
-        if change.added.len() > change.removed.len()
-            || (before.sharing == Sharing::Nobody && header.sharing != Sharing::Nobody)
-        {
+        let grows = change.added.len() > change.removed.len();
+        let becomes_shared = before.sharing == Sharing::Nobody && header.sharing != Sharing::Nobody;
+        if grows || becomes_shared {
             let size = context.store().group_size(&context.account.jid).await? as usize;
             self.check_size(context, &header.sharing, size + change.added.len()).await?;
         }
@@ -209,10 +212,12 @@ impl Groups {
             Sharing::Nobody => ("group", self.members_max.max(UNSHARED_MEMBERS_MAX)),
             _ => ("shared group", self.members_max),
         };
-        if member_count > limit
-            && (*sharing != Sharing::Nobody
-                || context.store().data(&context.account.jid, ALL_ACCOUNTS_KEY).await?.is_none())
-        {
+        if member_count <= limit {
+            return Ok(());
+        }
+        let is_hidden_group_of_all = *sharing == Sharing::Nobody
+            && context.store().data(&context.account.jid, ALL_ACCOUNTS_KEY).await?.is_some();
+        if !is_hidden_group_of_all {
             let notice =
                 notice!("group-full", "a {kind} can have {count} members (modules.groups.members_max)", count = limit);
             return Err(context.refusal(Condition::PolicyViolation, notice.at("accounts")));

@@ -41,7 +41,8 @@ async fn read_name(context: &Context<'_>, member: &Jid) -> Result<String, StoreE
 #[async_trait]
 impl VCardExtension for Groups {
     async fn before_save(&self, context: &mut Context<'_>, saved: &SavedCard<'_>) -> Result<(), StanzaError> {
-        if context.session.is_some() || !context.all_routers_support(ClusterFeature::MemberNames) {
+        let is_users_own_change = context.session.is_some();
+        if is_users_own_change || !context.all_routers_support(ClusterFeature::MemberNames) {
             return Ok(());
         }
         let member = Jid::from(context.account.jid.clone());

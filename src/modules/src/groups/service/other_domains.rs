@@ -28,7 +28,9 @@ impl Groups {
     /// Ends a removed account's subscriptions, which the next owner of its name would inherit.
     pub(super) async fn cancel_subscriptions(&self, context: &Context<'_>) -> Result<(), StoreError> {
         let members = self.cache.view(context, &context.account.jid).await?.contacts_on_other_domains();
-        members.iter().for_each(|member| send_subscription(context, PresenceType::Unsubscribe, member));
+        for member in &members {
+            send_subscription(context, PresenceType::Unsubscribe, member);
+        }
         Ok(())
     }
 
@@ -43,12 +45,16 @@ impl Groups {
         }
         for member in wanted.symmetric_difference(&asked) {
             let roster = context.roster().await?;
-            if !roster.is_subscribed_to(member) && !roster.get(member).is_some_and(|item| item.pending_out) {
+            // The user's own subscription or request stays as it is.
+            let has_own_subscription =
+                roster.is_subscribed_to(member) || roster.get(member).is_some_and(|item| item.pending_out);
+            if !has_own_subscription {
                 let kind = if wanted.contains(member) { PresenceType::Subscribe } else { PresenceType::Unsubscribe };
                 send_subscription(context, kind, member);
             }
             let has_asked = context.roster().await?.get(member).is_some_and(|item| item.pending_in.is_some());
-            if !wanted.contains(member) && !has_asked && !context.presence_is_visible_to(member).await? {
+            let is_gone = !wanted.contains(member);
+            if is_gone && !has_asked && !context.presence_is_visible_to(member).await? {
                 send_subscription(context, PresenceType::Unsubscribed, member);
             }
         }

@@ -37,7 +37,8 @@ impl Groups {
         let has_bookmarks = context.account.jid.local() == Some(ENTITY_NAME);
         if has_bookmarks || Header::read(context.store(), &context.account.jid).await?.is_some() {
             let request = Request::Replace { old: rename.old.clone().into(), new: rename.new.clone().into() };
-            self.administer(context, &Arc::new(Envelope::iq(IqType::Set, "rename", Some(&request.to_iq().1)))).await?;
+            let (_, payload) = request.to_iq();
+            self.administer(context, &Arc::new(Envelope::iq(IqType::Set, "rename", Some(&payload)))).await?;
         }
         Ok(())
     }
