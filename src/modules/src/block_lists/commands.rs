@@ -31,6 +31,7 @@ struct Row {
     problem: Option<String>,
 }
 
+/// Starts the fetches that are due, or all of them if `is_forced`. Returns each list's name and status.
 async fn refresh(call: &CommandContext, host: &BareJid, is_forced: bool) -> Result<Vec<(String, Status)>> {
     call.require_host(host.as_str())?;
     let has_lists = call.engine().hooks(host.as_str()).is_some_and(|it| it.has_module("block_lists"));
@@ -44,14 +45,18 @@ async fn list(call: CommandContext, OneDomain { domain }: OneDomain) -> Result<P
         fetched: (it.fetched_at > 0).then_some(Time(it.fetched_at)),
         problem: it.problem,
     };
-    Ok(refresh(&call, &domain, false).await?.into_iter().map(row).collect())
+    let is_forced = false;
+    Ok(refresh(&call, &domain, is_forced).await?.into_iter().map(row).collect())
 }
 
 async fn fetch(call: CommandContext, OneDomain { domain }: OneDomain) -> Result<Done> {
-    let count = refresh(&call, &domain, true).await?.len();
+    let is_forced = true;
+    let count = refresh(&call, &domain, is_forced).await?.len();
     done!("block-lists-requested", "Block lists requested: {count}.", count)
 }
 
 async fn fetch_due(call: CommandContext, host: BareJid) -> Result<()> {
-    refresh(&call, &host, false).await.map(drop)
+    let is_forced = false;
+    refresh(&call, &host, is_forced).await?;
+    Ok(())
 }

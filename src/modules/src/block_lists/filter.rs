@@ -48,6 +48,7 @@ impl BlockLists {
             || context.now().0.abs_diff(self.cache().checked_at) > CACHE_LIFETIME_MS && !context.store().is_away();
         if is_stale() {
             let _permit = self.read_gate.acquire().await;
+            // Another event may have reloaded the lists while this one waited.
             if is_stale() {
                 if let Err(error) = self.reload(context).await {
                     tracing::warn!(%error, "cannot read the block lists; using their last known entries");
@@ -70,7 +71,8 @@ impl BlockLists {
         Ok(())
     }
 
-    /// The sender's own earlier messages do not make it known, because they may be spam.
+    /// Whether the sender is on a list, and unknown to the account. The sender's own earlier messages do not make it
+    /// known, because they may be spam.
     async fn is_listed_stranger(&self, context: &mut Context<'_>, sender: &Jid) -> Result<bool, StoreError> {
         Ok(sender.bare_str() != context.account.jid.as_str()
             && self.contains(context, sender).await
@@ -90,7 +92,8 @@ impl BlockLists {
                 Err(error) => return Flow::Reject(error.into()),
             }
             // A room would take an error as a sign that the user has left.
-            let is_silent = stanza.flags.is_chat_state_alone() || stanza.from != Some(sender);
+            let is_relayed_by_room = stanza.from != Some(sender);
+            let is_silent = stanza.flags.is_chat_state_alone() || is_relayed_by_room;
             return if is_silent {
                 Flow::Handled
             } else {

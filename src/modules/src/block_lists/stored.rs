@@ -111,6 +111,7 @@ impl Source {
         let store = context.store();
         let entity = entity(context);
         let mut changes = Vec::new();
+        // A list has a version once its entries have been stored. Until then, the entity may not exist.
         if status.version.is_empty() {
             store
                 .create_account(context.fence(), &entity, &Credentials { verifiers: Default::default() }, context.now())

@@ -102,8 +102,11 @@ impl Interceptor for Subscriber {
     async fn take(&self, context: &mut Context<'_>, stanza: &Envelope) -> bool {
         let mut is_taken = false;
         for source in &self.sources {
+            let is_from_service = stanza.from.as_ref().is_some_and(|from| from.as_str() == source.service.as_str());
+            if !is_from_service {
+                continue;
+            }
             let outcome = match stanza.kind {
-                _ if stanza.from.as_ref().is_none_or(|from| from.as_str() != source.service.as_str()) => continue,
                 StanzaType::Message(_) => self.apply_notification(context, source, stanza).await,
                 StanzaType::Iq(IqType::Result | IqType::Error) => {
                     let Some(step) = STEPS.into_iter().find(|it| stanza.id.as_deref() == Some(&source.key(it))) else {
@@ -127,6 +130,7 @@ impl Subscriber {
         self.fetches.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Handles the response to `step`, which is one of `STEPS`, and sends the next request.
     async fn continue_fetch(
         &self,
         context: &Context<'_>,
@@ -156,6 +160,7 @@ impl Subscriber {
                 }
                 report(context, source, error).await?;
             }
+            // The host was subscribed already, or has tried to subscribe. The entries are fetched even if that failed.
             (_, error) => {
                 if let Some(fetch) = self.fetches().get_mut(&source.name()) {
                     fetch.subscription_problem = error.map(|it| format!("cannot subscribe: {it}"));
@@ -169,7 +174,9 @@ impl Subscriber {
     async fn add_page(&self, context: &Context<'_>, source: &Source, page: &Element) -> Result<(), StoreError> {
         let Some(mut fetch) = self.fetches().remove(&source.name()) else { return Ok(()) };
         let known = fetch.entries.len();
-        page.child(ns::PUBSUB, "items").inspect(|items| apply(items, &mut fetch.entries));
+        if let Some(items) = page.child(ns::PUBSUB, "items") {
+            apply(items, &mut fetch.entries);
+        }
         let last = page.child(ns::RSM, "set").and_then(|it| it.child(ns::RSM, "last"));
         let has_new_entries = fetch.entries.len() > known;
         if let Some(last) = last
@@ -223,8 +230,12 @@ fn apply(change: &Element, entries: &mut Entries) {
     }
     for child in change.children() {
         match (child.name(), child.attribute("id").and_then(parse_entry)) {
-            ("item", Some(entry)) => drop(entries.insert(entry)),
-            ("retract", Some(entry)) => drop(entries.remove(&entry)),
+            ("item", Some(entry)) => {
+                entries.insert(entry);
+            }
+            ("retract", Some(entry)) => {
+                entries.remove(&entry);
+            }
             _ => {}
         }
     }
