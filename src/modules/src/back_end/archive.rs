@@ -103,24 +103,25 @@ impl<'a> Archive<'a> {
 
     /// The stanza ids of these entries, which come newest first, up to the first one that has expired.
     pub(super) async fn stanza_ids(&self, format: Vec<u64>) -> Result<Vec<String>> {
-        Ok(self.call.send_json(&self.owner, ConvertIds { format, parse: String::new() }).await?.0)
+        let (stanza_ids, _) = self.call.send_json(&self.owner, ConvertIds { format, parse: String::new() }).await?;
+        Ok(stanza_ids)
     }
 
     /// Finds a message by its stanza id, or by the id that sending has returned.
     pub(super) async fn find(&self, id: &str) -> Result<StoredMessage> {
         let found = match idempotency::time_of(id) {
             Some(time) => self.find_sent(id, time).await?,
-            None => self
-                .call
-                .send_json(&self.owner, ConvertIds { format: Vec::new(), parse: id.into() })
-                .await?
-                .1
-                .map(StoredId),
+            None => {
+                let request = ConvertIds { format: Vec::new(), parse: id.into() };
+                let (_, parsed) = self.call.send_json(&self.owner, request).await?;
+                parsed.map(StoredId)
+            }
         };
         self.load(Vec::from_iter(found)).await?.pop().ok_or_else(|| no_message().at("id"))
     }
 
-    /// The oldest match counts, because a client can reuse the id.
+    /// Finds a message by the id that sending has returned, which contains `time`. The oldest match counts, because a
+    /// client can reuse the id.
     async fn find_sent(&self, id: &str, time: u64) -> Result<Option<StoredId>> {
         let start = time.checked_sub(CLOCK_SKEW_MS).filter(|it| *it <= self.call.now().0).unwrap_or(0);
         let mut after = StoredId::first_at_or_after(Timestamp(start));
@@ -154,6 +155,7 @@ impl<'a> Archive<'a> {
             (None, ..) => Some(from.to_owned()),
             (_, Some(author), _) => return Ok(self.senders.name(store, Some(author)).await?),
             (.., Some(address)) => Some(address.to_owned()),
+            // Only the occupant id is left, which may be that of a subscriber.
             _ => {
                 if self.subscribers.is_none() {
                     self.subscribers = Some(subscribers_by_occupant_id(store, &self.owner).await?);
@@ -165,6 +167,8 @@ impl<'a> Archive<'a> {
     }
 }
 
+/// Asks an archive's owner to turn the stored ids in `format` into stanza ids, and the stanza id in `parse` into a
+/// stored id. The response has the two results in that order.
 #[derive(Serialize, Deserialize)]
 pub(super) struct ConvertIds {
     format: Vec<u64>,

@@ -99,7 +99,8 @@ async fn draft_as_author(
             ));
         }
     }
-    // A later deletion must reach a correction.
+    // A later deletion scans only this far, and must find the correction. So a message beyond that reach cannot be
+    // edited.
     if scan.rest.is_some() && reference.namespace() == ns::CORRECTION {
         return Err(
             failure!(Conflict, "message-too-old", "only the newest 10,000 messages or 16 MiB can be edited").at("id")
@@ -133,7 +134,8 @@ async fn delete_in_room(call: CommandContext, OneMessage { place, id }: OneMessa
     Ok(message_removed().into())
 }
 
-/// A retraction alone would not do, because a block or a locked author stops it.
+/// Removes the message from both archives, and then tells the clients with a retraction in the author's name. The
+/// retraction alone would not be enough, because a block or a locked author stops it.
 async fn delete_direct(call: CommandContext, OneMessage { place, id }: OneMessage<InConversation>) -> Result<Done> {
     let mut archive = Archive::open(&call, place.addresses()).await?;
     let stored = archive.find(&id).await?;

@@ -121,9 +121,10 @@ pub(super) fn enabled_host(call: &CommandContext, address: &BareJid) -> Result<S
     Ok(host.to_owned())
 }
 
+/// Validates `content`, adds it to `draft`, sends the message, and counts the outcome.
 pub(super) async fn send(call: &CommandContext, host: &str, mut draft: Draft, content: Content) -> Result<Sent> {
-    [draft.body, draft.payload] =
-        [content.body, content.payload].map(|text| text.map(|text| text.0).unwrap_or_default());
+    draft.body = content.body.map(|Prose(text)| text).unwrap_or_default();
+    draft.payload = content.payload.map(|Prose(text)| text).unwrap_or_default();
     if let Some(mut custom) = content.custom {
         if !is_custom_data(&custom) {
             return Err(invalid!(
@@ -132,7 +133,8 @@ pub(super) async fn send(call: &CommandContext, host: &str, mut draft: Draft, co
             )
             .at("custom"));
         }
-        // Some languages order the keys differently in each attempt.
+        // Some languages order the keys differently in each attempt. Sorting keeps the fingerprint of a repeat the
+        // same.
         custom.sort_all_objects();
         draft.elements.push(Element::new(ns::JSON, "json").with_text(custom.to_string()));
     }

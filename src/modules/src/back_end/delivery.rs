@@ -52,23 +52,29 @@ impl Attempt {
             call.require_account(&recipient).await?;
         }
         let is_late = self.is_repeat && call.now().0.abs_diff(self.first_started_at.0) > DEDUPLICATED_MS;
-        if is_late && self.is_stored(call, if is_direct { &sender } else { &recipient }).await? {
+        let last_to_store = if is_direct { &sender } else { &recipient };
+        if is_late && self.is_stored(call, last_to_store).await? {
             return Ok(());
         }
         let message = apply_rules(&engine, message).await?;
         let checked = if routes.is_host(sender.domain()) {
             sender::check(call, &sender, &message).await?
         } else {
-            Some((message, false))
+            // The sender is the room itself, which has no account to check and no copy to archive.
+            let is_archived = false;
+            Some((message, is_archived))
         };
         let Some((message, is_archived)) = checked else { return Ok(()) };
         self.may_have_delivered = true;
-        if !(is_late && is_direct && self.is_stored(call, &recipient).await?) {
+        // An earlier attempt may have stopped between the delivery and the sender's copy.
+        let is_delivered = is_late && is_direct && self.is_stored(call, &recipient).await?;
+        if !is_delivered {
             let refuser = if is_direct { Refuser::Recipient } else { Refuser::Room };
             self.deliver(call, &recipient, &message, refuser).await?;
         }
         let record = RunStep(Step::RecordSent { is_archived }, &message);
-        if is_direct && sender != recipient && record.send(call, &sender).await.map_err(unknown_outcome)?.is_some() {
+        let needs_sender_copy = is_direct && sender != recipient;
+        if needs_sender_copy && record.send(call, &sender).await.map_err(unknown_outcome)?.is_some() {
             let cause = failure!(Unavailable, "message-copy-not-stored", "the sender's copy could not be stored");
             return Err(unknown_outcome(cause));
         }

@@ -41,10 +41,10 @@ impl Draft {
 
     pub(super) fn to_message(&self, id: &str, engine: &Engine) -> Result<Envelope> {
         let payload = parse_payload(&self.payload).map_err(|error| error.at("payload"))?;
-        if self.body.is_empty()
-            && payload.children().next().is_none()
-            && self.elements.iter().all(|it| it.namespace() == ns::CORRECTION)
-        {
+        let has_content = !self.body.is_empty()
+            || payload.children().next().is_some()
+            || self.elements.iter().any(|it| it.namespace() != ns::CORRECTION);
+        if !has_content {
             return Err(invalid!(
                 "message-content-missing",
                 "a message needs a body or a payload, or custom or file_url"
@@ -63,11 +63,13 @@ impl Draft {
                 occupant.ok_or_else(|| invalid!("nick-invalid", "nick is not a valid nickname").at("nick"))?;
             message.append(&Element::new(submission::NAMESPACE, "nick").with_text(occupant.resource()));
         }
-        self.elements.iter().for_each(|it| message.append(it));
+        for element in &self.elements {
+            message.append(element);
+        }
         message.append(&OriginId { id: id.into() }.to_element());
         message.content = [&message.content[..], trimmed(&self.payload).as_bytes()].concat().into();
         let mut message = scan(&submission::to_text(&message), engine.limits().client_stanza_bytes_max)?;
-        // No archive would keep a payload that it does not know.
+        // No archive would keep a message with only an unknown payload, so such a message gets the hint `<store/>`.
         let known = [
             Flags::BODY,
             Flags::STORE,

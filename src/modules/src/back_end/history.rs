@@ -94,12 +94,12 @@ impl Content {
         let custom =
             message.child(ns::JSON, "json").and_then(|it| serde_json::from_str(&it.text()).ok()).filter(is_custom_data);
         let file_url = file_url_of(&message);
-        for (is_read, namespace, name) in
-            [(custom.is_some(), ns::JSON, "json"), (file_url.is_some(), ns::OUT_OF_BAND, "x")]
-        {
-            if is_read {
-                message.take_child(namespace, name);
-            }
+        // An element that has become a field of its own is not repeated in the payload.
+        if custom.is_some() {
+            message.take_child(ns::JSON, "json");
+        }
+        if file_url.is_some() {
+            message.take_child(ns::OUT_OF_BAND, "x");
         }
         let is_metadata = |namespace: &str| {
             [ns::CORRECTION, ns::RETRACTION, ns::MUC_USER].contains(&namespace)
@@ -125,7 +125,7 @@ async fn read_page(call: &CommandContext, mut archive: Archive<'_>, paging: &Pag
     builder.add(&archive.load(carried).await?);
     let query =
         StoredQuery { before: Some(builder.before), ..archive.query(paging.fetch_limit().clamp(64, 250) as u32) };
-    // Twice the reach of an edit, which may be at the end of the page.
+    // The scan reaches twice as far as an edit can, because an edit at the end of the page still needs its original.
     let mut scan = Scan::new(query).doubled();
     while !builder.is_complete()
         && let Some(batch) = scan.next(call.database(), &archive.owner).await?
@@ -134,7 +134,9 @@ async fn read_page(call: &CommandContext, mut archive: Archive<'_>, paging: &Pag
     }
     let (messages, next) = builder.finish(scan.rest.and_then(|it| it.before));
     let ids = archive.stanza_ids(messages.iter().map(|(id, _)| id.0).collect()).await?;
-    let mut page = Page { items: Vec::new(), next: if ids.len() == messages.len() { next } else { None }, total: None };
+    // The ids end at the first expired message, and then so does the list.
+    let has_reached_expired = ids.len() != messages.len();
+    let mut page = Page { items: Vec::new(), next: if has_reached_expired { None } else { next }, total: None };
     for (id, (first_id, versions)) in ids.into_iter().zip(messages) {
         let first = &versions[&first_id];
         let sender = archive.sender(first).await?;
@@ -146,7 +148,9 @@ async fn read_page(call: &CommandContext, mut archive: Archive<'_>, paging: &Pag
             time: Time(vesta_engine::audit::arrival_time(id, &it).0),
             content: Content::of(it),
         }));
-        page.items.extend(edits.pop().map(|Version { time, content }| Message {
+        // The newest version is the message's content, and the others remain as its edits.
+        let Some(Version { time, content }) = edits.pop() else { continue };
+        page.items.push(Message {
             id,
             time: Time(sent_at.0),
             from: sender.sender,
@@ -157,7 +161,7 @@ async fn read_page(call: &CommandContext, mut archive: Archive<'_>, paging: &Pag
             edited: (!edits.is_empty()).then_some(time),
             edits,
             deleted,
-        }));
+        });
     }
     Ok(page)
 }

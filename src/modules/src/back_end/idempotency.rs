@@ -24,13 +24,15 @@ pub(super) const PRUNE_INTERVAL: Duration = Duration::from_secs(300);
 /// Sends the message, unless a request with the same key has sent it.
 pub(super) async fn send_once(call: &CommandContext, host: &str, draft: &Draft, key: Option<&str>) -> Result<Attempt> {
     let now = call.now();
+    // The id holds the time in 12 hexadecimal digits, which `time_of` reads, and then 20 random ones.
     let id = format!("{}{:012x}{:.20}", submission::ID_PREFIX, now.0, call.random_id()?);
     let mut message = draft.to_message(&id, &call.engine())?;
     let mut attempt = Attempt { message_id: id, first_started_at: now, is_repeat: false, may_have_delivered: false };
     let Some(key) = key else { return attempt.run(call, message).await.map(|()| attempt) };
 
     let holder = take_key(call, host, key, draft, &attempt).await?;
-    if holder.message_id != attempt.message_id {
+    let is_held_by_earlier_attempt = holder.message_id != attempt.message_id;
+    if is_held_by_earlier_attempt {
         let message_id = holder.message_id.clone();
         let first_started_at = Timestamp(holder.created_at);
         attempt = Attempt { message_id, first_started_at, is_repeat: true, may_have_delivered: false };
@@ -40,7 +42,8 @@ pub(super) async fn send_once(call: &CommandContext, host: &str, draft: &Draft, 
         message = draft.to_message(&attempt.message_id, &call.engine())?;
     }
     let outcome = attempt.run(call, message).await;
-    if outcome.is_ok() || !attempt.may_have_delivered {
+    let is_outcome_known = outcome.is_ok() || !attempt.may_have_delivered;
+    if is_outcome_known {
         call.database().end_keyed_attempt(&holder, outcome.is_ok()).await?;
     }
     outcome.map(|()| attempt)

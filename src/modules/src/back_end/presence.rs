@@ -85,13 +85,11 @@ impl Respond<GetPresence, Error> for PresenceReader {
             Some(stanza.as_ref()?.child(ns::CLIENT, name)?.text().chars().take(STATUS_CHARS_MAX).collect::<String>())
         };
         let (presence, last_seen) = match best {
-            Some(_) => (
-                ["chat", "away", "xa", "dnd"]
-                    .into_iter()
-                    .find(|it| text("show").as_deref() == Some(it))
-                    .unwrap_or("online"),
-                None,
-            ),
+            Some(_) => {
+                let show = text("show");
+                let known_show = ["chat", "away", "xa", "dnd"].into_iter().find(|it| show.as_deref() == Some(*it));
+                (known_show.unwrap_or("online"), None)
+            }
             None if sessions.is_empty() => ("offline", last_seen(context).await?.map(|it| Time(it.0))),
             None => ("detached", None),
         };

@@ -36,7 +36,9 @@ fn is_listed(message: &Element) -> bool {
 }
 
 impl PageBuilder {
-    /// Also returns the cursor's corrections, which must be added first. `None` for an invalid cursor.
+    /// Parses a cursor, which is the id before which the page starts and the ids of the carried corrections, in
+    /// hexadecimal and separated by dots. Also returns those corrections, which must be added first. `None` for an
+    /// invalid cursor.
     pub(super) fn new(cursor: &str, limit: usize) -> Option<(Self, Vec<StoredId>)> {
         let mut ids = cursor.split_terminator('.').map(|it| u64::from_str_radix(it, 16).ok().map(StoredId));
         let before = ids.next().unwrap_or(Some(StoredId(u64::MAX)))?;
@@ -54,21 +56,21 @@ impl PageBuilder {
             if !is_listed(&message) {
                 continue;
             }
-            let key = |id: &str| [author(&message).0, author(&message).1, id].map(str::to_owned);
+            let (from, occupant_id) = author(&message);
+            let key = |id: &str| [from, occupant_id, id].map(str::to_owned);
             // Clients show a correction that follows a retraction as a new message.
             let ids = if retraction::is_tombstone(&entry.stanza) {
                 Vec::new()
             } else {
                 sender_assigned_ids(&message).collect()
             };
-            let corrections = ids.into_iter().filter_map(|id| self.unmatched.remove(&key(id))).flatten();
-            let mut versions = corrections
-                .filter_map(|id| self.by_first_id.remove(&id))
-                .reduce(|mut all, next| {
-                    all.extend(next);
-                    all
-                })
-                .unwrap_or_default();
+            // The corrections of this message were entries of their own so far. They now become its versions.
+            let mut versions = Versions::new();
+            for id in ids {
+                for correction in self.unmatched.remove(&key(id)).unwrap_or_default() {
+                    versions.extend(self.by_first_id.remove(&correction).unwrap_or_default());
+                }
+            }
             if let Some(id) = corrected_id(&message) {
                 self.unmatched.entry(key(id)).or_default().push(entry.id);
             }
@@ -92,6 +94,8 @@ impl PageBuilder {
         let mut page = Vec::from_iter(self.by_first_id.extract_if(next.unwrap_or_default()..self.before, |_, _| true));
         page.reverse();
         let cursor = next.map(|next| {
+            // Each message's corrections are numbered from its newest, so sorting puts every message's newest one
+            // first.
             let mut carried = Vec::from_iter(
                 self.by_first_id.values().flat_map(|it| it.range(next..).rev().map(|(id, _)| *id).enumerate()),
             );
