@@ -61,6 +61,7 @@ impl Module for AccessLists {
     }
 }
 
+/// Whether a list's entry is the address itself, its domain, or a parent of its domain.
 fn entry_matches(entry: &str, jid: &Jid) -> bool {
     let entry = entry.to_lowercase();
     entry == jid.bare_str()
@@ -89,18 +90,26 @@ impl AccessLists {
     }
 }
 
-macro_rules! impl_check_hooks {
-    ($($event:ty),*) => {$(
-        #[async_trait]
-        impl Hook<$event> for AccessLists {
-            async fn on(&self, context: &mut Context<'_>, event: &mut $event) -> Flow {
-                self.check_stanza(context, &event.stanza)
-            }
-        }
-    )*};
+#[async_trait]
+impl Hook<OutboundMessage> for AccessLists {
+    async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
+        self.check_stanza(context, &event.stanza)
+    }
 }
 
-impl_check_hooks!(OutboundMessage, InboundMessage, InboundSubscription);
+#[async_trait]
+impl Hook<InboundMessage> for AccessLists {
+    async fn on(&self, context: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
+        self.check_stanza(context, &event.stanza)
+    }
+}
+
+#[async_trait]
+impl Hook<InboundSubscription> for AccessLists {
+    async fn on(&self, context: &mut Context<'_>, event: &mut InboundSubscription) -> Flow {
+        self.check_stanza(context, &event.stanza)
+    }
+}
 
 #[cfg(test)]
 mod tests {

@@ -101,9 +101,9 @@ impl Module for Overrides {
 impl Overrides {
     async fn applies(&self, context: &Context<'_>, entry: &Override, account: &BareJid) -> Result<bool, StoreError> {
         let is_for_all = entry.accounts.is_none() && entry.groups.is_none();
-        if (is_for_all && account.domain() == context.host.domain)
-            || entry.accounts.iter().flatten().any(|it| it.0 == *account)
-        {
+        let is_of_this_host = account.domain() == context.host.domain;
+        let listed_accounts = entry.accounts.as_deref().unwrap_or_default();
+        if (is_for_all && is_of_this_host) || listed_accounts.iter().any(|it| it.0 == *account) {
             return Ok(true);
         }
         // While the groups module is disabled, nobody keeps the groups current.

@@ -80,9 +80,11 @@ impl Announcements {
         if last_hash.as_deref() == Some(current.as_bytes()) {
             return Ok(());
         }
+        // An account with a last activity has been online before, so it gets no welcome.
         let is_new = last_hash.is_none() && context.read_value(xep0012_last_activity::STORAGE_KEY).await?.is_none();
         context.write(vec![Change::DataPut { key: LAST_MOTD_KEY.into(), value: current.into() }]).await?;
-        for text in is_new.then_some(&self.0.welcome).into_iter().chain([&self.0.motd]).filter(|it| !it.is_empty()) {
+        let welcome = if is_new { self.0.welcome.as_str() } else { "" };
+        for text in [welcome, self.0.motd.as_str()].into_iter().filter(|it| !it.is_empty()) {
             let mut message =
                 Envelope { flags: Flags::BODY, ..Envelope::new(StanzaType::Message(MessageType::Headline)) };
             message.append(&Element::new(ns::CLIENT, "body").with_text(text));

@@ -46,6 +46,7 @@ pub(crate) fn successor(position: &str) -> String {
     [position, SEPARATOR].concat()
 }
 
+/// Whether a position is at or after the query's bound, or in a descending query, before it.
 pub(crate) fn is_within_bound(query: &CatalogQuery, position: &str) -> bool {
     query.bound.as_deref().is_none_or(|bound| (position < bound) == query.descending)
 }
@@ -88,6 +89,7 @@ impl Catalog {
         after: &mut Option<BareJid>,
     ) -> Result<Vec<(StaleValue, CatalogEntry)>, StoreError> {
         let values = store.stale_catalog_values(domain, self.key, after.as_ref(), STALE_BATCH_SIZE).await?;
+        // Only a full batch can be followed by another.
         *after = values.get(STALE_BATCH_SIZE as usize - 1).map(|last| last.owner.clone());
         let entries = Vec::from_iter(values.iter().map(self.describe));
         Ok(values.into_iter().zip(entries).collect())
@@ -122,9 +124,12 @@ impl Catalog {
         loop {
             for (_, entry) in self.next_stale(store, service.domain(), &mut after).await? {
                 stale_names.insert(entry.name.clone());
-                rows.extend(
-                    entry.into_row(query.order).filter(|row| is_within_bound(query, &row.position) && filter(row)),
-                );
+                if let Some(row) = entry.into_row(query.order)
+                    && is_within_bound(query, &row.position)
+                    && filter(&row)
+                {
+                    rows.push(row);
+                }
             }
             if rows.len() > query.limit {
                 merge(&mut rows, query);
@@ -133,6 +138,7 @@ impl Catalog {
                 break;
             }
         }
+        // The stored rows follow, without the stale ones. Up to `query.limit` of them may sort before the rows so far.
         let wanted = query.limit.saturating_add(rows.len());
         let mut next = query.clone();
         let batch_size = if query.words.is_empty() { ROW_BATCH_SIZE_MAX } else { FIRST_SEARCH_BATCH_SIZE };
@@ -206,6 +212,7 @@ impl Catalog {
     }
 }
 
+/// The query's bound for a command's cursor. A descending query excludes its bound, so it gets the cursor's successor.
 pub(crate) fn cursor_bound(listing: &Listing) -> coded::Result<Option<String>> {
     let Some(cursor) = listing.paging.cursor.as_ref().filter(|it| !it.is_empty()) else { return Ok(None) };
     let position = match listing.sort {

@@ -8,9 +8,21 @@ use vesta_xmpp::ns;
 
 use crate::transcript::{to_xml, world};
 
-/// The limits on peak memory and on each written or stored stanza, as (factor of the input size, constant in bytes).
-const PEAK_MEMORY_LIMIT: (u64, u64) = (150, 256 << 10);
-const OUTPUT_SIZE_LIMIT: (u64, u64) = (7, 4 << 10);
+/// A limit in bytes that grows with the size of the input.
+struct Limit {
+    factor: u64,
+    constant_bytes: u64,
+}
+
+impl Limit {
+    fn for_input(&self, size: u64) -> u64 {
+        self.factor * size + self.constant_bytes
+    }
+}
+
+const PEAK_MEMORY_LIMIT: Limit = Limit { factor: 150, constant_bytes: 256 << 10 };
+/// The limit on each written or stored stanza.
+const OUTPUT_SIZE_LIMIT: Limit = Limit { factor: 7, constant_bytes: 4 << 10 };
 
 const ROOM: &str = "den@rooms.example.com";
 const JULIET: &str = "juliet@example.com";
@@ -96,7 +108,7 @@ fn set_up(world: &World) -> [Actor<'_>; 2] {
 fn check_cost(world: &World, actors: &[Actor<'_>], size: u64, label: &str, step: impl FnOnce()) -> usize {
     let cost = allocation_counter::measure(step);
     assert!(
-        cost.bytes_max <= PEAK_MEMORY_LIMIT.0 * size + PEAK_MEMORY_LIMIT.1,
+        cost.bytes_max <= PEAK_MEMORY_LIMIT.for_input(size),
         "{label}: a peak of {} bytes for {size}",
         cost.bytes_max
     );
@@ -105,7 +117,7 @@ fn check_cost(world: &World, actors: &[Actor<'_>], size: u64, label: &str, step:
         Vec::from_iter(received.chain(std::iter::from_fn(|| world.take_sent_to_remote())).map(|it| to_xml(&it)));
     for stanza in &written {
         assert!(
-            stanza.len() as u64 <= OUTPUT_SIZE_LIMIT.0 * size + OUTPUT_SIZE_LIMIT.1,
+            stanza.len() as u64 <= OUTPUT_SIZE_LIMIT.for_input(size),
             "{label}: {} bytes written for {size}",
             stanza.len()
         );

@@ -104,7 +104,7 @@ pub(crate) fn parse_boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// Removes a child from a stanza, and returns it.
+/// Removes the first child of this name from a stanza, and returns it. The stanza keeps its flags.
 pub(crate) fn take_child(stanza: &mut Envelope, namespace: &str, name: &str) -> Option<Element> {
     let child = stanza.to_element().ok()?.take_child(namespace, name)?;
     let flags = stanza.flags;
@@ -121,9 +121,13 @@ pub(crate) fn take_child(stanza: &mut Envelope, namespace: &str, name: &str) -> 
 /// The sender that a mediated invitation or decline names (XEP-0045 §7.8.2). Only a local room's claim is certain.
 pub(crate) fn mediated_sender(stanza: &Envelope) -> Option<Jid> {
     let is_candidate = stanza.kind == StanzaType::Message(MessageType::Normal) && stanza.flags.has(Flags::MUC_USER);
-    let message = is_candidate.then(|| stanza.to_element().ok())??;
+    if !is_candidate {
+        return None;
+    }
+    let message = stanza.to_element().ok()?;
     let user = message.child(ns::MUC_USER, "x")?;
-    Jid::parse(user.child(ns::MUC_USER, "invite").or(user.child(ns::MUC_USER, "decline"))?.attribute("from")?).ok()
+    let invite_or_decline = user.child(ns::MUC_USER, "invite").or(user.child(ns::MUC_USER, "decline"))?;
+    Jid::parse(invite_or_decline.attribute("from")?).ok()
 }
 
 /// An attribute's value, or an empty string if it is missing.

@@ -52,7 +52,9 @@ pub(crate) fn parse_setting_lines(form_type: &str, prefix: &str, lines: &[String
                 invalid!("form-setting-malformed", "{name:?} is not in the form NAME=VALUE", name).at("settings")
             );
         };
-        fields.entry(if name.contains('#') { name.into() } else { [prefix, name].concat() }).or_default().push(value);
+        let has_own_prefix = name.contains('#');
+        let full_name = if has_own_prefix { name.to_owned() } else { [prefix, name].concat() };
+        fields.entry(full_name).or_default().push(value);
     }
     Ok(fields
         .into_iter()

@@ -129,14 +129,18 @@ pub fn declare(declarations: &mut vesta_management::Declarations) {
     // Export and erasure run in the order of declaration. The modules that are not named here follow.
     let first = ["vcard", "push", "pep", "upload", "groups", "invitations", "spam_reports", "archive", "inbox"];
     for name in first {
-        MANIFESTS.iter().filter(|it| it.0 == name).for_each(|(_, manifest)| (manifest.declare)(declarations));
+        for (_, manifest) in MANIFESTS.iter().filter(|(key, _)| *key == name) {
+            (manifest.declare)(declarations);
+        }
     }
     retraction::declare(declarations);
     declarations.define_account_data(xep0060_pubsub::personal_data::PubsubPersonalData {
         markers_node: xep0490_displayed::NODE,
         is_setting_for: xep0492_notification_settings::is_setting_for,
     });
-    MANIFESTS.iter().filter(|it| !first.contains(&it.0)).for_each(|(_, manifest)| (manifest.declare)(declarations));
+    for (_, manifest) in MANIFESTS.iter().filter(|(key, _)| !first.contains(key)) {
+        (manifest.declare)(declarations);
+    }
 }
 
 struct DisabledModules(Vec<Arc<dyn Module>>);
@@ -151,7 +155,9 @@ impl Module for DisabledModules {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        self.0.iter().for_each(|module| hooks.add_disabled_module(module.clone()));
+        for module in &self.0 {
+            hooks.add_disabled_module(module.clone());
+        }
     }
 }
 

@@ -28,6 +28,8 @@ pub(crate) const MANIFEST: Manifest =
 /// Has a line for each contacted stranger, with the hash of the address and the time.
 const CONTACTED_KEY: &str = "contacted-strangers";
 const DAY_MS: u64 = 24 * 3_600_000;
+/// Stands in for the time of contact with a peer who had written to the account. It is neither counted nor stored.
+const NOT_A_STRANGER: u64 = 0;
 
 /// Key `new_accounts`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -71,7 +73,7 @@ impl Module for NewAccounts {
 struct Usage {
     /// `None` if the account is exempt.
     created_at: Option<u64>,
-    /// When each peer was first contacted, by the hash of its address. 0 for one who was no stranger.
+    /// When each peer was first contacted, by the hash of its address, or `NOT_A_STRANGER`.
     contacted: BTreeMap<String, u64>,
 }
 
@@ -108,7 +110,7 @@ impl NewAccounts {
     async fn admit(&self, context: &mut Context<'_>, usage: &mut Usage, stanza: &Envelope) -> Result<bool, StoreError> {
         let now = context.now().0;
         let mut strangers = BTreeMap::new();
-        let used = usage.contacted.values().filter(|time| **time > 0 && **time + DAY_MS > now).count();
+        let used = usage.contacted.values().filter(|time| **time != NOT_A_STRANGER && **time + DAY_MS > now).count();
         for peer in addressed_people(context, stanza) {
             let hash = hash_name(peer.as_str());
             if usage.contacted.contains_key(&hash) || context.contacts().await?.has_consented(&peer) {
@@ -116,18 +118,21 @@ impl NewAccounts {
             }
             let is_reply = has_conversation(context, &peer, Some(&peer)).await?;
             if is_reply {
-                usage.contacted.insert(hash, 0)
-            } else {
-                strangers.insert(hash, now)
-            };
-            if !is_reply && used + strangers.len() > self.0.strangers_per_day.into() {
+                usage.contacted.insert(hash, NOT_A_STRANGER);
+                continue;
+            }
+            strangers.insert(hash, now);
+            if used + strangers.len() > self.0.strangers_per_day.into() {
                 return Ok(false);
             }
         }
         if !strangers.is_empty() {
             usage.contacted.append(&mut strangers);
-            let lines =
-                usage.contacted.iter().filter(|(_, time)| **time > 0).map(|(hash, time)| format!("{hash} {time}\n"));
+            let lines = usage
+                .contacted
+                .iter()
+                .filter(|(_, time)| **time != NOT_A_STRANGER)
+                .map(|(hash, time)| format!("{hash} {time}\n"));
             let value = String::from_iter(lines).into();
             context.write(vec![Change::DataPut { key: CONTACTED_KEY.into(), value }]).await?;
         }
@@ -163,7 +168,7 @@ impl NewAccounts {
 fn addressed_people(context: &Context<'_>, stanza: &Envelope) -> Vec<Jid> {
     let is_other = |to: &&Jid| to.local().is_some() && to.bare_str() != context.account.jid.as_str();
     let Some(to) = stanza.to.as_ref().filter(is_other) else { return Vec::new() };
-    let message = stanza.flags.has(Flags::MUC_USER).then(|| stanza.to_element().ok()).flatten();
+    let message = if stanza.flags.has(Flags::MUC_USER) { stanza.to_element().ok() } else { None };
     let invitations = message.iter().filter_map(|it| it.child(ns::MUC_USER, "x")).flat_map(Element::children);
     let invited = invitations.filter(|it| it.name() == "invite").flat_map(|it| jid_attribute(it, "to"));
     let recipient = match (context.domain_kind(to.domain()), to.is_full()) {
@@ -171,6 +176,7 @@ fn addressed_people(context: &Context<'_>, stanza: &Envelope) -> Vec<Jid> {
         // A server refuses a groupchat message to a user's bare JID.
         (_, false) if stanza.kind == StanzaType::Message(MessageType::Groupchat) => None,
         (Some(DomainKind::Service), true) => Some(to.clone()),
+        // This may be an occupant of a remote room that the account has joined. Each occupant counts by itself.
         (kind, true) if kind != Some(DomainKind::Host) && has_directed_presence(context, to) => Some(to.clone()),
         _ => Some(to.to_bare().into()),
     };

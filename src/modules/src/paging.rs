@@ -21,20 +21,25 @@ const ITEM_OVERHEAD_BYTES: u64 = 128;
 /// The total size of `texts` after XML escaping.
 pub(crate) fn escaped_size<'a>(texts: impl IntoIterator<Item = &'a str>) -> u64 {
     let mut written = Vec::new();
-    texts.into_iter().for_each(|text| escape_into(&mut written, text));
+    for text in texts {
+        escape_into(&mut written, text);
+    }
     written.len() as u64
 }
 
 /// How many of these items fit into a page. Each is an id and the escaped size of its other content.
 fn count_fitting<'a>(items: impl Iterator<Item = (&'a str, u64)>) -> usize {
     let mut bytes = 0;
-    items
-        .take_while(|(id, rest)| {
-            let is_first = bytes == 0;
-            bytes += ITEM_OVERHEAD_BYTES + escaped_size([*id]) + rest;
-            is_first || bytes <= PAGE_BYTES_MAX
-        })
-        .count()
+    let mut count = 0;
+    for (id, content_bytes) in items {
+        bytes += ITEM_OVERHEAD_BYTES + escaped_size([id]) + content_bytes;
+        let is_first = count == 0;
+        if !is_first && bytes > PAGE_BYTES_MAX {
+            break;
+        }
+        count += 1;
+    }
+    count
 }
 
 /// Selects the page that `query` requests. `describe` returns an item's id and the escaped size of its other content.
@@ -105,6 +110,7 @@ impl CatalogPaging {
         rows.drain(..self.skipped.min(found));
         let length = count_fitting(rows.iter().take(self.max).map(|row| (row.name.as_str(), content_size(row))));
         rows.truncate(length);
+        // The index of the page's first row in the whole list, if it follows from the rows that were read.
         let known_index = if self.query.descending {
             rows.reverse();
             is_complete.then_some(found - length)

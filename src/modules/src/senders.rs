@@ -31,6 +31,7 @@ impl Senders {
         if let Some(known) = self.0.get(&id) {
             return Ok(known.clone());
         }
+        // An id may be the sender's address itself.
         let address = if id.as_str().contains(['@', '.']) { BareJid::parse(id.as_str()).ok() } else { None };
         let found = match (store.id_owner(&id).await?, address) {
             (Some(owner), _) => Sender { sender: Some(owner.name.to_string()), sender_removed: owner.is_removed },

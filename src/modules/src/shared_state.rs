@@ -64,7 +64,11 @@ impl Service for SharedState {
             Request::Put { text } => store_value(context, Value { text }).await?,
             Request::Acquire { holder, seconds } => {
                 let now = context.now().0 / 1000;
-                if current.as_ref().and_then(Lease::decode).is_none_or(|it| it.until <= now || it.holder == holder) {
+                let is_available = current
+                    .as_ref()
+                    .and_then(Lease::decode)
+                    .is_none_or(|lease| lease.until <= now || lease.holder == holder);
+                if is_available {
                     store_value(context, Lease { holder, until: now.saturating_add(seconds) }).await?;
                     return Ok(Some(Granted {}.encode()));
                 }

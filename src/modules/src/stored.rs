@@ -24,10 +24,14 @@ pub fn put_element(key: &str, element: &Element) -> Change {
 /// Returns the change that stores an account's value from Vesta's own export. Push registrations lose the old server's
 /// credential generation.
 pub fn put_exported_value(key: &str, value: Vec<u8>) -> Change {
-    let push = (key == crate::xep0357_push::STORAGE_KEY).then(|| Element::parse(&value).ok()).flatten();
-    let reset =
-        |all: Element| all.without_content().with_children(all.children().map(|it| it.clone().with("generation", "")));
-    Change::DataPut { key: key.into(), value: push.map_or_else(|| value.into(), |all| reset(all).to_bytes("")) }
+    if key == crate::xep0357_push::STORAGE_KEY
+        && let Ok(registrations) = Element::parse(&value)
+    {
+        let without_generations = registrations.children().map(|it| it.clone().with("generation", ""));
+        let reset = registrations.without_content().with_children(without_generations);
+        return Change::DataPut { key: key.into(), value: reset.to_bytes("") };
+    }
+    Change::DataPut { key: key.into(), value: value.into() }
 }
 
 /// Returns the change that stores the time of the last logout.
@@ -49,6 +53,7 @@ pub fn put_pep_nodes(
     let items = |name: &str| nodes.iter().find(|node| node.name == name).map_or(&[][..], |node| &node.items);
     let in_pep = items(LEGACY_NODE).last().and_then(|item| item.payload.clone());
     let in_pep = in_pep.map(|storage| Element::new(ns::PRIVATE, "query").with_child(storage));
+    // Without XEP-0402 bookmarks, those in the legacy node, or else those in the private XML, are converted.
     let source = if items(NATIVE_NODE).is_empty() { in_pep.as_ref().or(private) } else { None };
     let has_legacy = in_pep.is_some();
     let created = nodes.iter().map(|node| node.created_at).max().unwrap_or_default();
@@ -63,7 +68,9 @@ pub fn put_pep_nodes(
             publisher: account.to_string(),
             published_at: created,
         };
-        nodes.iter_mut().filter(|node| node.name == publication.node).for_each(|node| node.items.push(item.clone()));
+        for node in nodes.iter_mut().filter(|node| node.name == publication.node) {
+            node.items.push(item.clone());
+        }
     }
     let Conversions { presets, .. } = conversions;
     nodes::store_changes_for_nodes(

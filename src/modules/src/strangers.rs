@@ -128,15 +128,16 @@ impl StrangerFilter {
         // Another server can vouch only for its own users.
         let is_vouched =
             is_local_room || (is_within(from.domain(), sender.domain()) && !context.routes.is_local(sender.domain()));
-        let is_known = (is_local_room
-            || (sender.local().is_some()
-                && sender.bare_str() != context.account.jid.as_str()
-                && context.domain_kind(sender.domain()) != Some(DomainKind::Service)))
-            && self.is_known_sender(context, &sender).await?;
+        // The server, its services and the account itself always count as known, so only a local room may name them.
+        let is_other_user = sender.local().is_some()
+            && sender.bare_str() != context.account.jid.as_str()
+            && context.domain_kind(sender.domain()) != Some(DomainKind::Service);
+        let is_known = (is_local_room || is_other_user) && self.is_known_sender(context, &sender).await?;
         if is_known && is_vouched {
             return Ok(true);
         }
         let Some(mut user) = stanza.to_element().ok().as_ref().and_then(User::from_stanza) else { return Ok(false) };
+        // A known sender whom nobody vouches for, and a stranger's decline through a local room, pass without any text.
         let passes = is_known || (is_local_room && user.invitations.is_empty());
         for it in user.invitations.iter_mut().chain(&mut user.decline) {
             it.reason = None;

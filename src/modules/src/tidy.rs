@@ -118,7 +118,7 @@ fn every_partial_xep_names_what_is_missing() {
 /// The specifications in which a server has a part.
 fn server_specs() -> Vec<Spec> {
     let mut specs = supported_specs();
-    specs.retain(|spec| !CLIENT_XEPS.iter().any(|xep| xep.0 == spec.number));
+    specs.retain(|spec| !CLIENT_XEPS.iter().any(|(number, ..)| *number == spec.number));
     specs
 }
 

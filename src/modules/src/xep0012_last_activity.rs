@@ -133,9 +133,12 @@ impl Hook<SessionUnavailable> for LastActivity {
     }
 }
 
-/// Whether a privacy list hides this presence from strangers and from every subscriber. In doubt, it does.
+/// Whether a privacy list hides this presence from strangers and from every subscriber. If the roster cannot be read,
+/// the presence counts as hidden.
 async fn was_invisible(context: &mut Context<'_>, presence: &Envelope) -> bool {
-    if vesta_xmpp::Jid::from_prepared("stranger.invalid").is_ok_and(|it| context.may_send(presence, &it)) {
+    let is_visible_to_strangers =
+        vesta_xmpp::Jid::from_prepared("stranger.invalid").is_ok_and(|it| context.may_send(presence, &it));
+    if is_visible_to_strangers {
         return false;
     }
     let subscribers = context.contacts().await.map(|it| it.subscribers()).unwrap_or_else(|error| {

@@ -54,6 +54,8 @@ const BATCH_ACCOUNTS: u32 = 128;
 /// The index does not know in which field a text is. A search checks at most this many batches of its candidates beyond
 /// its results.
 const EXTRA_BATCHES_MAX: usize = 80;
+/// The number of leading `SEARCH_FIELDS` that a search without a data form has.
+const PLAIN_FIELD_COUNT: usize = 4;
 /// A larger cache is emptied.
 const CACHED_ACCOUNTS_MAX: usize = 100_000;
 /// The searchable fields: name, label, and path in a vCard. The last field is offered only in the data form.
@@ -216,7 +218,7 @@ fn empty_query() -> Element {
     let query = Element::new(NAMESPACE, "query")
         .with_child(Element::new(NAMESPACE, "instructions").with_text("Fill in one or more fields."));
     query
-        .with_children(SEARCH_FIELDS[..4].iter().map(|(name, ..)| Element::new(NAMESPACE, name)))
+        .with_children(SEARCH_FIELDS[..PLAIN_FIELD_COUNT].iter().map(|(name, ..)| Element::new(NAMESPACE, name)))
         .with_child(text_fields().fold(form, Form::with).to_element())
 }
 
@@ -257,9 +259,11 @@ impl UserSearch {
                 contains(&values[index], &terms[index])
                     || (SEARCH_FIELDS[index].0 == "nick" && contains(local, &terms[index]))
             };
+            // The texts that each of `OPENFIRE_FIELDS` switches on. Without switches, all of them are searched.
             let places: [&[&str]; 3] = [&[local, &user], &[&name, first, last, nick], &[email]];
             let chosen = places.into_iter().zip(switches).filter(|(_, switch)| !has_switches || *switch == Some(true));
-            (0..SEARCH_FIELDS.len()).all(in_field) && chosen.flat_map(|it| it.0).any(|it| contains(it, &any_field_term))
+            (0..SEARCH_FIELDS.len()).all(in_field)
+                && chosen.flat_map(|(texts, _)| texts).any(|it| contains(it, &any_field_term))
         };
         let mut directory = context.account.take_cached::<UserDirectory>().unwrap_or_default();
         let text = format!("{any_field_term} {}", terms.join(" ")).replace('*', " ");
@@ -269,6 +273,7 @@ impl UserSearch {
             let page =
                 context.store().search_accounts(&context.host.domain, &text, after.as_ref(), BATCH_ACCOUNTS).await?;
             directory.load(self, context, &page).await?;
+            // Only a full page has a successor.
             after = page.get(BATCH_ACCOUNTS as usize - 1).cloned();
             let rows = page.into_iter().filter_map(|account| Some((directory.0.get(&account)?, account)));
             found.extend(
@@ -281,6 +286,7 @@ impl UserSearch {
         }
         context.account.cache(directory);
         context.account.keep_cached();
+        // The search has used up its batches without a result, although candidates remain.
         if found.is_empty() && after.is_some() {
             return Err(
                 Refusal::from(Condition::ResourceConstraint).with_text("The search is too general. Use a longer text.")
@@ -297,7 +303,11 @@ impl UserSearch {
             Some(_) if has_switches => {
                 query.with_child(result_form(found, OPENFIRE_FIELDS.map(|it| (it, it)), openfire_values))
             }
-            Some(_) => query.with_child(result_form(found, SEARCH_FIELDS.map(|it| (it.0, it.1)), |_, it| it.clone())),
+            Some(_) => {
+                query.with_child(result_form(found, SEARCH_FIELDS.map(|(name, label, _)| (name, label)), |_, it| {
+                    it.clone()
+                }))
+            }
         };
         Ok(query.with_children(set))
     }
@@ -324,8 +334,10 @@ impl UserSearch {
 }
 
 fn result_item((account, values): &(BareJid, SearchableValues)) -> Element {
-    let fields =
-        SEARCH_FIELDS[..4].iter().zip(values).map(|((name, ..), value)| Element::new(NAMESPACE, name).with_text(value));
+    let fields = SEARCH_FIELDS[..PLAIN_FIELD_COUNT]
+        .iter()
+        .zip(values)
+        .map(|((name, ..), value)| Element::new(NAMESPACE, name).with_text(value));
     Element::new(NAMESPACE, "item").with("jid", account.as_str()).with_children(fields)
 }
 

@@ -50,6 +50,7 @@ pub struct Config {
     pub port: u16,
 }
 
+/// A bytestream from its first connection until the first party's manager has learned of its activation.
 struct Pairing {
     first_party: Connect,
     has_second_party: bool,
@@ -145,7 +146,10 @@ impl Module for Proxy {
 #[async_trait]
 impl Service for Proxy {
     fn locate(&self, stanza: &Envelope) -> Option<String> {
-        let query = stanza.payload.as_ref()?.is(NAMESPACE, "query").then(|| stanza.payload_element().ok())???;
+        if !stanza.payload.as_ref()?.is(NAMESPACE, "query") {
+            return None;
+        }
+        let query = stanza.payload_element().ok()??;
         let target = Jid::parse(query.child(NAMESPACE, "activate")?.text().trim()).ok()?;
         Some(bytestreams::destination_address(query.attribute("sid")?, stanza.from.as_ref()?, &target))
     }
@@ -186,11 +190,12 @@ impl Service for Proxy {
                 );
                 Ok(None)
             }
-            (Request::Connect { .. }, Some(Pairing { has_second_party: has_second_party @ false, .. })) => {
-                *has_second_party = true;
+            (Request::Connect { .. }, Some(pairing)) if !pairing.has_second_party => {
+                pairing.has_second_party = true;
                 Ok(Some(Second {}.encode()))
             }
             (Request::Poll {}, Some(Pairing { is_active: false, .. })) => Ok(None),
+            // The stream is active, so the poll gets its answer and the pairing is no longer needed.
             (Request::Poll {}, Some(_)) => Ok(pairings.remove(stream).map(|it| it.first_party.encode())),
             _ => Err(Condition::NotAllowed.into()),
         }

@@ -119,7 +119,9 @@ impl Module for Registration {
 #[async_trait]
 impl RegistrationHandler for NewAccountHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
-        self.register(context, request, self.0.approval && self.0.enabled && self.0.new_accounts).await
+        let Self(config) = self;
+        let needs_approval = config.approval && config.enabled && config.new_accounts;
+        self.register(context, request, needs_approval).await
     }
 }
 
@@ -168,14 +170,15 @@ impl IqHandler for OwnAccountHandler {
             return Ok(Some(Register { registered: true, username, ..empty_fields() }.to_element()));
         }
         let submitted = Register::parse(&request.payload()?)?;
-        match submitted.remove {
-            true if self.0.enabled && self.0.account_deletion && !has_rights(context).await? => {
-                remove_own_account(context).await
+        if submitted.remove {
+            if self.0.enabled && self.0.account_deletion && !has_rights(context).await? {
+                return remove_own_account(context).await;
             }
-            false if self.0.password_change => change_password(context, submitted).await,
-            _ => Err(StanzaError::new(Condition::NotAllowed)
-                .with_text("On this server, only an administrator can make this change.")),
+        } else if self.0.password_change {
+            return change_password(context, submitted).await;
         }
+        Err(StanzaError::new(Condition::NotAllowed)
+            .with_text("On this server, only an administrator can make this change."))
     }
 }
 
@@ -187,7 +190,8 @@ fn is_from_own_session(context: &Context<'_>, request: &IqRequest<'_>) -> bool {
         && request.stanza.to.as_ref().is_none_or(|to| to.domain() == account.domain())
 }
 
-/// A user with rights may be the last administrator.
+/// Whether the user has a privilege or a role. Such a user may be the last administrator, and so must not remove the
+/// account.
 async fn has_rights(context: &Context<'_>) -> Result<bool, StanzaError> {
     let access = context.store().access(&context.account.jid).await?;
     Ok(context.is_privileged() || access.is_some_and(|access| access.has_role))

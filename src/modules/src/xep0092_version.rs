@@ -83,7 +83,7 @@ impl IqHandler for SoftwareVersion {
     }
 }
 
-/// Has the client's name and version. It is empty if the client was asked and has not told them.
+/// The session slot with the client's name and version. It is empty if the client was asked but has not answered.
 const CLIENT_SLOT: Slot = Slot(92);
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -120,6 +120,7 @@ impl Respond<AskClients, Error> for SoftwareVersion {
     }
 }
 
+/// Stores a client's answer in the slot of this session.
 struct StoreAnswer(SessionKey);
 
 #[async_trait]

@@ -76,6 +76,7 @@ async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> coded::
         let online = call.online_among(&old).await?;
         for account in old {
             if !online.contains(account.as_str()) && remove_if_abandoned(&call, &account).await? {
+                // This page had an abandoned guest, so the run continues with the next page.
                 cursor = page.last().map(|it| it.account.clone());
             }
         }
@@ -91,7 +92,7 @@ async fn wrapping_page(store: &dyn Store, after: &BareJid, size: u32) -> Result<
     Ok(page)
 }
 
-/// Returns whether it has removed the account.
+/// Removes the account if it is a guest without a session. Returns whether it was removed.
 async fn remove_if_abandoned(call: &CommandContext, account: &BareJid) -> coded::Result<bool> {
     if call.database().data(account, &identity_key("anonymous")).await?.is_none() {
         return Ok(false);
@@ -99,8 +100,12 @@ async fn remove_if_abandoned(call: &CommandContext, account: &BareJid) -> coded:
     // The session count comes from the leader of the account's shard, so an unreachable router cannot make a guest look
     // offline.
     let devices = none_if_not_found(call.request(account, admin_requests::ListDevices {}).await)?;
-    Ok(devices.is_some_and(|it| it.sessions == Some(0))
-        && none_if_not_found(call.remove_account(account).await.map_err(Into::into))?.is_some())
+    let is_offline = devices.is_some_and(|it| it.sessions == Some(0));
+    if !is_offline {
+        return Ok(false);
+    }
+    let removed = none_if_not_found(call.remove_account(account).await.map_err(Into::into))?;
+    Ok(removed.is_some())
 }
 
 /// Removes a guest's account if it has no session. Accounts created before the host became anonymous are kept.

@@ -164,6 +164,7 @@ impl Rules for BlockList {
     }
 }
 
+/// Decides whether a stanza passes, is refused with an error, or is dropped because no error may be returned.
 fn decide(direction: Direction, peer: &Jid, stanza: &Envelope, is_blocked: impl Fn(&Jid) -> bool) -> FilterDecision {
     let error = match (direction, stanza.kind) {
         (Direction::Inbound, _) if mediated_sender(stanza).is_some_and(|it| is_blocked(&it)) => None,
@@ -209,7 +210,8 @@ impl IqHandler for Blocking {
         }
         self.edit(context, &list, blocks, &items).await?;
         push_change(context, payload.name(), &items);
-        apply_change(context, &if blocks { items } else { BTreeSet::new() }).await?;
+        let newly_blocked = if blocks { items } else { BTreeSet::new() };
+        apply_change(context, &newly_blocked).await?;
         if let Some(reports) = self.1.as_ref()
             && blocks
         {
@@ -249,6 +251,7 @@ impl Blocking {
             privacy::requests::save(context, &before, &lists, self.0.items_max).await?;
             name = lists.default.or(before.default.clone());
         } else {
+            // A request to unblock that names no address clears the list.
             let mut changed = if items.is_empty() { BlockList::default() } else { list.clone() };
             if blocks {
                 changed.block(items)

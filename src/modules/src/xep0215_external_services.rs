@@ -33,6 +33,9 @@ pub const SPEC: Spec = Spec {
 };
 
 const NAMESPACE: &str = "urn:xmpp:extdisco:2";
+/// The default ports of STUN and TURN.
+const PLAIN_PORT: u16 = 3478;
+const TLS_PORT: u16 = 5349;
 
 /// Key `external_services`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -99,11 +102,12 @@ impl TryFrom<String> for ServiceUri {
             let (kind, rest) = text.trim().split_once(':')?;
             let kind = Some(kind.to_ascii_lowercase())
                 .filter(|kind| ["stun", "stuns", "turn", "turns"].contains(&kind.as_str()))?;
+            let uses_tls = kind.ends_with('s');
             let (address, transport) =
-                rest.split_once("?transport=").unwrap_or((rest, if kind.ends_with('s') { "tcp" } else { "udp" }));
+                rest.split_once("?transport=").unwrap_or((rest, if uses_tls { "tcp" } else { "udp" }));
             let (host, port) = match address.rsplit_once(':') {
                 Some((host, port)) if !address.ends_with(']') => (host, port.parse().ok().filter(|port| *port > 0)?),
-                _ => (address, if kind.ends_with('s') { 5349 } else { 3478 }),
+                _ => (address, if uses_tls { TLS_PORT } else { PLAIN_PORT }),
             };
             let ipv6 = host
                 .strip_prefix('[')
@@ -208,15 +212,13 @@ impl IqHandler for ExternalServices {
             attributes.into_iter().all(|(name, value)| criteria.attribute(name).is_none_or(|it| it == value))
         };
         let services = self.0.services.iter().filter(matches_criteria).map(|uri| self.service_element(context, uri));
-        match Element::new(NAMESPACE, payload.name())
+        let answer = Element::new(NAMESPACE, payload.name())
             .with_optional("type", payload.attribute("type"))
-            .with_children(services)
-        {
-            answer if answer.name() == "credentials" && answer.nodes().is_empty() => {
-                Err(Condition::ItemNotFound.into())
-            }
-            answer => Ok(Some(answer)),
+            .with_children(services);
+        if answer.name() == "credentials" && answer.nodes().is_empty() {
+            return Err(Condition::ItemNotFound.into());
         }
+        Ok(Some(answer))
     }
 }
 

@@ -157,7 +157,9 @@ impl Interceptor for Delegation {
             }
             _ => self.unwrap_response(context, stanza).await,
         };
-        response.into_iter().for_each(|response| context.respond(response));
+        if let Some(response) = response {
+            context.respond(response);
+        }
         true
     }
 }

@@ -54,7 +54,12 @@ pub enum Access {
 
 impl Access {
     fn name(self) -> &'static str {
-        ["none", "get", "set", "both"][self as usize]
+        match self {
+            Self::None => "none",
+            Self::Get => "get",
+            Self::Set => "set",
+            Self::Both => "both",
+        }
     }
 
     fn allows_iq_type(self, kind: IqType) -> bool {
@@ -165,7 +170,9 @@ async fn send_request(
     request: &Envelope,
     payload: Element,
 ) -> Result<(), StanzaError> {
-    let (StanzaType::Iq(kind), account) = (request.kind, Jid::from(context.account.jid.clone())) else { return Ok(()) };
+    let StanzaType::Iq(kind) = request.kind else { return Ok(()) };
+    let account = Jid::from(context.account.jid.clone());
+    // A roster request is sent directly, and so has no inner id. Any other request wraps an inner IQ.
     let (access, to, payload, inner_id) = if payload.namespace() == ns::ROSTER {
         (privileges.roster, account, payload, None)
     } else {
@@ -229,7 +236,9 @@ impl Hook<IqResponse> for ResponseForwarder {
                 Some(self.request.result(wrapper.as_ref()))
             }
         };
-        response.into_iter().for_each(|response| context.respond(response));
+        if let Some(response) = response {
+            context.respond(response);
+        }
         Flow::Continue
     }
 }
@@ -257,7 +266,11 @@ impl Interceptor for PrivilegedEntities {
             (StanzaType::Iq(_), _, Some(payload)) => send_request(context, privileges, stanza, payload.clone()).await,
             _ => return false,
         };
-        outcome.err().and_then(|error| stanza.error(&error)).into_iter().for_each(|error| context.respond(error));
+        if let Err(error) = outcome
+            && let Some(response) = stanza.error(&error)
+        {
+            context.respond(response);
+        }
         true
     }
 }

@@ -39,6 +39,8 @@ pub const SPEC: Spec = Spec {
 const DATA_NODE: &str = "urn:xmpp:avatar:data";
 const METADATA_NODE: &str = "urn:xmpp:avatar:metadata";
 pub(crate) const VCARD_UPDATE_NAMESPACE: &str = "vcard-temp:x:update";
+/// The length of an avatar's id, which is a SHA-1 hash in hexadecimal.
+const HASH_DIGITS: usize = 40;
 /// The node options for an avatar made from a vCard photo. It is public, like the vCard.
 const OPEN_ACCESS_PRESET: Preset = &[("access_model", "open")];
 
@@ -91,7 +93,7 @@ async fn current_hash(context: &Context<'_>, nodes: &mut Transaction<'_>) -> Res
     Ok(nodes
         .last_item_id(context, METADATA_NODE)
         .await?
-        .filter(|id| id.len() == 40 && id.bytes().all(|byte| byte.is_ascii_hexdigit())))
+        .filter(|id| id.len() == HASH_DIGITS && id.bytes().all(|byte| byte.is_ascii_hexdigit())))
 }
 
 /// The current avatar as a vCard's photo, if `reader` has access to it.
@@ -103,7 +105,8 @@ async fn load_photo(
     let is_for_presence = nodes.options(DATA_NODE).is_some_and(|options| options.get("access_model") == "presence");
     let has_presence =
         context.sessions().iter().flat_map(|it| &it.directed).any(|to| to.bare_str() == reader.bare_str());
-    if !((is_for_presence && has_presence) || nodes.may_read(context, DATA_NODE, reader).await?) {
+    let may_read = (is_for_presence && has_presence) || nodes.may_read(context, DATA_NODE, reader).await?;
+    if !may_read {
         return Ok(None);
     }
     let metadata = nodes.newest_items(context, METADATA_NODE, 1).await?.pop().and_then(|item| item.payload);
@@ -128,6 +131,7 @@ impl VCardExtension for Avatars {
         let mut publications = avatar_publications(saved.public);
         match (current_hash(context, &mut nodes).await?, publications.first()) {
             (Some(hash), Some(new)) if hash == new.id => publications.clear(),
+            // The photo was removed, so empty metadata disables the avatar.
             (Some(_), None) => publications.push(Publication {
                 node: METADATA_NODE,
                 options: OPEN_ACCESS_PRESET,
@@ -193,9 +197,10 @@ impl Hook<OutboundPresence> for Avatars {
             return Flow::Continue;
         }
         let Ok(Some(hash)) = self.presence_hash(context).await else { return Flow::Continue };
-        if stanza.to_element().is_ok_and(|presence| {
+        let lacks_photo = stanza.to_element().is_ok_and(|presence| {
             presence.child(VCARD_UPDATE_NAMESPACE, "x").and_then(|x| x.child(VCARD_UPDATE_NAMESPACE, "photo")).is_none()
-        }) {
+        });
+        if lacks_photo {
             let stanza = Arc::make_mut(stanza);
             take_child(stanza, VCARD_UPDATE_NAMESPACE, "x");
             stanza.append(

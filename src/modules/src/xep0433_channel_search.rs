@@ -91,13 +91,17 @@ fn empty_form() -> Element {
 fn parse_search_terms(form: &Form) -> Result<Vec<String>, Refusal> {
     let terms: Vec<_> = form.value("q").unwrap_or_default().split_whitespace().map(str::to_lowercase).collect();
     let bad_request = |kind, detail, text| Err(error(Condition::BadRequest, kind, detail, text));
-    match (form.value("all").and_then(parse_boolean) == Some(true), form.field("q").is_some(), terms.len()) {
-        _ if form.value("key").is_some_and(|key| key != ORDER_BY_ADDRESS) => Err(error(
+    if form.value("key").is_some_and(|key| key != ORDER_BY_ADDRESS) {
+        return Err(error(
             Condition::FeatureNotImplemented,
             ErrorType::Modify,
             error_detail("invalid-sort-key"),
             "Results can be sorted only by address.",
-        )),
+        ));
+    }
+    let wants_all = form.value("all").and_then(parse_boolean) == Some(true);
+    let has_query_field = form.field("q").is_some();
+    match (wants_all, has_query_field, terms.len()) {
         (true, _, 0) | (false, _, 1..=TERMS_MAX) => Ok(terms),
         (true, ..) => bad_request(
             ErrorType::Modify,
@@ -117,8 +121,9 @@ fn parse_search_terms(form: &Form) -> Result<Vec<String>, Refusal> {
 }
 
 fn item_size(row: &CatalogRow) -> u64 {
+    const ITEM_OVERHEAD_BYTES: u64 = 128;
     let room = RoomSummary::of(row);
-    128 + escaped_size([room.name, room.description])
+    ITEM_OVERHEAD_BYTES + escaped_size([room.name, room.description])
 }
 
 fn result_item(row: &CatalogRow) -> Element {
