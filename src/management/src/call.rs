@@ -210,11 +210,13 @@ impl CommandContext {
     pub async fn update_renamed_address(&self, holder: &BareJid, rename: &Rename) -> Result<()> {
         let mut to = holder;
         let mut request = rename.step(RenameStep::Update);
+        // If the holder's domain is not served, the request goes to the renamed account, and names the holder.
         if !self.engine().routes().is_local(holder.domain()) {
             to = &rename.new;
             request.holder = Some(holder.clone());
         }
-        Ok(self.request(to, request).await.map(drop)?)
+        self.request(to, request).await?;
+        Ok(())
     }
 
     /// Makes an account or service entity drop its caches, after a rename has rewritten its data in the database.

@@ -94,7 +94,11 @@ pub fn unreadable_response(cause: impl std::fmt::Display) -> Error {
 
 /// Turns "not found" into `None`.
 pub fn none_if_not_found<T>(outcome: Result<T>) -> Result<Option<T>> {
-    outcome.map(Some).or_else(|error| if error.kind == ErrorKind::NotFound { Ok(None) } else { Err(error) })
+    match outcome {
+        Ok(value) => Ok(Some(value)),
+        Err(error) if error.kind == ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(error),
+    }
 }
 
 impl std::fmt::Display for Error {
@@ -113,20 +117,44 @@ struct Encoding {
     notice: Option<Notice>,
 }
 
-macro_rules! conversions {
-    ($(|$it:ident: $from:ty| -> $to:ty $body:block)*) => {$(
-        impl From<$from> for $to {
-            fn from($it: $from) -> Self $body
-        }
-    )*};
+impl From<Encoding> for Error {
+    fn from(encoding: Encoding) -> Self {
+        encoding.kind.because(encoding.notice.unwrap_or_else(|| encoding.detail.into()))
+    }
 }
 
-conversions! {
-    |it: Encoding| -> Error { it.kind.because(it.notice.unwrap_or_else(|| it.detail.into())) }
-    |it: Error| -> Encoding { Self { kind: it.kind, detail: it.to_string(), notice: Some(it.notice) } }
-    |it: PlainError| -> Error { it.kind.because(it.detail) }
-    |it: Error| -> PlainError { Self { kind: it.kind, detail: it.notice.into() } }
-    |it: Error| -> StanzaError { PlainError::from(it).into() }
-    |cause: StoreError| -> Error { failure!(Unavailable, "database-failed", "{rest}", rest = cause.to_string()) }
-    |cause: PayloadError| -> Error { unreadable_response(cause) }
+impl From<Error> for Encoding {
+    fn from(error: Error) -> Self {
+        Self { kind: error.kind, detail: error.to_string(), notice: Some(error.notice) }
+    }
+}
+
+impl From<PlainError> for Error {
+    fn from(error: PlainError) -> Self {
+        error.kind.because(error.detail)
+    }
+}
+
+impl From<Error> for PlainError {
+    fn from(error: Error) -> Self {
+        Self { kind: error.kind, detail: error.notice.into() }
+    }
+}
+
+impl From<Error> for StanzaError {
+    fn from(error: Error) -> Self {
+        PlainError::from(error).into()
+    }
+}
+
+impl From<StoreError> for Error {
+    fn from(cause: StoreError) -> Self {
+        failure!(Unavailable, "database-failed", "{rest}", rest = cause.to_string())
+    }
+}
+
+impl From<PayloadError> for Error {
+    fn from(cause: PayloadError) -> Self {
+        unreadable_response(cause)
+    }
 }

@@ -110,23 +110,27 @@ pub struct DeclaredCommand<C> {
     pub output_schema: Value,
     /// The function that executes the command.
     pub handler: Handler<C>,
-    /// The function behind `handler`, with the address of that box, which an extension may replace.
+    /// The address of the original `handler`, and the same function with coded errors. An extension may replace
+    /// `handler`, which the address reveals.
     coded: Option<(usize, CodedHandler<C>)>,
 }
 
 /// A type's `JsonSchema` implementation, without the type.
 #[derive(Clone, Copy)]
-pub(crate) struct ErasedSchema(fn() -> Cow<'static, str>, fn(&mut SchemaGenerator) -> Schema);
+pub(crate) struct ErasedSchema {
+    name: fn() -> Cow<'static, str>,
+    build: fn(&mut SchemaGenerator) -> Schema,
+}
 
 impl ErasedSchema {
     pub(crate) fn of<T: JsonSchema>() -> Self {
-        Self(T::schema_name, T::json_schema)
+        Self { name: T::schema_name, build: T::json_schema }
     }
 
     pub(crate) fn generate(self, settings: SchemaSettings) -> Value {
         let mut generator = settings.with(|it| it.inline_subschemas = true).into_generator();
-        let mut schema = (self.1)(&mut generator);
-        schema.ensure_object().entry("title").or_insert(self.0().into());
+        let mut schema = (self.build)(&mut generator);
+        schema.ensure_object().entry("title").or_insert((self.name)().into());
         // A recursive type cannot be inlined.
         if !generator.definitions().is_empty() {
             schema.insert("$defs".into(), generator.take_definitions(true).into());
@@ -233,7 +237,7 @@ impl<C: Send + 'static> DeclaredCommand<C> {
         self
     }
 
-    /// Takes the handler out of the command.
+    /// Takes the handler out of the command. Its errors keep their codes, unless an extension has replaced `handler`.
     pub fn into_handler(self) -> CodedHandler<C> {
         match self.coded {
             Some((address, coded)) if address == std::ptr::from_ref(&*self.handler).addr() => coded,

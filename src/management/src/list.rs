@@ -12,6 +12,8 @@ use crate::command::ErasedSchema;
 
 /// A larger total of a filtered list may be only an upper bound, except on the last page.
 pub const EXACT_TOTAL_MAX: u64 = 1_000;
+const DEFAULT_PAGE_SIZE: u32 = 50;
+const PAGE_SIZE_MAX: u32 = 1_000;
 
 /// Which part of a list is wanted.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
@@ -58,7 +60,8 @@ impl<T> FromIterator<T> for Page<T> {
 impl Paging {
     /// How many items to fetch: one more than a page, which is the first of the next page.
     pub fn fetch_limit(&self) -> u64 {
-        u64::from(self.limit.unwrap_or(50).clamp(1, 1000)) + 1
+        let page_size = self.limit.unwrap_or(DEFAULT_PAGE_SIZE).clamp(1, PAGE_SIZE_MAX);
+        u64::from(page_size) + 1
     }
 
     /// The smallest key that the page may contain.
@@ -204,10 +207,12 @@ impl Listing {
     }
 }
 
+/// A number and a text. A numeric field leaves the text empty, and any other field leaves the number at 0.
 type SortKey = (u64, String);
 
 /// A stable sort. The key is dynamic, so that the sort is compiled once for each type of item, and not for each order.
 fn sort<T>(items: &mut [T], descending: bool, key: &dyn Fn(&T) -> SortKey) {
+    // `Result` only gives the keys of both directions one type. All keys of one sort are the same variant.
     items.sort_by_cached_key(|item| if descending { Err(Reverse(key(item))) } else { Ok(key(item)) });
 }
 

@@ -146,10 +146,10 @@ impl Declarations {
             }
             Ok(())
         };
-        stream::select(
-            parts.map(Ok),
-            stream::once(run).filter_map(async |outcome: crate::Result<()>| outcome.err().map(Err)),
-        )
+        // Polling this second stream runs the modules, which fill the channel. It yields an item only if one of them
+        // fails.
+        let failure = stream::once(run).filter_map(async |outcome: crate::Result<()>| outcome.err().map(Err));
+        stream::select(parts.map(Ok), failure)
     }
 }
 

@@ -43,7 +43,9 @@ fn encode(namespace: &str, value: &impl Serialize) -> Element {
 impl CommandContext {
     /// Sends a request to a virtual host, an account, a service or a service entity such as a room.
     pub async fn send_json<R: Request>(&self, to: &BareJid, request: R) -> coded::Result<R::Response> {
-        let response = self.exchange(to, true, encode(R::NAME, &request)).await?;
+        let is_set = true;
+        let response = self.exchange(to, is_set, encode(R::NAME, &request)).await?;
+        // The JSON is the responder's own `Result`, which is returned as it is.
         serde_json::from_str(&response.text()).map_err(unreadable_response)?
     }
 }
