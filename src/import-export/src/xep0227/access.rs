@@ -81,6 +81,13 @@ impl Access {
         }
     }
 
+    /// Whether `text` is the account's name or address, in any spelling.
+    fn is_user_name(&self, text: &str, account: &BareJid) -> bool {
+        let address = format!("{}@{}", self.name, account.domain());
+        let names = [self.name.as_str(), account.local().unwrap_or_default(), address.as_str()];
+        names.map(fold_name).contains(&fold_name(text))
+    }
+
     /// Interprets the password field. The error says why it opens nothing.
     fn read_password_field(&mut self, account: &BareJid) -> Result<(), &'static str> {
         let Some(field) = self.password_field.take().filter(|it| !it.trim().is_empty()) else { return Ok(()) };
@@ -88,10 +95,7 @@ impl Access {
             self.verifiers.entry(hash).or_insert(verifier);
         } else if field.starts_with(BANNED_PASSWORD_PREFIX) {
             self.closure = Some("it was banned".into());
-        } else if [&self.name, account.local().unwrap_or_default(), &format!("{}@{}", self.name, account.domain())]
-            .map(fold_name)
-            .contains(&fold_name(&field))
-        {
+        } else if self.is_user_name(&field, account) {
             return Err("the password is the user name, which Openfire's export writes when it cannot read a password");
         } else if PASSWORD_HASH.is_match(&field) {
             return Err("the password looks like a hash that Vesta cannot use");
@@ -104,7 +108,8 @@ impl Access {
     /// Writes the lock, and then the credentials.
     pub(super) fn write(mut self, importer: &mut Importer, account: &BareJid) -> Result<()> {
         let mut refusal = self.read_password_field(account).err();
-        if self.password.take_if(|password| !matches_verifiers(password, &self.verifiers)).is_some() {
+        if self.password.as_ref().is_some_and(|password| !matches_verifiers(password, &self.verifiers)) {
+            self.password = None;
             refusal = Some("the password does not match the SCRAM keys");
         }
         if let Some(cause) = &self.closure {

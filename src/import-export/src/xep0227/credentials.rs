@@ -53,7 +53,9 @@ pub(super) fn from_element(element: &Element) -> Result<(Hash, Verifier), SkipRe
 pub(crate) fn parse_verifier(hash: Hash, iterations: &str, encoded: [&str; 3]) -> Result<Verifier, SkipReason> {
     let decode = |text: &str| decode_base64(&text.split_whitespace().collect::<String>()).unwrap_or_default();
     let mut fields = encoded.map(decode);
-    if fields[1].len() != hash.output_len() {
+    let [_, stored_key, _] = &fields;
+    let is_encoded_twice = stored_key.len() != hash.output_len();
+    if is_encoded_twice {
         fields = fields.map(|bytes| decode(&String::from_utf8_lossy(&bytes)));
     }
     let [salt, stored_key, server_key] = fields;

@@ -70,7 +70,9 @@ impl<R: Read> Utf8Input<R> {
         let (mut encoding, mark_bytes) = detect(&undecoded)?;
         undecoded.drain(..mark_bytes);
         let mut repair = None;
-        if encoding == WINDOWS_1252 && !undecoded.is_ascii() && str::from_utf8(&undecoded).is_ok() {
+        let is_misdeclared_utf8 =
+            encoding == WINDOWS_1252 && !undecoded.is_ascii() && str::from_utf8(&undecoded).is_ok();
+        if is_misdeclared_utf8 {
             encoding = UTF_8;
             repair = Some("the file is read as UTF-8, which it is despite its declaration");
         }
@@ -98,7 +100,8 @@ impl<R: Read> Utf8Input<R> {
         Ok(())
     }
 
-    /// Java programs and editors may save a file in the platform's charset under a declaration of UTF-8.
+    /// Decodes UTF-8, and reads invalid bytes as Windows-1252. Java programs and editors may save a file in the
+    /// platform's charset under a declaration of UTF-8.
     fn decode_utf8(&mut self) {
         let bytes = std::mem::take(&mut self.undecoded);
         let mut parts = bytes.utf8_chunks().peekable();

@@ -139,6 +139,7 @@ impl Exporter<'_> {
     fn write_entity(&self, out: &mut dyn Write, start_element: Element, record: &AccountRecord) -> Result<()> {
         let AccountRecord { account, created_at } = record;
         let data = self.runtime.block_on(self.store.all_data(account))?;
+        // A temporary entity, which ends when it is empty, is not exported.
         if data.iter().any(|(key, _)| key == REMOVE_WHEN_EMPTY_KEY) {
             return Ok(());
         }
@@ -171,7 +172,9 @@ impl Exporter<'_> {
         }
         let mut values = self.runtime.block_on(self.store.all_data(account))?;
         let lists = PrivacyLists::take_from(&mut values)?;
-        elements.extend((!lists.by_name.is_empty()).then(|| lists.to_element()));
+        if !lists.by_name.is_empty() {
+            elements.push(lists.to_element());
+        }
         for (key, value) in values {
             match key.as_str() {
                 stored::VCARD_KEY | stored::PRIVATE_XML_KEY => elements.push(parse(account, &value)?),
@@ -179,12 +182,15 @@ impl Exporter<'_> {
                     elements.push(without_tokens(&parse(account, &value)?))
                 }
                 DEVICES_KEY | SECOND_FACTOR_KEY | UNFINISHED_IMPORT_KEY => {}
+                // The PEP nodes follow below, in XEP-0227's own format.
                 key if key.split(':').next() == Some("pubsub") => {}
                 key => elements.push(value_element(key, &value)),
             }
         }
         let pep_nodes = self.runtime.block_on(stored::read_nodes(self.store, account))?;
-        elements.extend((!pep_nodes.is_empty()).then(|| node_export::to_elements(pep_nodes)).into_iter().flatten());
+        if !pep_nodes.is_empty() {
+            elements.extend(node_export::to_elements(pep_nodes));
+        }
         write_enclosed(out, Element::new(NS_PIE, "user").with_optional("name", account.local()), NS_PIE, |out| {
             elements.iter().try_for_each(|element| write_line(out, element, NS_PIE))?;
             [View::Waiting, View::Archived]

@@ -144,7 +144,10 @@ impl Import<'_> {
             _ => return Err(input_error(path, format_args!("not XEP-0227: expected <server-data xmlns='{NS_PIE}'>"))),
         }
         self.finish_file(&mut reader);
-        reader.next_child()?.map_or(Ok(()), |_| Err(reader.error("there is more than one root element")))
+        if reader.next_child()?.is_some() {
+            return Err(reader.error("there is more than one root element"));
+        }
+        Ok(())
     }
 
     /// Reports the repairs that a file has needed.
@@ -197,7 +200,10 @@ impl Import<'_> {
         let mut is_disabled = false;
         self.visit_children(reader, &mut |import, reader, child| match (child.namespace(), child.name()) {
             (NS_PIE | LEGACY_NS_PIE | "", "user") => {
-                user::import(import, reader, &host, child).map(|it| accounts.extend(it))
+                if let Some(account) = user::import(import, reader, &host, child)? {
+                    accounts.push(account);
+                }
+                Ok(())
             }
             (NS_VESTA, "entity") => {
                 import.check_shape(&host, child, &Shape::container("entity", "kind service name created"));

@@ -57,6 +57,7 @@ fn has_scheme(reference: &str) -> bool {
 }
 
 impl Files {
+    /// Finds the file that `href` names. It tries the standard's reading first, and then those of known exporters.
     fn resolve(&self, reader: &Reader, href: &str) -> Target {
         let decode = |reference: &str| percent_decode_str(reference).decode_utf8_lossy().into_owned();
         let mut directory = self.open.last().and_then(|file| file.parent()).unwrap_or(&self.root).to_owned();
@@ -101,7 +102,8 @@ impl Import<'_> {
         if include.attribute("xpointer").is_some() || include.attribute("parse").is_some_and(|it| it != "xml") {
             let reason = "only whole XML files can be included; remove the attributes parse and xpointer";
             self.importer.report.record_skipped("includes", subject, reason);
-            return self.visit_fallback(reader, visit).map(drop);
+            self.visit_fallback(reader, visit)?;
+            return Ok(());
         }
         match self.files.resolve(reader, href) {
             Target::File(path) if self.files.open.len() <= DEPTH_MAX => {
@@ -141,13 +143,18 @@ impl Import<'_> {
     fn include_file(&mut self, path: PathBuf, subject: &str, visit: &mut Visitor<'_>) -> Result<()> {
         let files = &mut self.files;
         let is_first_visit = files.visited.insert(path.clone());
-        let is_new = files.visited_by_user.as_mut().map_or(is_first_visit, |visited| visited.insert(path.clone()));
+        // Inside a `<user/>`, only that user's earlier includes make the file a repetition.
+        let is_new = match &mut files.visited_by_user {
+            Some(visited) => visited.insert(path.clone()),
+            None => is_first_visit,
+        };
         if !is_new || files.open.contains(&path) {
             let reason = "the file is included repeatedly or in a loop, and is imported once";
             self.importer.report.record_skipped("includes", subject, reason);
             return Ok(());
         }
-        if !is_first_visit || !files.named.contains(&path) {
+        let is_in_total = is_first_visit && files.named.contains(&path);
+        if !is_in_total {
             files.total_bytes += file_size(&path)?;
             self.importer.progress.begin(files.total_bytes);
         }

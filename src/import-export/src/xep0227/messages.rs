@@ -98,6 +98,7 @@ impl MessageList {
         let best = delays
             .filter_map(|delay| Some((delay.name(), timestamps::parse(delay.attribute("stamp")?)?)))
             .filter(|(_, time)| importer.message_id(self.category, time.at, self.count).is_ok())
+            // A time that needs no assumption ranks first, and then XEP-0203's `<delay/>` above the legacy `<x/>`.
             .max_by_key(|(name, time)| (time.assumption.is_none(), *name == "delay"));
         best.map(|(_, time)| time).unwrap_or_else(|| Reading {
             at: Timestamp(self.default_time.0.min(importer.options.now.0)),

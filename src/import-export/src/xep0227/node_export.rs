@@ -11,6 +11,12 @@ fn with_time(mut element: Element, time: Timestamp) -> Element {
     element
 }
 
+fn item_element(item: Item) -> Element {
+    let element = Element::new(ns::PUBSUB, "item").with("id", item.id).with("publisher", item.publisher);
+    with_time(element, item.published_at).with_children(item.payload)
+}
+
+/// Returns the element with the nodes' configurations and members, and then the element with their items.
 pub(super) fn to_elements(nodes: Vec<NodeSnapshot>) -> [Element; 2] {
     let mut owner = Element::new(ns::PUBSUB_OWNER, "pubsub");
     let mut items = Element::new(ns::PUBSUB, "pubsub");
@@ -25,17 +31,13 @@ pub(super) fn to_elements(nodes: Vec<NodeSnapshot>) -> [Element; 2] {
         let lists =
             [part("affiliations").with_children(affiliations), part("subscriptions").with_children(subscriptions)];
         owner.push(with_time(part("configure"), node.created_at).with_child(node.options.to_element()));
-        lists.into_iter().filter(|list| !list.nodes().is_empty()).for_each(|list| owner.push(list));
-        let item = |it: Item| {
-            with_time(
-                Element::new(ns::PUBSUB, "item").with("id", it.id).with("publisher", it.publisher),
-                it.published_at,
-            )
-            .with_children(it.payload)
-        };
-        items.push(
-            Element::new(ns::PUBSUB, "items").with("node", &node.name).with_children(node.items.into_iter().map(item)),
-        );
+        for list in lists {
+            if !list.nodes().is_empty() {
+                owner.push(list);
+            }
+        }
+        let published = node.items.into_iter().map(item_element);
+        items.push(Element::new(ns::PUBSUB, "items").with("node", &node.name).with_children(published));
     }
     [owner, items]
 }

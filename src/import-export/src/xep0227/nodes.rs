@@ -103,6 +103,7 @@ fn add_to_node(node: &mut NodeSnapshot, element: &Element, now: Timestamp) -> Re
         }),
         _ => return Err("unknown element".into()),
     }
+    // The item has been added. This error only reports the loss of its other payloads.
     if element.name() == "item" && element.children().count() > 1 {
         return Err("an item keeps only its first payload".into());
     }

@@ -90,7 +90,9 @@ fn import_user(import: &mut Import<'_>, reader: &mut Reader, host: &BareJid, ele
         user.add_element(import, card);
     }
     for item in children(element, "Roster").flat_map(|roster| children(roster, "Item")) {
-        convert_item(item).into_iter().for_each(|element| user.add_element(import, element));
+        for converted in convert_item(item) {
+            user.add_element(import, converted);
+        }
     }
     user.write(import)
 }
@@ -115,6 +117,8 @@ fn convert_item(item: &Element) -> Vec<Element> {
     let is_unedited = !has_asked && text("name").is_empty() && contact.nodes().is_empty();
     let roster = Element::new(ns::ROSTER, "query").with_child(contact);
     let request = Element::new(ns::CLIENT, "presence").with("type", "subscribe").with("from", text("jid"));
+    // The status 1 means that the contact has asked for a subscription. An item that only holds such a request is not
+    // listed in the roster.
     match (text("recvstatus"), subscription) {
         ("1", "none") if is_unedited => vec![request],
         ("1", "none" | "to") => vec![roster, request],

@@ -74,9 +74,11 @@ impl Reader {
 
     pub(super) fn error(&self, reason: impl std::fmt::Display) -> Error {
         let position = self.xml.buffer_position();
+        // The parser knows only the byte position, so the file is read again to count its lines.
         let before = File::open(&self.path).and_then(Utf8Input::new).map(|input| input.take(position));
-        let line =
-            before.map_or(0, |it| it.bytes().map_while(std::io::Result::ok).filter(|byte| *byte == b'\n').count()) + 1;
+        let line_breaks =
+            before.map_or(0, |it| it.bytes().map_while(std::io::Result::ok).filter(|byte| *byte == b'\n').count());
+        let line = line_breaks + 1;
         input_error(&self.path, format_args!("line {line}, byte {position}: {reason}"))
     }
 
@@ -140,10 +142,11 @@ impl Reader {
             }
             Err(error) => Err(format!("invalid XML: {error}")),
         };
-        match outcome {
-            _ if self.xml.get_ref().limit() == 0 => Err(self.error("an element is larger than 48 MiB")),
-            outcome => outcome.map_err(|reason| self.error(reason)),
+        let has_reached_size_limit = self.xml.get_ref().limit() == 0;
+        if has_reached_size_limit {
+            return Err(self.error("an element is larger than 48 MiB"));
         }
+        outcome.map_err(|reason| self.error(reason))
     }
 
     /// Enters the next child of the current element, and returns it without content. Returns `None` if the current
@@ -158,8 +161,11 @@ impl Reader {
             self.xml.get_mut().set_limit(ELEMENT_BYTES_MAX);
             self.namespace_scopes.truncate(self.open_elements.len());
             match self.read_event(&mut String::new())? {
+                // Text, a comment or the like.
                 Some(0) => {}
+                // The child's start tag.
                 Some(1) => break,
+                // The end of the current element, or of the file.
                 _ => return Ok(None),
             }
         }
@@ -171,6 +177,7 @@ impl Reader {
         if let (Ok(element), Some(open)) = (&start_element, self.open_elements.last_mut()) {
             open.base = element.attribute_namespaced(ns::XML, "base").map(str::to_owned);
         }
+        // Keep the namespace declarations of this tag on a wrapper `<w>`, inside which `parse` reads its descendants.
         let tag = quick_xml::events::BytesStart::from_content(start_tag.as_str(), name.len());
         let declarations = tag.attributes().flatten().filter(|it| it.key.as_namespace_binding().is_some());
         let declarations = String::from_iter(

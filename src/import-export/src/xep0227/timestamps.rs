@@ -78,8 +78,8 @@ pub(super) fn parse(text: &str) -> Option<Reading> {
     let text = normalize(text);
     FORMATS.into_iter().find_map(|format| {
         let (local, zone) = NaiveDateTime::parse_and_remainder(&text, format).ok()?;
-        let (offset, assumption) =
-            resolve_zone(if zone.is_empty() && format == LEGACY_FORMAT { "Z" } else { zone.trim() });
+        let is_implicit_utc = zone.is_empty() && format == LEGACY_FORMAT;
+        let (offset, assumption) = resolve_zone(if is_implicit_utc { "Z" } else { zone.trim() });
         let unix_ms = local.and_utc().timestamp_millis() - parse_offset_minutes(offset)? * 60_000;
         Some(Reading { at: Timestamp(unix_ms.try_into().ok()?), assumption })
     })

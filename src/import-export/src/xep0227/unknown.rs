@@ -9,6 +9,7 @@ use crate::{Report, is_among};
 
 /// The most owners that the report names for one element or attribute, so that a frequent one does not hide the others.
 const OWNERS_MAX: usize = 3;
+/// The most unknown names whose owners are remembered.
 const NAMES_MAX: usize = 10_000;
 const NS_SCHEMA_INSTANCE: &str = "http://www.w3.org/2001/XMLSchema-instance";
 
@@ -77,7 +78,8 @@ impl UnknownParts {
         report.record_skipped("elements", subject, "unknown element");
     }
 
-    /// The subject for an unknown `name` in `owner`'s data.
+    /// The report's subject for an unknown `name` in `owner`'s data. After `OWNERS_MAX` owners, all further ones share
+    /// one subject.
     pub(super) fn subject(&mut self, owner: &dyn Display, name: String) -> String {
         let subject = format!("{owner} {name}");
         if self.0.len() >= NAMES_MAX {

@@ -94,7 +94,8 @@ pub(super) fn import(
 ) -> Result<Option<BareJid>> {
     let name = start_element.attribute("name").unwrap_or_default();
     let Some(mut user) = PendingUser::create(import.importer, host, name, reader.modified_at)? else {
-        return reader.skip().map(|()| None);
+        reader.skip()?;
+        return Ok(None);
     };
     let account = user.account.clone();
     import.check_shape(&account, start_element, &USER);
@@ -195,6 +196,7 @@ impl PendingUser {
     fn read_private_xml(&mut self, report: &mut Report, reader: &mut Reader) -> Result<()> {
         let mut bytes: usize = self.private_xml.iter().map(|it| it.to_bytes("").len()).sum();
         while let Some(child) = reader.enter_child()? {
+            // If the start tag is invalid, the report names the enclosing element instead.
             let child = child.unwrap_or_else(|_| Element::new(ns::PRIVATE, "query"));
             let element = reader.read_element()?.and_then(|it| xml::check_payload(&it).map(|()| it));
             let size = element.as_ref().map_or(0, |it| it.to_bytes("").len());
@@ -303,11 +305,19 @@ impl PendingUser {
         if role != element.attribute("role") {
             report.record_skipped("roles", &self.account, "unknown role");
         }
-        self.rows.extend(time("created").map(Row::Created).into_iter().chain(time("seen").map(Row::Seen)));
-        self.rows.extend(
-            role.map(|role| Row::Role(role.into(), element.attribute("role-domain").unwrap_or_default().into())),
-        );
-        self.rows.extend(element.child(NS_VESTA, "properties").map(|it| Row::Properties(it.text())));
+        if let Some(created_at) = time("created") {
+            self.rows.push(Row::Created(created_at));
+        }
+        if let Some(seen_at) = time("seen") {
+            self.rows.push(Row::Seen(seen_at));
+        }
+        if let Some(role) = role {
+            let domain = element.attribute("role-domain").unwrap_or_default();
+            self.rows.push(Row::Role(role.into(), domain.into()));
+        }
+        if let Some(properties) = element.child(NS_VESTA, "properties") {
+            self.rows.push(Row::Properties(properties.text()));
+        }
         for child in element.children().filter(|child| child.namespace() == NS_PIE_SCRAM) {
             self.access.verifiers.extend([credentials::from_element(child)?]);
         }
@@ -315,12 +325,15 @@ impl PendingUser {
     }
 
     pub(super) fn write(mut self, import: &mut Import<'_>) -> Result<()> {
-        self.nodes.values_mut().for_each(|node| nodes::check_options(import, node));
+        for node in self.nodes.values_mut() {
+            nodes::check_options(import, node);
+        }
         let importer = &mut *import.importer;
         let account = &self.account;
         privacy::import(importer, account, &self.privacy)?;
         self.access.provider = external_provider(&self.rows);
         self.rows.into_iter().try_for_each(|row| importer.add_row(account, row))?;
+        // In another server's export, a public vCard4 stands in for a missing vCard.
         let from_vcard4 = self
             .nodes
             .get(vcard4::NODE)
