@@ -114,9 +114,12 @@ impl Header {
         if let Some(remedy) = other_format(text) {
             return Err(remedy);
         }
+        // A candidate is a line that, with one of the separators, has a heading for the account.
         let candidates =
             || lines.iter().flat_map(|(line, _)| SEPARATORS.map(|it| Self::parse(*line, text, it))).flatten();
         let is_name_list = lines.iter().all(|(_, line)| !line.contains(SEPARATORS));
+        // The best evidence is a password column or a directory's heading, then a second known column. A plain list of
+        // names has neither, so its header must be the first line.
         let found = candidates()
             .find(|it| it.has(Column::Password) || it.is_from_directory())
             .or_else(|| candidates().find(|it| it.headings.iter().filter_map(|it| it.column).count() > 1))
@@ -136,7 +139,8 @@ impl Header {
     fn parse(line: usize, file: &str, separator: char) -> Option<Self> {
         let text = file.splitn(line, '\n').last()?;
         let record = Records::new(text, separator, line).next()?.ok().filter(|it| !it.has_stray_quote)?;
-        if record.cells.len() == 1 && text.lines().next()?.contains(SEPARATORS) {
+        let uses_other_separator = record.cells.len() == 1 && text.lines().next()?.contains(SEPARATORS);
+        if uses_other_separator {
             return None;
         }
         let header = Self { line, separator, headings: record.cells.iter().map(|it| Heading::new(&it.text)).collect() };
@@ -145,9 +149,9 @@ impl Header {
 
     /// Keeps the best heading for each column, and reports the others.
     fn choose_columns(&mut self, report: &mut Report) -> Result<(), Notice> {
-        self.headings.iter().filter(|it| it.column.is_none() && !it.text.trim().is_empty()).for_each(|heading| {
+        for heading in self.headings.iter().filter(|it| it.column.is_none() && !it.text.trim().is_empty()) {
             report.record_skipped(ItemKind::Columns, heading.text.trim(), notice!("csv-column-unknown", "unknown"));
-        });
+        }
         let mut ranked = Vec::from_iter(self.headings.iter_mut().filter(|it| {
             // Each of these columns can close an account, so all of them count.
             !matches!(it.column, None | Some(Column::Enabled | Column::Disabled | Column::Status))

@@ -45,11 +45,13 @@ fn read_renamed(
     let mut first_rows = HashMap::new();
     table::read(bytes, report, &mut |row| {
         let user = User::parse(row, target, renames)?;
+        // For a new account, `index` is that of the next user, who is not in `users` yet.
         let (index, line) = *first_rows.entry(user.account.clone()).or_insert((users.len(), row.line));
         let Some(first) = users.get_mut(index) else {
             users.push(user);
             return Ok(());
         };
+        // The duplicate row is skipped, but its lock applies to the account.
         if user.is_locked && !first.is_locked {
             first.is_locked = true;
             first.notes.extend(state::State::Closed.note());
@@ -68,7 +70,10 @@ pub fn import(
     rules: &dyn Fn(&str) -> Option<PasswordRules>,
 ) -> Result<()> {
     let target = Target { domain, rules, now: importer.options.now };
-    importer.plan_renames(|survey| Ok(read_renamed(bytes, &target, survey, &mut Report::default()).map(drop)?))?;
+    importer.plan_renames(|survey| {
+        read_renamed(bytes, &target, survey, &mut Report::default())?;
+        Ok(())
+    })?;
     let mut report = importer.report.new_part();
     let users = read_renamed(bytes, &target, &importer.renames, &mut report)?;
     importer.report.merge(report);
@@ -92,7 +97,10 @@ fn import_user(importer: &mut Importer, user: &User) -> Result<()> {
     if user.is_locked {
         importer.add_row(account, Row::Locked)?;
     }
-    user.password.as_deref().map_or(Ok(()), |password| importer.add_password(account, Secret::from(password)))
+    if let Some(password) = user.password.as_deref() {
+        importer.add_password(account, Secret::from(password))?;
+    }
+    Ok(())
 }
 
 fn update_existing(importer: &mut Importer, user: &User) -> Result<()> {

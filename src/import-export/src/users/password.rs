@@ -35,6 +35,8 @@ pub(super) fn read(row: &Row<'_>) -> Result<Option<String>, Notice> {
     }
 }
 
+/// Fails if the password column does not hold the user's own password: it holds a hash or a ciphertext, or the
+/// well-known password of Openfire's initial account.
 fn check_is_used_by_source(row: &Row<'_>) -> Result<(), Notice> {
     let value = |column| row.get(column).filter(|text| Artifact::find(text) != Some(Artifact::Null));
     let is_openfire = row.header.has_heading("plainpassword encryptedpassword");

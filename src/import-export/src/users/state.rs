@@ -57,6 +57,7 @@ impl State {
         states.max()
     }
 
+    /// Reads a truth value or the name of a state. `open` and `closed` list the truth values that mean each state.
     fn from_word(value: &str, open: &str, closed: &str) -> Option<Self> {
         let word = normalize(value);
         if is_among(&word, open) || is_among(&word, OPEN_STATES) {
@@ -90,7 +91,7 @@ impl State {
     }
 
     pub(super) fn is_locked(&self) -> bool {
-        *self > Self::ExpiresLater
+        matches!(self, Self::Unknown(_) | Self::Closed)
     }
 
     /// The report's line for an account in this state.

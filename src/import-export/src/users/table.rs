@@ -32,15 +32,17 @@ impl Row<'_> {
     /// row.
     fn misplaced_line_break(&self) -> Option<&str> {
         let Header { headings, separator, .. } = self.header;
-        // In prose, a space follows a comma.
         let is_padded = self.header.is_padded();
+        let spans_row = |text: &str| {
+            // In prose, a space follows a comma. Such a comma starts no cell, unless the whole file is padded.
+            let cells = text.split(*separator).filter(|it| is_padded || !it.starts_with(' '));
+            cells.count() >= headings.len()
+        };
         let is_misplaced = |heading: &Heading, text: &str| match heading.column {
             None => false,
             Some(Column::Password) => text.contains('\n'),
-            Some(Column::Name | Column::GivenName | Column::FamilyName)
-                if text.split(*separator).filter(|it| is_padded || !it.starts_with(' ')).count() < headings.len() =>
-            {
-                false
+            Some(Column::Name | Column::GivenName | Column::FamilyName) => {
+                spans_row(text) && text.trim().contains('\n')
             }
             Some(_) => text.trim().contains('\n'),
         };
@@ -118,6 +120,7 @@ pub(super) fn read(bytes: &[u8], report: &mut Report, each: &mut RowCallback<'_>
     let text = delimited::decode(bytes, report)?;
     let header = Header::find(&text, report)?;
     report_rows_above(&header, &text, report);
+    // A quoted heading may have line breaks, so the header can span several lines.
     let last_line = header.line + header.headings.iter().map(|it| it.text.matches('\n').count()).sum::<usize>();
     let body = text.splitn(last_line + 1, '\n').nth(last_line).unwrap_or_default();
     let records = Records::new(body, header.separator, last_line + 1);

@@ -104,6 +104,8 @@ impl User {
     }
 }
 
+/// The row's account, after renaming. The domain of a sign-in name (`CORP\ann`, `ann@corp.example`) is replaced, and
+/// `notes` gets a line about that.
 fn read_account(
     row: &Row<'_>,
     target: &Target<'_>,
