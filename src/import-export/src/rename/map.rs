@@ -36,6 +36,7 @@ impl RenameMap {
     pub fn parse(bytes: &[u8], report: &mut Report) -> Result<Self> {
         let text = delimited::decode(bytes, report)?;
         let mut header = None;
+        // Lines count from 1, so 0 means that the map has no header.
         let header_line = text.lines().position(|line| Header::parse(line).is_some()).map_or(0, |index| index + 1);
         let mut map = Self::default();
         for (line, text) in (1..).zip(text.lines()).filter(|(_, text)| !is_filler(text)) {
@@ -57,6 +58,7 @@ impl RenameMap {
     }
 
     fn insert(&mut self, line: usize, old: &str, new: &str) -> Result<(), String> {
+        // If only the new name has a domain, the entry applies to the old name at that domain.
         let (name, old) = match (new.rsplit_once('@'), old.rsplit_once('@')) {
             (None, _) => (new, fold(old)),
             (Some((name, domain)), None) => (name, fold(&format!("{old}@{domain}"))),
@@ -116,8 +118,13 @@ impl Header {
         })
     }
 
+    /// The old and the new name in a line.
     fn select(&self, line: &str) -> Option<[String; 2]> {
-        let cells = split_cells(line, self.separator).filter(|it| it.iter().skip(self.width).all(String::is_empty))?;
+        let cells = split_cells(line, self.separator)?;
+        let is_wider_than_header = cells.iter().skip(self.width).any(|cell| !cell.is_empty());
+        if is_wider_than_header {
+            return None;
+        }
         let name = |column: usize| cells.get(column).filter(|it| !it.is_empty()).cloned();
         Some([name(self.old_column)?, name(self.new_column)?])
     }

@@ -57,6 +57,7 @@ pub(crate) struct Survey {
 }
 
 impl Survey {
+    /// Records an address that has an old or a new name of the map. Returns its new name, if the map has one.
     fn visit(&mut self, address: Address) -> Option<String> {
         let entries = &self.map.entries;
         let new_name = entries.get(&address.to_string()).or(entries.get(&address.name)).map(|it| it.new_name.clone());
@@ -66,8 +67,8 @@ impl Survey {
         new_name
     }
 
-    /// A name applies at the input's own domains. An address also applies at their subdomains, and never at another
-    /// server.
+    /// The map's entry for an address. An entry without a domain applies at the input's own domains. An entry with a
+    /// domain also applies at their subdomains. No entry applies at another server.
     fn entry_for(&self, address: &Address) -> Option<&Entry> {
         let is_own = self.own_domains.contains(&address.domain);
         let is_service = address.domain.split_once('.').is_some_and(|(_, parent)| self.own_domains.contains(parent));
@@ -173,7 +174,7 @@ impl Importer {
         Ok(())
     }
 
-    /// Reports what a second run cannot repair.
+    /// Reports that the accounts, rooms and groups which the import has skipped still refer to the old names.
     pub(crate) fn report_stale_references(&mut self) {
         let Renames::Planned(plan) = &self.renames else { return };
         let mut addresses = plan.old_by_new.keys().filter_map(|new| super::address(&new.name, &new.domain).ok());
@@ -206,6 +207,7 @@ impl Importer {
         Ok(plan)
     }
 
+    /// Whether `new` exists in Vesta, and does not come from an earlier import that renamed `old`.
     fn is_taken_by_other(&self, old: &Address, new: &Address) -> Result<bool> {
         let (Some(store), Ok(jid)) = (&self.store, super::address(&new.name, &new.domain)) else { return Ok(false) };
         if old == new || !self.is_known(&jid) {

@@ -18,7 +18,9 @@ impl Renames {
     pub(crate) fn address(&self, text: &str) -> Option<String> {
         let text = text.trim();
         let first_at = text.find('@')?;
-        let (bare, resource) = text.split_at(text[first_at..].find('/').map_or(text.len(), |slash| first_at + slash));
+        // The name may be invalid and contain a slash, so only a slash after the `@` starts the resource.
+        let resource_start = text[first_at..].find('/').map_or(text.len(), |slash| first_at + slash);
+        let (bare, resource) = text.split_at(resource_start);
         let (name, domain) = bare.rsplit_once('@')?;
         Some(format!("{}@{domain}{resource}", self.referenced_name(name, domain)?))
     }
@@ -60,7 +62,8 @@ impl Renames {
         })
     }
 
-    /// Only its module knows the format of a value in Vesta's own export, so a rename could lose a ban in it.
+    /// Forbids renaming the names that occur in a stored value of Vesta's own export. Only the value's module knows its
+    /// format, so the value cannot be rewritten, and a ban in it would miss the new name.
     fn check_stored_value(&self, element: &Element) {
         let text = element.text();
         let decoded = element.attribute("encoding").and_then(|_| decode_base64(text.trim()).ok());
