@@ -59,7 +59,10 @@ impl Context<'_> {
 
     /// Skips the current row unless `jid` may keep its rights.
     pub(super) fn check_grantee(&mut self, jid: &BareJid) -> RowResult {
-        self.grant_refusal(jid)?.map_or(Ok(()), |reason| Err(reason.into()))
+        match self.grant_refusal(jid)? {
+            Some(reason) => Err(reason.into()),
+            None => Ok(()),
+        }
     }
 
     /// Whether both servers have the account from LDAP, as they do if Vesta synchronized before the import.

@@ -66,7 +66,9 @@ fn import_users(import: &mut Import<'_>, security: &SecurityConfig, administrato
         }
         password.save(context.importer, &account)?;
         if is_used_by(&user_providers) {
-            context.full_names.extend(row.clean_text("name").map(|name| (account.clone(), name)));
+            if let Some(full_name) = row.clean_text("name") {
+                context.full_names.insert(account.clone(), full_name);
+            }
             users.profiles.insert(account, Profile { name: row.clean_text("name"), email: row.clean_text("email") });
         } else if row.get("name").or(row.get("email")).is_some() {
             context.importer.report.record_skipped(profiles::FIELDS_KIND, &account, Subject::User.unused_reason());

@@ -51,7 +51,9 @@ impl Administrators {
         let mut accounts = BTreeSet::new();
         for entry in list.split([',', ' ', '\t', '\r', '\n']).filter(|entry| !entry.is_empty()) {
             match context.local_account(entry) {
-                Some(account) => _ = accounts.insert(account),
+                Some(account) => {
+                    accounts.insert(account);
+                }
                 None => {
                     context.importer.report.record_skipped(KIND, entry, "not the address of an account at this domain")
                 }

@@ -18,6 +18,7 @@ use crate::{Importer, Report, Result};
 
 const KIND: &str = "room affiliations";
 
+/// An affiliation's rank in Openfire, where the highest one wins.
 fn strength(affiliation: &Affiliation) -> Option<usize> {
     [Affiliation::Member, Affiliation::Outcast, Affiliation::Admin, Affiliation::Owner]
         .iter()
@@ -110,7 +111,10 @@ impl RoomAffiliations {
         if affiliation == Affiliation::Outcast {
             match group.origin {
                 Origin::Database => {
-                    group.removed_members.iter().for_each(|it| self.add_person(it.clone(), affiliation, None))
+                    // The members whose accounts are not imported have left the group, so each gets a personal ban.
+                    for member in &group.removed_members {
+                        self.add_person(member.clone(), affiliation, None);
+                    }
                 }
                 Origin::Directory if group.imported_name.is_some() => {
                     let reason = "the ban takes effect at the directory's first synchronization; wait for that before users log in";
@@ -125,7 +129,9 @@ impl RoomAffiliations {
         } else if group.origin == Origin::Database {
             let reason = "the group is not imported, so each of its members has a personal affiliation";
             report.record_changed(KIND, format_args!("{name} in {room}"), reason);
-            group.members.iter().for_each(|member| self.add_person(member.clone(), affiliation, None));
+            for member in &group.members {
+                self.add_person(member.clone(), affiliation, None);
+            }
         } else {
             return Err(format!("the group {name:?} is not imported").into());
         }
@@ -142,6 +148,8 @@ impl RoomAffiliations {
         person.nick = nick.or(person.nick.take());
     }
 
+    /// Drops each personal affiliation that one of the user's groups outranks, or that may override an external group's
+    /// ban. Reports these, and the personal affiliations that may now override another external group's.
     fn remove_outranked_people(&mut self, room: &BareJid, groups: &Groups, report: &mut Report) {
         self.people.retain(|jid, person| {
             let stronger = || self.groups.iter().filter(|(_, it)| strength(it) > strength(&person.affiliation));
@@ -178,7 +186,9 @@ impl RoomAffiliations {
         importer.report.record_imported(KIND, self.people.len() + self.groups.len());
         for (name, affiliation) in self.groups {
             let Some(group) = groups.get_mut(&name) else { continue };
-            group.member_rooms.extend((affiliation == Affiliation::Member).then(|| room.clone()));
+            if affiliation == Affiliation::Member {
+                group.member_rooms.insert(room.clone());
+            }
             let reference = group.imported_name.clone().map(|group| GroupAffiliation { group, affiliation });
             importer.add_changes(room, reference.map(|it| it.to_store_change()))?;
         }

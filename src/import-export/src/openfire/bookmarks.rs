@@ -42,8 +42,9 @@ fn truncate(text: &str, bytes_max: usize) -> &str {
 
 fn read_bookmark(context: &mut Context<'_>, row: &Row<'_>) -> RowResult<Bookmark> {
     let [original, address] = ["bookmarkname", "bookmarkvalue"].map(|column| xml::sanitize(row.text(column).trim()));
-    let name = if original.is_empty() { &address } else { &original }.replace(char::is_control, " ");
-    let name = truncate(name.trim(), NAME_BYTES_MAX);
+    let name_or_address = if original.is_empty() { &address } else { &original };
+    let single_line = name_or_address.replace(char::is_control, " ");
+    let name = truncate(single_line.trim(), NAME_BYTES_MAX);
     let report = &mut context.importer.report;
     let target = match (row.text("bookmarktype").trim(), Target::parse(&address)) {
         ("group_chat", Ok(target @ Target::Room(_))) | ("url", Ok(target @ Target::Url(_))) => target,

@@ -67,8 +67,13 @@ pub(super) fn find_group<'a>(groups: &'a Groups, name: &str) -> Option<(&'a Stri
 /// Decodes a group's address, which is `BASE32HEX(NAME)@DOMAIN/MD5(NAME)`.
 pub(super) fn group_name(address: &str) -> Option<String> {
     let (name, rest) = address.trim().split_once('@')?;
-    rest.split_once('/').filter(|(_, hash)| hash.len() == 32 && hash.bytes().all(|it| it.is_ascii_hexdigit()))?;
-    String::from_utf8(BASE32HEX_NOPAD.decode(name.trim_end_matches('=').to_uppercase().as_bytes()).ok()?).ok()
+    let (_, resource) = rest.split_once('/')?;
+    let is_md5 = resource.len() == 32 && resource.bytes().all(|it| it.is_ascii_hexdigit());
+    if !is_md5 {
+        return None;
+    }
+    let encoded = name.trim_end_matches('=').to_uppercase();
+    String::from_utf8(BASE32HEX_NOPAD.decode(encoded.as_bytes()).ok()?).ok()
 }
 
 /// The origin of the groups that are not in `ofGroup`, if there can be any.
@@ -137,6 +142,7 @@ fn keep_used_groups(import: &mut Import<'_>, groups: &mut Groups, origin: Origin
         import.tables.preview(table, |row| mentioned.extend(group_name(row.text("jid"))))?;
     }
     import.tables.preview("ofbookmarkperm", |row| {
+        // The type 0 names a user, and any other type a group.
         if row.number("bookmarktype") != Some(0) {
             mentioned.extend(row.clean_text("name"));
         }

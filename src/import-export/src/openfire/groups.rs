@@ -24,7 +24,9 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<Groups> {
     // A group's sharing depends on which other groups are imported.
     for (name, group) in &mut groups {
         remove_unknown_members(&mut import.context, name, group)?;
-        created.extend(create_group(&mut import.context, name, group)?.map(|entity| (name.clone(), entity)));
+        if let Some(entity) = create_group(&mut import.context, name, group)? {
+            created.push((name.clone(), entity));
+        }
     }
     created.iter().try_for_each(|(name, entity)| save_group(&mut import.context, name, entity, &groups))?;
     Ok(groups)
@@ -45,10 +47,15 @@ fn remove_unknown_members(context: &mut Context<'_>, name: &str, group: &mut Gro
 fn create_group(context: &mut Context<'_>, name: &str, group: &mut Group) -> Result<Option<BareJid>> {
     let importer = &mut *context.importer;
     let new_name = xml::sanitize(name.trim());
+    // The changes are built only to check the name.
     let entity = shared_group_changes(&new_name, None, Sharing::Nobody, &[])
         .and_then(|_| group_address(&context.domain, Some(&new_name)).ok_or("the domain is too long"));
-    let Ok(entity) = entity.map_err(|reason| importer.report.record_skipped("groups", name, reason)) else {
-        return Ok(None);
+    let entity = match entity {
+        Ok(entity) => entity,
+        Err(reason) => {
+            importer.report.record_skipped("groups", name, reason);
+            return Ok(None);
+        }
     };
     // The directory may have been synchronized before the import. Any other group of this name can be unrelated.
     let uses_existing = group.origin == Origin::Directory && importer.exists(&entity);
@@ -60,7 +67,9 @@ fn create_group(context: &mut Context<'_>, name: &str, group: &mut Group) -> Res
         }
         _ => uses_existing.then_some("the existing group gets the directory group's rights, and keeps its own sharing"),
     };
-    note.into_iter().for_each(|note| importer.report.record_changed("groups", name, note));
+    if let Some(note) = note {
+        importer.report.record_changed("groups", name, note);
+    }
     if is_created && name.trim() != name {
         importer.report.record_changed("groups", name, "the spaces around its name are removed");
     }
@@ -74,7 +83,9 @@ fn sharing_of(name: &str, groups: &Groups, report: &mut Report) -> Sharing {
         let subject = format!("{viewer} of {name}");
         match find_group(groups, viewer).map(|(spelling, group)| (spelling, &group.imported_name)) {
             Some((spelling, _)) if spelling == name => {}
-            Some((_, Some(imported_name))) => _ = viewers.insert(imported_name.clone()),
+            Some((_, Some(imported_name))) => {
+                viewers.insert(imported_name.clone());
+            }
             Some(_) => report.record_skipped(
                 "viewer groups",
                 subject,

@@ -162,6 +162,7 @@ impl<'a> ColumnCheck<'a> {
 }
 
 impl Usage {
+    /// Why the import changes or drops the value of this column, if it does. An empty value loses nothing.
     fn loss(self, row: &Row<'_>, column: &str) -> Option<&'static str> {
         let value = || Some(row.text(column).trim_matches(' ')).filter(|value| !value.is_empty());
         match self {

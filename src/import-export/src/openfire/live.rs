@@ -177,7 +177,8 @@ impl Tables for LiveDatabase {
     }
 
     fn count(&mut self, table: &str) -> Result<u64> {
-        let (Some(quoted), mut count) = (self.quoted_table_names.get(table), 0) else { return Ok(0) };
+        let Some(quoted) = self.quoted_table_names.get(table) else { return Ok(0) };
+        let mut count = 0;
         let result = self.query(format!("SELECT COUNT(*) AS count FROM {quoted}"), &mut |row| {
             count = row.map_err(read_error)?.number("count").unwrap_or(0).unsigned_abs();
             Ok(())

@@ -125,12 +125,10 @@ pub fn import(importer: &mut Importer, source: &Source, installation: &dyn Insta
     importer.progress.begin(
         LARGE_TABLES.iter().chain(&archive::MESSAGE_TABLES).map(|table| tables.count(table)).sum::<Result<_>>()?,
     );
-    let domain = Default::default();
-    let properties = Default::default();
     let context = Context {
         importer,
-        domain,
-        properties,
+        domain: Default::default(),
+        properties: Default::default(),
         full_names: Default::default(),
         photo_digests: Default::default(),
         without_ldap_login: Default::default(),
@@ -236,6 +234,8 @@ impl Context<'_> {
         self.ensure_importing(&account).map(|()| account)
     }
 
+    /// Skips the current row unless this import is writing the account. Users from an external provider need not be in
+    /// `ofUser`, so their accounts are created here, when a row first names them.
     fn ensure_importing(&mut self, account: &BareJid) -> RowResult {
         if self.importer.is_importing(account) {
             return Ok(());

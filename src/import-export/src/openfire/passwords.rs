@@ -37,7 +37,7 @@ fn read_verifier(hash: Hash, row: &Row<'_>) -> Result<Verifier, SkipReason> {
     xep0227::parse_verifier(hash, row.text("iterations"), ["salt", "storedkey", "serverkey"].map(|it| row.text(it)))
 }
 
-/// `None` if there is no verifier.
+/// Whether the password matches the first verifier. `None` if there is no verifier.
 fn verify(verifiers: &Verifiers, password: &Secret) -> Option<bool> {
     let (hash, keys) = verifiers.first_key_value()?;
     Some(Keys::derive(*hash, password, &keys.salt, keys.iterations).stored_key.matches(keys.stored_key.expose()))
@@ -84,7 +84,8 @@ impl PasswordReader {
     /// A wrong key occasionally yields valid padding, so the result is checked against the SCRAM keys.
     fn decrypt(&self, text: &str, verifiers: Option<&Verifiers>) -> Option<Secret> {
         let password = Secret::from(self.cipher.as_ref()?.decrypt(text)?.as_str());
-        verifiers.and_then(|it| verify(it, &password)).unwrap_or(true).then_some(password)
+        let contradicts_keys = verifiers.and_then(|it| verify(it, &password)) == Some(false);
+        if contradicts_keys { None } else { Some(password) }
     }
 }
 

@@ -33,7 +33,7 @@ impl Profile {
         }
         for (field, value) in [("name", &mut self.name), ("email", &mut self.email)] {
             let is_hidden = is_marked_invisible(properties, field) || !is_shown_by_search(context, field);
-            if let Some(value) = value.take_if(|_| is_hidden) {
+            if is_hidden && let Some(value) = value.take() {
                 properties.push(format!("openfire.{field}={value}"));
                 let reason = format!(
                     "Openfire hid it from other users, so it goes into the account's property openfire.{field}, not the vCard"
@@ -63,12 +63,17 @@ pub(super) fn import(import: &mut Import<'_>, mut profiles: Profiles) -> Result<
         let card = used_part(context, &providers, &account, xml::parse_payload(row.text("vcard"))?)?;
         context.importer.report.record_imported("vCards", 1);
         let photo = card.child(ns::VCARD, "PHOTO").and_then(|photo| photo.child(ns::VCARD, "BINVAL"));
-        context.photo_digests.extend(photo.map(|photo| (account.clone(), photo_digest(photo))));
-        Ok(save(context, &account, card, &profiles.remove(&account).unwrap_or_default())?)
+        if let Some(photo) = photo {
+            context.photo_digests.insert(account.clone(), photo_digest(photo));
+        }
+        let profile = profiles.remove(&account).unwrap_or_default();
+        Ok(save(context, &account, card, &profile)?)
     })?;
-    profiles.iter().try_for_each(|(account, profile)| {
-        save(&mut import.context, account, Element::new(ns::VCARD, "vCard"), profile)
-    })
+    // The remaining profiles belong to users without an imported vCard.
+    for (account, profile) in &profiles {
+        save(&mut import.context, account, Element::new(ns::VCARD, "vCard"), profile)?;
+    }
+    Ok(())
 }
 
 /// Identifies the image that an element holds in base64.
@@ -101,10 +106,12 @@ fn used_part(
     Ok(card)
 }
 
+/// Whether `value` is the text of the element or of one of its descendants.
 fn has_value(element: &Element, value: &str) -> bool {
     element.text().trim() == value.trim() || element.children().any(|child| has_value(child, value))
 }
 
+/// Adds the profile's name and email address to the vCard `original`, reports the outcome, and stores the vCard.
 fn save(context: &mut Context<'_>, account: &BareJid, original: Element, profile: &Profile) -> Result<()> {
     let name = profile.name.as_deref();
     let email = profile.email.as_deref();

@@ -94,6 +94,7 @@ impl Providers {
         Self { general: vec![provider], ..Self::default() }
     }
 
+    /// Reads a hybrid provider, which tries up to three providers in turn.
     fn hybrid(context: &Context<'_>, subject: Subject) -> Self {
         let mut providers = Self::default();
         for rank in ["primary", "secondary", "tertiary"] {
@@ -108,6 +109,8 @@ impl Providers {
         providers
     }
 
+    /// Reads a mapped provider, which assigns each user to one provider: by administrator's rights, or by lists of
+    /// names.
     fn mapped(context: &Context<'_>, subject: &str) -> Self {
         let provider = |prefix: String| {
             context.property(&format!("{prefix}.className")).map_or(Provider::Other, Provider::from_class)

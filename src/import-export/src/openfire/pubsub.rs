@@ -78,6 +78,7 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
         private.entry(context.row_account(row)?).or_default().push(element);
         Ok(())
     })?;
+    // The items arrive grouped by owner. When the owner changes, the previous owner's nodes are complete and are saved.
     let mut owner_key = OwnerKey::default();
     let mut items = Vec::new();
     let order = ["serviceid", "nodeid"];
@@ -88,7 +89,9 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
             let done_nodes = nodes.remove(&done).unwrap_or_default();
             save_nodes(context, &done, done_nodes, std::mem::take(&mut items), &mut private)?;
         }
-        if !nodes.get(&owner_key).is_some_and(|nodes| nodes.iter().any(|node| *node.name == *row.text("nodeid"))) {
+        let has_node =
+            nodes.get(&owner_key).is_some_and(|nodes| nodes.iter().any(|node| *node.name == *row.text("nodeid")));
+        if !has_node {
             return Err("their node is not imported".into());
         }
         let id = row.clean_text("id").ok_or("the id is empty")?;
@@ -100,12 +103,15 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
     })?;
     let context = &mut import.context;
     save_nodes(context, &owner_key, nodes.remove(&owner_key).unwrap_or_default(), items, &mut private)?;
-    nodes
-        .into_iter()
-        .try_for_each(|(owner_key, nodes)| save_nodes(context, &owner_key, nodes, Vec::new(), &mut private))?;
-    private
-        .into_iter()
-        .try_for_each(|(account, elements)| context.importer.add_private_xml(&account, elements).map(drop))
+    // The remaining owners have no items.
+    for (owner_key, nodes) in nodes {
+        save_nodes(context, &owner_key, nodes, Vec::new(), &mut private)?;
+    }
+    // The remaining accounts have private XML, but no PEP nodes.
+    for (account, elements) in private {
+        context.importer.add_private_xml(&account, elements)?;
+    }
+    Ok(())
 }
 
 fn payload_limit(row: &Row<'_>) -> Option<i64> {
@@ -117,10 +123,12 @@ fn node_options(row: &Row<'_>) -> Options {
     let flags = FLAG_OPTIONS.iter().map(|(column, option)| (*option, u8::from(row.flag(column)).to_string()));
     let texts = TEXT_OPTIONS.iter().filter_map(|(column, option)| Some((*option, row.clean_text(column)?)));
     let limit = row.number("maxitems").filter(|count| *count > 0).map_or("max".into(), |count| count.to_string());
-    let last_item = match row.flag("senditemsubscribe") {
-        true if row.text("serviceid") == PUBSUB_SERVICE_ID || row.text("nodeid") == "urn:xmpp:avatar:data" => "on_sub",
-        true => "on_sub_and_presence",
-        false => "never",
+    let last_item = if !row.flag("senditemsubscribe") {
+        "never"
+    } else if row.text("serviceid") == PUBSUB_SERVICE_ID || row.text("nodeid") == "urn:xmpp:avatar:data" {
+        "on_sub"
+    } else {
+        "on_sub_and_presence"
     };
     let size = payload_limit(row).map(|bytes| ("max_payload_size", bytes.to_string()));
     flags
@@ -154,7 +162,8 @@ fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<OwnerKey, Vec<Node>>> 
             })),
             _ => {
                 let owner = BareJid::parse(service).map_err(|error| format!("invalid address: {error}"))?;
-                context.ensure_importing(&owner).map(|()| None)?
+                context.ensure_importing(&owner)?;
+                None
             }
         };
         if payload_limit(row).is_none() && row.number("maxpayloadsize").is_some_and(|bytes| bytes > 0) {
@@ -215,6 +224,7 @@ fn to_whole_node(node: Node, owner: &BareJid, mut items: Vec<Item>) -> NodeSnaps
     NodeSnapshot { options, affiliations, subscriptions, items, ..empty }
 }
 
+/// Stores one owner's nodes, and an account's private XML with them. `items` pairs each item with its node's name.
 fn save_nodes(
     context: &mut Context<'_>,
     owner_key: &OwnerKey,
@@ -231,19 +241,22 @@ fn save_nodes(
     if nodes.is_empty() {
         return Ok(());
     }
-    let Some(owner) = BareJid::parse(&owner).ok() else { return Ok(()) };
+    let Ok(owner) = BareJid::parse(&owner) else { return Ok(()) };
     items.sort_by(|(_, one), (_, other)| (one.published_at, &one.id).cmp(&(other.published_at, &other.id)));
     let mut convert = |node: Node| {
         let own = items.extract_if(.., |(name, _)| **name == *node.name).map(|(_, item)| item).collect();
         to_whole_node(node, &owner, own)
     };
     let mut nodes = Vec::from_iter(nodes.into_iter().map(&mut convert));
-    nodes.iter_mut().for_each(|node| node_access::adapt(node, &owner, &mut context.importer.report));
+    for node in &mut nodes {
+        node_access::adapt(node, &owner, &mut context.importer.report);
+    }
     if owner_key.service == PUBSUB_SERVICE_ID {
         return nodes.into_iter().try_for_each(|node| save_service_node(context, &owner, node));
     }
     node_access::open_public_avatar(context, &owner, &mut nodes);
     node_access::close_empty_bookmark_nodes(&owner, &mut nodes, &mut context.importer.report);
+    // Openfire keeps each private XML element as the item `current` of a whitelist node named after its namespace.
     let mut elements = private.remove(&owner).unwrap_or_default();
     for node in nodes.iter().filter(|node| node.options.value("pubsub#access_model") == Some("whitelist")) {
         let payloads = node.items.iter().filter(|item| item.id == "current").filter_map(|item| item.payload.as_ref());

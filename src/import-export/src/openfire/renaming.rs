@@ -126,7 +126,8 @@ pub(super) fn apply(import: Import<'_>) -> Result<Import<'_>> {
     Ok(Import { tables: Box::new(RenamedTables { original: tables, domains, renames }), context })
 }
 
-/// Looks up every name and address of the input.
+/// Looks up every name and address of the input. The results are discarded: in this pass, `renames` records the
+/// lookups.
 fn survey(renames: &Renames, tables: &mut dyn Tables, properties: &mut Properties, domains: &Domains) -> Result<()> {
     // Without a list, the name `admin` has the administrator's rights.
     if properties.get("admin.authorizedJIDs").is_none() {

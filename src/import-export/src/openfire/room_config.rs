@@ -33,12 +33,17 @@ const TEXTS: [(&str, &str); 3] = [
     ("description", "muc#roomconfig_roomdesc"),
     ("roompassword", PASSWORD_FIELD),
 ];
+/// The bits of the column `rolesToBroadcast`.
+const ROLE_BITS: [(i64, &str); 3] = [(4, "moderator"), (2, "participant"), (1, "visitor")];
+const ALL_ROLE_BITS: i64 = 7;
 
 pub(super) fn from_row(row: &Row<'_>) -> Form {
     let mut form = Form::new(FormKind::Submit);
     let nickname_flags = NICKNAME_FLAGS.into_iter().filter(|(column, ..)| row.get(column).is_some());
     for (column, field, restrictive) in FLAGS.into_iter().chain(nickname_flags) {
-        set_field(&mut form, field, &choice(row, column, 1).unwrap_or(restrictive).to_string());
+        let highest_value = 1;
+        let value = choice(row, column, highest_value).unwrap_or(restrictive);
+        set_field(&mut form, field, &value.to_string());
     }
     for (column, field) in TEXTS {
         // Openfire does not ask for a password that consists of spaces.
@@ -57,8 +62,13 @@ pub(super) fn from_row(row: &Row<'_>) -> Form {
     if let Some(count) = row.number("maxusers").filter(|count| *count > 0) {
         set_field(&mut form, "muc#roomconfig_maxusers", &count.to_string());
     }
-    let mask = row.get("rolestobroadcast").map_or(7, |_| choice(row, "rolestobroadcast", 7).unwrap_or(0));
-    let roles = [(4, "moderator"), (2, "participant"), (1, "visitor")].into_iter().filter(|(bit, _)| mask & bit != 0);
+    // A missing value means all roles, and an invalid one means none.
+    let mask = if row.get("rolestobroadcast").is_some() {
+        choice(row, "rolestobroadcast", ALL_ROLE_BITS).unwrap_or(0)
+    } else {
+        ALL_ROLE_BITS
+    };
+    let roles = ROLE_BITS.into_iter().filter(|(bit, _)| mask & bit != 0);
     form.with(Field::new("muc#roomconfig_presencebroadcast", roles.map(|(_, role)| role)))
 }
 

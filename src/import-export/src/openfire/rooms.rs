@@ -53,7 +53,9 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<Rooms> {
         if rooms.contains_key(&id) {
             return Err("another room has the same roomID".into());
         }
-        rooms.extend(create_room(context.importer, jid, row)?.map(|room| (id, room)));
+        if let Some(room) = create_room(context.importer, jid, row)? {
+            rooms.insert(id, room);
+        }
         Ok(())
     })?;
     import.for_each_row("ofmucroomretiree", RETIRED_KIND, &["name"], |context, row| {
@@ -108,6 +110,7 @@ fn create_room(importer: &mut Importer, jid: BareJid, row: &Row<'_>) -> RowResul
         return Ok(None);
     }
     report_changes(&jid, row, &mut importer.report);
+    // For a room that is not locked, the date consists of zeros.
     let is_locked = !row.text("lockeddate").trim_matches(['0', ' ']).is_empty();
     Ok(Some(Room {
         stored,
@@ -162,22 +165,26 @@ impl Room {
         }
         let room = StoredRoom::new(jid.clone(), &self.form, secret)
             .map_err(|reason| Error::Input(format!("{jid}: {reason}")))?;
-        importer.add_changes(&jid, self.subject_changes(importer).into_iter().flatten().chain(room.store_changes()))
+        let subject_changes = self.subject_changes(importer).unwrap_or_default();
+        importer.add_changes(&jid, subject_changes.into_iter().chain(room.store_changes()))
     }
 
     fn subject_changes(&self, importer: &Importer) -> Option<Vec<Change>> {
         let message = self.subject.clone()?;
-        let stamp = |element: Element| {
-            DateTime::parse(element.child(ns::DELAY, "delay")?.attribute("stamp")?)?.0.try_into().ok().map(Timestamp)
+        let delay_stamp = |element: Element| {
+            let stamp = element.child(ns::DELAY, "delay")?.attribute("stamp")?;
+            let unix_ms = DateTime::parse(stamp)?.0;
+            unix_ms.try_into().ok().map(Timestamp)
         };
         let (logged_at, author) = self.subject_author.clone().unzip();
-        let at = message.to_element().ok().and_then(stamp).or(logged_at).unwrap_or(self.modified_at);
+        let delayed_at = message.to_element().ok().and_then(delay_stamp);
+        let set_at = delayed_at.or(logged_at).unwrap_or(self.modified_at);
         let from = self.occupant_of(&message).unwrap_or_else(|| self.stored.jid.clone().into());
+        // A subject that comes from the room's own address has no author.
         let author = if from.is_full() { author } else { None };
-        self.stored.subject_changes(
-            self.stored.to_archived_message(message, from, author.as_ref().map(|it| (it, importer.id_of(it))))?,
-            at,
-        )
+        let author_with_id = author.as_ref().map(|it| (it, importer.id_of(it)));
+        let archived = self.stored.to_archived_message(message, from, author_with_id)?;
+        self.stored.subject_changes(archived, set_at)
     }
 
     /// The message's sender, if that is an address in this room.

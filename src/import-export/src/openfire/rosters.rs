@@ -11,6 +11,12 @@ use super::{Context, Import, RowResult};
 use crate::{Report, Result, xml};
 
 const KIND: &str = "contacts";
+/// The column `ask` has this value if the user has asked the contact for a subscription.
+const ASK_SUBSCRIBE: i64 = 0;
+/// The column `recv` has this value if the contact has asked the user for a subscription.
+const RECV_SUBSCRIBE: i64 = 1;
+/// The value of `ask` and `recv` without a pending request.
+const NOTHING_PENDING: i64 = -1;
 
 /// A row of `ofRosterGroups`. It is small, because all rows are in memory at once.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -47,6 +53,7 @@ impl RosterGroups {
         Ok(groups)
     }
 
+    /// Returns the group names of a roster item, and marks their rows as used.
     fn take(&mut self, roster_id: i64) -> Vec<String> {
         let start = self.memberships.partition_point(|it| it.roster_id < roster_id);
         let mut names = Vec::new();
@@ -81,7 +88,8 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
     Ok(())
 }
 
-/// A subscription would show the user's presence to the next owner of the contact's name.
+/// Ends the subscription with a contact who cannot be given any rights. Otherwise, the subscription would show the
+/// user's presence to the next owner of the contact's name.
 fn end_subscription_of_stranger(context: &mut Context<'_>, account: &BareJid, item: &mut RosterItem) -> RowResult {
     if item.subscription == Subscription::None && item.pending_in.is_none() {
         return Ok(());
@@ -105,9 +113,11 @@ pub(super) fn subscription_of(row: &Row<'_>) -> Option<Subscription> {
 fn roster_item(account: &BareJid, row: &Row<'_>, groups: Vec<String>, report: &mut Report) -> RowResult<RosterItem> {
     let contact = xml::parse_jid(row.text("jid"))?;
     let subscription = subscription_of(row).ok_or("it is being removed, or its subscription is invalid")?;
-    let pending_out = row.number("ask") == Some(0) && matches!(subscription, Subscription::None | Subscription::From);
-    let has_request = row.number("recv") == Some(1) && matches!(subscription, Subscription::None | Subscription::To);
-    let is_pending = |column| row.get(column).is_some() && row.number(column) != Some(-1);
+    let pending_out =
+        row.number("ask") == Some(ASK_SUBSCRIBE) && matches!(subscription, Subscription::None | Subscription::From);
+    let has_request =
+        row.number("recv") == Some(RECV_SUBSCRIBE) && matches!(subscription, Subscription::None | Subscription::To);
+    let is_pending = |column| row.get(column).is_some() && row.number(column) != Some(NOTHING_PENDING);
     if is_pending("ask") != pending_out || is_pending("recv") != has_request {
         let reason = "a pending state is dropped, because it is no open request for a subscription";
         report.record_changed(KIND, format_args!("{account} {contact}"), reason);

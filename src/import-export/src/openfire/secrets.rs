@@ -50,6 +50,7 @@ fn parse_base64(text: &str) -> Option<Vec<u8>> {
     decode_base64(&text.split_whitespace().collect::<String>()).ok()
 }
 
+/// Whether `text` is an IV and at least one block, each of 8 bytes, in hexadecimal.
 fn has_blowfish_shape(text: &str) -> bool {
     text.len() >= 32 && text.len().is_multiple_of(16) && text.bytes().all(|it| it.is_ascii_hexdigit())
 }
@@ -115,6 +116,7 @@ impl SecurityConfig {
 
 impl PropertyKey {
     fn decrypt_aes(&self, value: &str, iv: Option<[u8; 16]>) -> Option<String> {
+        // The secret's bytes overwrite the start of the built-in key.
         let mut key = BUILT_IN_KEY;
         for (byte, secret_byte) in key.iter_mut().zip(self.secret.as_deref().unwrap_or_default().bytes()) {
             *byte = secret_byte;

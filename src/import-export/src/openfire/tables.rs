@@ -27,7 +27,12 @@ impl dyn Tables + '_ {
 
     /// Visits the readable rows. The others are reported when their table is imported.
     pub(super) fn preview(&mut self, table: &str, mut each: impl FnMut(&Row<'_>)) -> Result<()> {
-        self.scan(table, &[], &mut |row| row.map(&mut each).or(Ok(())))
+        self.scan(table, &[], &mut |row| {
+            if let Ok(row) = row {
+                each(row);
+            }
+            Ok(())
+        })
     }
 }
 

@@ -56,7 +56,9 @@ fn read_logged_message<'a>(context: &mut Context<'_>, room: &mut Room, row: &'a 
     let position = Position::read(context.importer, row, "logtime")?;
     let sender = bare_jid(row, "sender").ok().filter(|sender| *sender != room.stored.jid);
     room.created_at = room.created_at.min(position.time());
-    if row.get("subject").is_some() && row.get("body").is_none() {
+    let is_subject_change = row.get("subject").is_some() && row.get("body").is_none();
+    if is_subject_change {
+        // The pairs compare by their time first, so the author of the latest change is kept.
         room.subject_author = room.subject_author.take().max(sender.clone().map(|sender| (position.time(), sender)));
     }
     let content = Content::read(row, ROOM_KIND, &mut context.importer.report)?;
@@ -78,7 +80,9 @@ fn import_monitored_messages(
         let to = bare_jid(row, "tojid")?;
         let position = Position::read(context.importer, row, "sentdate")?;
         let content = Content::read(row, ARCHIVE_KIND, &mut context.importer.report)?;
-        if row.get("ispmforjid").is_some() || !services.iter().any(|service| service == to.domain()) {
+        let is_private_message = row.get("ispmforjid").is_some();
+        let is_to_room = services.iter().any(|service| service == to.domain());
+        if is_private_message || !is_to_room {
             return import_direct_message(context, timeline, position, direct_copies(row, to, content)?);
         }
         let room = rooms.get_mut(&to).ok_or("their room is not imported")?;

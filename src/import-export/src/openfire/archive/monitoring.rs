@@ -55,8 +55,9 @@ pub(super) fn continue_archiving(import: &mut Import<'_>, rooms: &mut Rooms) -> 
 pub(super) fn conversations_of_other_rooms(import: &mut Import<'_>, rooms: &Rooms) -> Result<HashSet<i64>> {
     let mut conversations = HashSet::new();
     import.for_each_row("ofconversation", "conversations", &["conversationid"], |_, row| {
-        if row.number("roomid").is_some_and(|id| id > 0 && !rooms.rooms.contains_key(&id)) {
-            conversations.extend(row.number("conversationid"));
+        let is_in_other_room = row.number("roomid").is_some_and(|id| id > 0 && !rooms.rooms.contains_key(&id));
+        if is_in_other_room && let Some(id) = row.number("conversationid") {
+            conversations.insert(id);
         }
         Ok(())
     })?;

@@ -150,11 +150,13 @@ impl Record {
 
     /// Whether two records of one series can be the same message.
     fn matches(&self, other: &Self) -> bool {
-        agree(self.stanza_id, other.stanza_id).unwrap_or_else(|| {
-            self.distance_ms(other) <= TOLERANCE_MS
-                && agree(self.sender, other.sender).unwrap_or_else(|| self.entry.peer == other.entry.peer)
-                && agree(self.client_id, other.client_id) != Some(false)
-        })
+        if let Some(has_same_stanza_id) = agree(self.stanza_id, other.stanza_id) {
+            return has_same_stanza_id;
+        }
+        // Without both real addresses, the occupants' addresses are compared.
+        let has_same_sender = agree(self.sender, other.sender).unwrap_or_else(|| self.entry.peer == other.entry.peer);
+        let has_other_client_id = agree(self.client_id, other.client_id) == Some(false);
+        self.distance_ms(other) <= TOLERANCE_MS && has_same_sender && !has_other_client_id
     }
 }
 

@@ -43,7 +43,10 @@ impl<T: Ord + Serialize + DeserializeOwned> Sorter<T> {
         if self.buffer_bytes >= BUFFER_BYTES_MAX { self.spill() } else { Ok(()) }
     }
 
+    /// Writes the buffer to a new run. At `RUNS_MAX` runs, it merges the buffer and those runs into one long run
+    /// instead.
     fn spill(&mut self) -> Result<()> {
+        // `part` takes everything, and gives back what is not to be merged.
         let mut part = std::mem::take(self);
         self.long_runs = std::mem::take(&mut part.long_runs);
         if part.runs.len() < RUNS_MAX {

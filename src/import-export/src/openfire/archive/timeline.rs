@@ -106,7 +106,10 @@ impl Timeline {
                 id = StoredId::default();
             }
             id = StoredId::next(id, entry.position.time()).opaque();
-            importer.progress.advance((saved + 1) * work / self.count - saved * work / self.count);
+            // Advancing by the difference of two totals keeps rounding errors from adding up.
+            let work_before = saved * work / self.count;
+            let work_after = (saved + 1) * work / self.count;
+            importer.progress.advance(work_after - work_before);
             saved += 1;
             entry.save(importer, id)
         })

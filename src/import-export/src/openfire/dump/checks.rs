@@ -47,6 +47,7 @@ impl Dump {
         }
     }
 
+    /// Refuses a table that is in several files, or for which the first pass has found a problem.
     fn check_sources(&self) -> Result<()> {
         for table in self.known_tables() {
             if let [first, .., last] = &table.ranges[..]
@@ -163,6 +164,7 @@ impl Dump {
         for table in self.known_tables().filter(|table| table.row_count() > 0) {
             let layouts = layouts::of(&table.name.table);
             let mut expected = table.definition.columns.clone();
+            // Without a definition, the columns that all of the table's known layouts have are expected.
             if let Some(first) = layouts.first()
                 && expected.is_empty()
             {
@@ -195,7 +197,9 @@ impl Dump {
         let mut is_empty = may_be_oracle && table.row_count() > 0 && table.filled_columns.contains("payload");
         if is_empty {
             self.read("ofpubsubitem", &mut |row| {
-                is_empty &= !row.is_ok_and(|row| row.get("payload").is_some());
+                if row.is_ok_and(|row| row.get("payload").is_some()) {
+                    is_empty = false;
+                }
                 Ok(())
             })?;
         }

@@ -56,6 +56,7 @@ impl CodePage {
         Ok(candidates.into_iter().next())
     }
 
+    /// Encodes a line back into this code page. `None` unless the resulting bytes are valid UTF-8.
     fn original(&self, line: &[u8]) -> Option<String> {
         let characters = str::from_utf8(without_mark(line)).ok()?.chars();
         let bytes = characters.map(|it| if it.is_ascii() { Some(it as u8) } else { self.bytes.get(&it).copied() });
@@ -70,6 +71,7 @@ impl CodePage {
     }
 }
 
+/// Removes a byte order mark.
 fn without_mark(line: &[u8]) -> &[u8] {
     line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line)
 }

@@ -6,6 +6,7 @@ use super::layouts;
 pub(super) fn read_header(table: &str, fields: &[&str]) -> Option<Vec<String>> {
     let names = Vec::from_iter(fields.iter().map(|name| name.trim().to_lowercase()));
     let known = names.iter().filter(|name| layouts::of(table).iter().any(|layout| layout.columns.contains(name)));
+    // More than half of the fields must be known column names. For an unknown table, any line counts as a header.
     let is_header = !layouts::is_known(table) || known.count() * 2 > names.len();
     is_header.then_some(names)
 }

@@ -37,10 +37,13 @@ fn failure(error: impl Into<io::Error>) -> Error {
 
 impl Groups {
     pub fn add(&mut self, key_columns: &[&str], row: &Row<'_>) -> Result<()> {
-        let list = self.column_lists.iter().position(|list| list == row.columns).unwrap_or_else(|| {
-            self.column_lists.push(row.columns.to_vec());
-            self.column_lists.len() - 1
-        });
+        let list = match self.column_lists.iter().position(|list| list == row.columns) {
+            Some(index) => index,
+            None => {
+                self.column_lists.push(row.columns.to_vec());
+                self.column_lists.len() - 1
+            }
+        };
         let stored = serde_json::to_vec(&(list, row.values)).map_err(failure)?;
         let key = key_columns.iter().map(|column| row.text(column).to_owned()).collect();
         self.groups.entry(key).or_default().buffered.extend_from_slice(&stored);

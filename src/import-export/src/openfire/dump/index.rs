@@ -50,11 +50,13 @@ impl Table {
         self.ranges.iter().map(|range| range.row_count).sum()
     }
 
-    /// Starts a range at this statement, unless the last one can take its rows.
+    /// Starts a range at this statement, unless the last one can take its rows. `is_adjacent` says whether the
+    /// previous rows in the file belong to this table too.
     fn open_range(&mut self, input: usize, start: Position, session: &Session, is_adjacent: bool) {
         let columns = &self.definition.columns;
         let can_extend = self.ranges.last().is_some_and(|last| last.input == input && last.columns == *columns);
-        if !can_extend || !is_adjacent && self.ranges.len() < RANGES_PER_TABLE_MAX {
+        let skips_other_tables = !is_adjacent && self.ranges.len() < RANGES_PER_TABLE_MAX;
+        if !can_extend || skips_other_tables {
             let session = session.clone();
             let columns = columns.clone();
             self.ranges.push(RowRange { input, start, session, columns, has_header: false, row_count: 0 });
@@ -87,7 +89,9 @@ impl Table {
             self.has_null_word |= record.has_null_word;
             match str::from_utf8(&record.bytes) {
                 Ok(text) => self.has_non_ascii_utf8 = self.has_non_ascii_utf8 || !text.is_ascii(),
-                Err(_) => _ = self.line_with_invalid_utf8.get_or_insert(record.line),
+                Err(_) => {
+                    self.line_with_invalid_utf8.get_or_insert(record.line);
+                }
             }
             if list.is_none() && range.columns.is_empty() {
                 self.evidence.get_or_insert_default().add(&self.name.table, &record.values().unwrap_or_default());

@@ -122,8 +122,10 @@ fn temporary_copy<T>(write: impl FnOnce(&mut dyn Write) -> io::Result<T>) -> io:
     })
 }
 
+/// Recognises UTF-16 by its byte order mark, or by three ASCII characters at the start.
 fn detect_utf16(head: &[u8]) -> Option<&'static Encoding> {
     match head {
+        // The byte order mark of UTF-32 begins like that of UTF-16.
         [0xff, 0xfe, 0, 0, ..] => None,
         [0xff, 0xfe, ..] | [9..=126, 0, 9..=126, 0, 9..=126, 0, ..] => Some(UTF_16LE),
         [0xfe, 0xff, ..] | [0, 9..=126, 0, 9..=126, 0, 9..=126, ..] => Some(UTF_16BE),

@@ -122,6 +122,7 @@ pub(super) fn is_known(table: &str) -> bool {
     LAYOUTS.contains_key(table)
 }
 
+/// Whether the column's shape accepts a number, but no text.
 pub(super) fn is_numeric(table: &str, column: &str) -> bool {
     let mut columns = of(table).iter().flat_map(|layout| layout.columns.iter().zip(&layout.shapes));
     columns.find(|(name, _)| *name == column).is_some_and(|(_, fits)| fits("1") && !fits("text"))

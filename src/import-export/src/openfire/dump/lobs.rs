@@ -43,6 +43,7 @@ impl Lobs {
                 let lob = lobs.entry(row.text("lob_id").to_owned()).or_default();
                 let number = |column| row.number(column).unwrap_or(0).unsigned_abs();
                 match table {
+                    // The length counts UTF-16 units of two bytes.
                     "lob_ids" => lob.size_bytes = number("lob_length").saturating_mul(2),
                     _ => lob.parts.push(
                         ["block_offset", "block_addr", "block_count"].map(|it| number(it).saturating_mul(block_bytes)),

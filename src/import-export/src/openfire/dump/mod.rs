@@ -132,6 +132,7 @@ impl Dump {
         let is_lob = |column: &String| column == "payload" || table.definition.clobs.contains(column);
         let values = texts.into_iter().zip(columns).map(|(text, column)| match &self.lobs {
             _ if text.is_empty() => Ok(None),
+            // In place of a large object, the script has its numeric id.
             Some(lobs) if is_lob(column) && text.parse::<u64>().is_ok() => lobs.text(text).map(|it| Some(it.into())),
             _ => Ok(Some(text.into())),
         });
@@ -150,8 +151,8 @@ impl Tables for Dump {
 
     fn scan(&mut self, table: &str, order: &[&str], each: &mut RowCallback<'_>) -> Result<()> {
         // HSQLDB writes a table in the order of its key.
-        if order.is_empty() || self.is_hsqldb() && table == "ofpubsubitem" && ["serviceid", "nodeid"].starts_with(order)
-        {
+        let is_in_order = self.is_hsqldb() && table == "ofpubsubitem" && ["serviceid", "nodeid"].starts_with(order);
+        if order.is_empty() || is_in_order {
             return self.read(table, each);
         }
         let mut groups = Groups::default();

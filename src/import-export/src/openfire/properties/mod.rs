@@ -67,6 +67,8 @@ impl Properties {
 
     fn insert_stored(&mut self, property: StoredProperty, security: &SecurityConfig, file: SecurityFile) {
         let mut content = decrypt(&property, security);
+        // A random secret can look like a ciphertext. It counts as plaintext if `security.xml` can be trusted to list
+        // every encrypted property.
         let may_be_plain = match file {
             SecurityFile::Verified => true,
             SecurityFile::Unverified => property.iv.is_none(),
@@ -180,8 +182,9 @@ pub(super) fn load(
         stored.insert(property.name.clone(), property);
         Ok(())
     })?;
-    let beside = security_xml.map(|path| path.with_file_name("openfire.xml"));
-    let path = beside.into_iter().chain([location.join("conf/openfire.xml")]).find(|path| path.is_file());
+    let beside_security_xml = security_xml.map(|path| path.with_file_name("openfire.xml"));
+    let mut candidates = beside_security_xml.into_iter().chain([location.join("conf/openfire.xml")]);
+    let path = candidates.find(|path| path.is_file());
     let openfire_xml = path.as_deref().map(XmlFile::read).transpose()?.unwrap_or_default();
     let in_security_xml = security.file.properties.iter().filter(|it| !it.name.starts_with("encrypt."));
     for property in in_security_xml.chain(&openfire_xml.properties) {
@@ -189,7 +192,8 @@ pub(super) fn load(
             stored.insert(property.name.clone(), property.clone());
         }
     }
-    let file = security_xml.map_or(SecurityFile::MissingOrForeign, |_| verify_keys(security, stored.values()));
+    let file =
+        if security_xml.is_some() { verify_keys(security, stored.values()) } else { SecurityFile::MissingOrForeign };
     let mut properties = Properties { has_openfire_xml: path.is_some(), ..Properties::default() };
     for property in stored.into_values() {
         properties.insert_stored(property, security, file);
@@ -201,6 +205,7 @@ pub(super) fn load(
     Ok(())
 }
 
+/// Tests whether the keys of `security.xml` decrypt all the properties that are marked as encrypted.
 fn verify_keys<'a>(security: &SecurityConfig, properties: impl Iterator<Item = &'a StoredProperty>) -> SecurityFile {
     let mut marked = properties.filter(|it| it.is_encrypted && !it.value.is_empty()).peekable();
     if marked.peek().is_none() {
@@ -214,7 +219,8 @@ fn verify_keys<'a>(security: &SecurityConfig, properties: impl Iterator<Item = &
 
 fn decrypt(property: &StoredProperty, security: &SecurityConfig) -> Content {
     let value = property.value.trim();
-    if value.is_empty() || !(property.is_encrypted || may_be_ciphertext(value, property.iv.is_some())) {
+    let may_be_encrypted = property.is_encrypted || may_be_ciphertext(value, property.iv.is_some());
+    if value.is_empty() || !may_be_encrypted {
         return Content::Text(property.value.clone());
     }
     match security.decrypt_property(value, property.iv.as_deref()) {

@@ -11,12 +11,15 @@ pub struct Configuration {
 }
 
 impl Configuration {
+    /// Sets a dotted key, such as `modules.pep.enabled`, and creates the tables on its path.
     pub(super) fn set(&mut self, key: &str, value: impl Into<Value>) {
         let (path, name) = key.rsplit_once('.').unwrap_or(("", key));
-        let table = path
-            .split_terminator('.')
-            .try_fold(&mut self.table, |table, name| table.entry(name).or_insert(Table::new().into()).as_table_mut());
-        table.expect("no key is both a value and a table").insert(name.into(), value.into());
+        let mut table = &mut self.table;
+        for section in path.split_terminator('.') {
+            let value = table.entry(section).or_insert(Table::new().into());
+            table = value.as_table_mut().expect("no key is both a value and a table");
+        }
+        table.insert(name.into(), value.into());
     }
 
     /// Formats the configuration as TOML. Passwords are hidden unless `include_secrets` is set.

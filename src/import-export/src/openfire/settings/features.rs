@@ -85,10 +85,14 @@ fn configure_archive(plan: &mut Plan<'_>, properties: &Properties) {
 fn configure_upload(plan: &mut Plan<'_>, properties: &Properties) {
     const SIZE: &str = "plugin.httpfileupload.maxFileSize";
     const KEY: &str = "modules.upload.file_bytes_max";
+    // A negative size means that Openfire has no limit.
+    let exceeds_current_limit = |plan: &Plan<'_>, bytes: i64| {
+        bytes < 0 || plan.current(KEY).and_then(|it| it.as_integer()).is_some_and(|limit| limit < bytes)
+    };
     match properties.number("plugin.httpfileupload.serverspecific.maxFileSize").or(properties.number(SIZE)) {
         None => report_default(plan, "modules.upload.enabled"),
         Some(0) => plan.restrict("modules.upload.enabled", Limit::OFF, SIZE),
-        Some(bytes) if bytes < 0 || plan.current(KEY).and_then(|it| it.as_integer()).is_some_and(|it| it < bytes) => {
+        Some(bytes) if exceeds_current_limit(plan, bytes) => {
             plan.changed(SIZE, "Vesta's limit is lower; raise modules.upload.file_bytes_max");
         }
         Some(bytes) => plan.restrict(KEY, Limit::AtMost(bytes), SIZE),

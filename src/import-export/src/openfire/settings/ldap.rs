@@ -50,7 +50,9 @@ pub(super) fn configure(plan: &mut Plan<'_>, properties: &Properties) -> bool {
     plan.set("authentication.ldap.user_filter", "(objectClass=*)");
     configure_filter(plan, properties, "ldap.searchFilter", "authentication.ldap.user_filter");
     configure_filter(plan, properties, "ldap.groupSearchFilter", "authentication.ldap.group_filter");
-    if plan.current("authentication.providers").is_some_and(|it| entries_of(&it).contains(&"ldap".into())) {
+    let already_uses_ldap =
+        plan.current("authentication.providers").is_some_and(|it| entries_of(&it).contains(&"ldap".into()));
+    if already_uses_ldap {
         plan.needs_file("authentication.ldap.base_dn", "ldap.baseDN");
     }
     if properties.get("ldap.alternateBaseDN").is_some() {
@@ -77,8 +79,10 @@ fn obstacle(properties: &Properties) -> Option<(&str, &'static str)> {
     {
         return Some((name, "the provider has settings of its own"));
     }
-    (switch(properties, "ldap.subTreeSearch") == Some(false))
-        .then_some(("ldap.subTreeSearch", "Vesta would also admit the users in subtrees"))
+    if switch(properties, "ldap.subTreeSearch") == Some(false) {
+        return Some(("ldap.subTreeSearch", "Vesta would also admit the users in subtrees"));
+    }
+    None
 }
 
 /// Openfire's LDAP code accepts more spellings than its other switches do.
@@ -99,6 +103,7 @@ fn configure_servers(plan: &mut Plan<'_>, properties: &Properties) {
 /// The default differs between Openfire's versions, but only one value works with each standard port.
 fn uses_tls_by_default(plan: &mut Plan<'_>, port: u16) -> bool {
     match port {
+        // The ports of LDAP and of Active Directory's global catalog, first without TLS and then with it.
         389 | 3268 => false,
         636 | 3269 => true,
         _ => {
@@ -150,7 +155,11 @@ pub(super) fn configure_groups(plan: &mut Plan<'_>, properties: &Properties, gro
             plan.note("The directory's group \"*\" is not synchronized until you list it by its DN.");
             continue;
         }
-        (if group.is_shared() { &mut shared } else { &mut unshared }).push(name);
+        if group.is_shared() {
+            shared.push(name);
+        } else {
+            unshared.push(name);
+        }
         room_members.extend(group.member_rooms.iter().map(|room| format!("{room}={name}")));
     }
     if shared.is_empty() && unshared.is_empty() {

@@ -102,6 +102,7 @@ pub(super) const ROOM_SERVICE: Catalog = Catalog {
 
 /// Reports the restrictions that Vesta lacks, and the properties that no code has read. `prefix` precedes each name.
 pub(super) fn report(plan: &mut Plan<'_>, properties: &Properties, catalog: &Catalog, prefix: &str) {
+    // A property that is empty counts as having any of the values, and an unreadable one as having none.
     let has_value = |name: &str, values: &str| {
         !properties.is_unreadable(name) && properties.get(name).is_none_or(|it| matches_any(values, &it.to_lowercase()))
     };

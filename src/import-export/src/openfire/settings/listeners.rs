@@ -53,7 +53,9 @@ impl Listener {
 
     fn close(&self, plan: &mut Plan<'_>, property: &str) {
         plan.set(self.key, Vec::<String>::new());
-        if plan.current(self.key).is_none_or(|current| current.as_array().is_none_or(|it| !it.is_empty())) {
+        let is_closed_already =
+            plan.current(self.key).is_some_and(|current| current.as_array().is_some_and(|it| it.is_empty()));
+        if !is_closed_already {
             plan.needs_file(self.key, property);
         }
     }

@@ -29,7 +29,8 @@ fn configure_registration(plan: &mut Plan<'_>, context: &Context<'_>) {
     const PRIVACY_LIST: &str = "registration.privacylist.enabled";
     let properties = &context.properties;
     let is_open = properties.is_enabled("register.inband", true);
-    let mut closed_by = (!is_open).then_some("register.inband");
+    // The first property that closes registration.
+    let mut closed_by = if is_open { None } else { Some("register.inband") };
     if is_open {
         plan.set("modules.registration.enabled", true);
     }
@@ -76,7 +77,12 @@ fn configure_providers(plan: &mut Plan<'_>, properties: &Properties) {
     for class in ldap::password_classes(properties) {
         match class {
             "DefaultAuthProvider" => providers.push("internal"),
-            ldap::AUTH_CLASS => providers.extend(ldap::configure(plan, properties).then_some("ldap")),
+            ldap::AUTH_CLASS => {
+                let is_usable = ldap::configure(plan, properties);
+                if is_usable {
+                    providers.push("ldap");
+                }
+            }
             _ => {
                 plan.note(format!("Openfire checks passwords with {class}. Choose authentication.providers yourself."))
             }
@@ -94,10 +100,10 @@ fn configure_mechanisms(plan: &mut Plan<'_>, properties: &Properties) {
         return forbid_passwords(plan, CERTIFICATE_POLICY);
     }
     let has_plain = offered.iter().any(|name| name == "PLAIN");
-    // SCRAM proves the same password as the other mechanisms do, and reveals less.
     if offered.is_empty() || has_plain {
         return;
     }
+    // SCRAM replaces each of these mechanisms: it proves the same password, and reveals less.
     let hashed = Vec::from_iter(offered.iter().filter(|name| name.starts_with("SCRAM-") || name.ends_with("-MD5")));
     if hashed.is_empty() {
         return forbid_passwords(plan, MECHANISMS);

@@ -56,12 +56,14 @@ fn is_subnet(inner: &str, outer: &str) -> bool {
     matches!((inner.parse::<IpNet>(), outer.parse::<IpNet>()), (Ok(inner), Ok(outer)) if outer.contains(&inner))
 }
 
+/// The networks that the property `name` lists, in CIDR notation. Invalid entries are reported and left out.
 fn ranges(plan: &mut Plan<'_>, properties: &Properties, name: &str) -> Vec<String> {
     let parsed = Vec::from_iter(properties.list(name).into_iter().map(parse_range));
     if parsed.contains(&None) {
         plan.changed(name, "entries that are no IP address or range are left out");
     }
-    parsed.iter().flatten().flatten().map(IpNet::to_string).collect()
+    let valid_entries = parsed.iter().flatten();
+    valid_entries.flat_map(|networks| networks.iter().map(IpNet::to_string)).collect()
 }
 
 /// Parses `10.1.2.3`, `10.1.0.0/16`, `10.1.*.*` or `10.1.2.3-10.1.2.9`, and their IPv6 forms.
@@ -80,7 +82,9 @@ fn parse_range(text: &str) -> Option<Vec<IpNet>> {
     if let Some((address, length)) = text.split_once('/') {
         return Some(vec![IpNet::new(parse_address(address)?, length.parse().ok()?).ok()?.trunc()]);
     }
-    if text.contains('*') && text.split('.').skip_while(|octet| *octet != "*").all(|octet| octet == "*") {
+    let has_trailing_wildcards =
+        text.contains('*') && text.split('.').skip_while(|octet| *octet != "*").all(|octet| octet == "*");
+    if has_trailing_wildcards {
         return parse_range(&format!("{}-{}", text.replace('*', "0"), text.replace('*', "255")));
     }
     Some(vec![parse_address(text)?.into()])

@@ -38,10 +38,11 @@ pub(super) fn configure_federation(plan: &mut Plan<'_>, import: &mut Import<'_>)
     let RemoteServers { mut allowed, mut blocked } = read_remote_servers(import)?;
     let properties = &import.context.properties;
     let has_allow_list = properties.get(PERMISSION).is_some_and(|it| it.eq_ignore_ascii_case("whitelist"));
-    let is_recursive = properties
-        .is_enabled("xmpp.server.permission-apply-recursive", plan.schema_version.is_none_or(|it| it > SCHEMA_OF_4_8));
+    let is_recursive_by_default = plan.schema_version.is_none_or(|it| it > SCHEMA_OF_4_8);
+    let is_recursive = properties.is_enabled("xmpp.server.permission-apply-recursive", is_recursive_by_default);
     let is_on = configure_server_streams(plan, properties);
-    // Where Vesta has no listener either, a closed list would only obstruct an operator who turns federation on later.
+    // If federation is off in Openfire but on in Vesta, an allow list of only this domain closes it. If it is off in
+    // both, such a list would only obstruct an operator who turns federation on later.
     let must_close = !is_on && is_federation_on_in_vesta(plan);
     if !is_on && !must_close {
         plan.needs_file("no listeners in [federation]", SERVERS[0].switch);

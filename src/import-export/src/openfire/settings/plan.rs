@@ -122,8 +122,11 @@ impl<'a> Plan<'a> {
             // The file takes precedence, so it must not undo a stricter run-time setting.
             self.set(key, value.clone());
         }
+        let is_restricted_already = value == current.value;
+        if is_restricted_already {
+            return;
+        }
         match current.source {
-            _ if value == current.value => {}
             SettingSource::Domain => self.store(self.domain.clone(), key, &value, property),
             SettingSource::Global if self.has_other_domains => {
                 self.not_in_force(subject, "the key would restrict your other domains too; copy it from the matching configuration if that is right");

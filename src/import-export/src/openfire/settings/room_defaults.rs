@@ -37,8 +37,8 @@ pub(super) fn import(
         return Ok(());
     }
     let form = fields.into_iter().fold(Form::new(FormKind::Submit), Form::with);
-    let (Ok(service), Ok(change)) = (BareJid::parse(&format!("{subdomain}.{}", plan.domain)), put_room_defaults(&form))
-    else {
+    let service = BareJid::parse(&format!("{subdomain}.{}", plan.domain));
+    let (Ok(service), Ok(change)) = (service, put_room_defaults(&form)) else {
         let reason = "a value is invalid; set the defaults of new rooms in the console";
         plan.not_in_force(format_args!("{subdomain}: room.*"), reason);
         return Ok(());
@@ -49,10 +49,15 @@ pub(super) fn import(
     Ok(())
 }
 
+/// The form fields for those `room.*` properties that are set.
 fn fields(properties: &Properties) -> Vec<Field> {
-    let flag = |name: &str| properties.get(name).map(|_| properties.is_enabled(name, false));
+    let flag = |name: &str| properties.get(name).map(|value| value.eq_ignore_ascii_case("true"));
     let mut fields = Vec::new();
-    let mut add = |name: &str, value: Option<String>| fields.extend(value.map(|value| Field::new(name, [value])));
+    let mut add = |name: &str, value: Option<String>| {
+        if let Some(value) = value {
+            fields.push(Field::new(name, [value]));
+        }
+    };
     for (property, name) in FLAGS {
         add(name, flag(property).map(|is_set| u8::from(is_set).to_string()));
     }

@@ -141,13 +141,16 @@ fn configure_creators(plan: &mut Plan<'_>, context: &Context<'_>, services: &[Se
         }
     }
     let are_local = accounts.iter().all(|it| it.ends_with(&format!("@{}", context.domain)));
-    let is_safe = current != Some("nobody".into()) && (are_local || plan.is_domain_new);
+    // The lists must not widen access to the existing installation.
+    let could_create_before = current != Some("nobody".into());
+    let is_safe = could_create_before && (are_local || plan.is_domain_new);
     plan.grant("modules.muc.creators", accounts, is_safe, "create.jid");
     plan.grant("modules.muc.creator_groups", group_names, is_safe, "create.jid");
 }
 
 fn configure_administrators(plan: &mut Plan<'_>, context: &Context<'_>, services: &[Service]) {
     let lists = services.iter().map(|it| it.addresses(&["sysadmin.jid"])).collect();
+    // `count` reads the property of every service, so that none of them is reported as unknown.
     let strict_services =
         services.iter().filter(|it| it.properties.is_enabled("sysadmin.requires.room.passwords", false)).count();
     let mut accounts = Vec::new();
@@ -163,7 +166,8 @@ fn configure_administrators(plan: &mut Plan<'_>, context: &Context<'_>, services
     plan.grant("modules.muc.administrators", accounts, plan.is_domain_new, "sysadmin.jid");
 }
 
-/// A login through LDAP does not take over an existing account that has a privilege.
+/// Reports the imported accounts whose LDAP login will fail, because such a login does not take over an existing
+/// account that has a privilege.
 fn report_handovers(plan: &mut Plan<'_>, context: &Context<'_>, kind: &'static str, accounts: &[String]) {
     if !ldap::password_classes(&context.properties).contains(&ldap::AUTH_CLASS) {
         return;
@@ -191,7 +195,8 @@ fn describe(address: &str) -> String {
     group_name(address).map_or_else(|| address.into(), |name| format!("the group {name}"))
 }
 
-/// The account that gets the right of an address. A local name that is not imported may be, or become, somebody else's.
+/// The account that gets the right which Openfire gave to `address`. A local name that is not imported gets no right
+/// and is reported, because the name may belong to somebody else, now or later.
 fn account(plan: &mut Plan<'_>, context: &Context<'_>, kind: &'static str, address: &str) -> Option<String> {
     let is_same_person = |jid: &BareJid| {
         context.importer.is_importing(jid) || (context.has_external_users() && !context.importer.is_known(jid))

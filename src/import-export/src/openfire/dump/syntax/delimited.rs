@@ -40,6 +40,7 @@ pub(super) fn find_separator(lines: &mut Lines<impl BufRead>) -> io::Result<u8> 
         lines.take_rest();
     }
     skip_empty_lines(lines)?;
+    // Splitting at the quotes gives parts that are alternately outside and inside them.
     let mut unquoted = lines.rest().split(|byte| *byte == b'"').step_by(2).flatten();
     Ok(*unquoted.find(|byte| b",;\t|".contains(byte)).unwrap_or(&b','))
 }
@@ -65,7 +66,10 @@ pub(super) fn read_csv_row(lines: &mut Lines<impl BufRead>, separator: u8, recor
         while lines.rest().starts_with(b"\"") {
             lines.take(1);
             lines.read_until(b"\"", &mut record.bytes)?;
-            record.bytes.extend(lines.rest().first().filter(|byte| **byte == b'"'));
+            // A doubled quote stands for one quote, and its second half opens the next part of the value.
+            if lines.rest().starts_with(b"\"") {
+                record.bytes.push(b'"');
+            }
         }
         let rest = without_line_ending(lines.rest());
         let end = memchr::memchr(separator, rest);

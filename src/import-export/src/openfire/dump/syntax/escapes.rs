@@ -63,6 +63,8 @@ pub(super) fn unistr(sequence: &[u8], text: &mut Vec<u8>) -> usize {
     utf16(sequence, b"", text).unwrap_or_else(|| mysql(sequence, text))
 }
 
+/// Decodes a UTF-16 unit that is written as `prefix` and four hexadecimal digits, or two such units if they are a
+/// surrogate pair. Returns the length of the sequence.
 fn utf16(sequence: &[u8], prefix: &[u8], text: &mut Vec<u8>) -> Option<usize> {
     let unit = |sequence: &[u8]| {
         let (value, count) = leading_number(sequence.strip_prefix(prefix)?, 16, 4);
@@ -74,6 +76,7 @@ fn utf16(sequence: &[u8], prefix: &[u8], text: &mut Vec<u8>) -> Option<usize> {
     let character =
         char::decode_utf16([first].into_iter().chain(second)).next()?.unwrap_or(char::REPLACEMENT_CHARACTER);
     push_character(character, text);
+    // Each unit has a backslash, but the caller has consumed the first one.
     Some(character.len_utf16() * (length + 1) - 1)
 }
 
@@ -88,6 +91,7 @@ pub(super) fn decode(mut escaped: &[u8], unescape: Unescape, text: &mut Vec<u8>)
 
 /// Returns false if `digits` is not hexadecimal.
 pub(super) fn decode_hex(digits: &[u8], text: &mut Vec<u8>) -> bool {
+    // The pairs are counted from the end, so that an odd first digit is a byte of its own.
     text.extend(digits.rchunks(2).rev().map(|pair| leading_number(pair, 16, 2).0 as u8));
     digits.iter().all(u8::is_ascii_hexdigit)
 }

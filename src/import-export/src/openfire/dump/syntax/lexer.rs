@@ -192,6 +192,7 @@ impl<R: BufRead> Lexer<R> {
             [b'\'', ..] => self.read_quoted(1, b'\'', self.string_escapes()),
             [b'N' | b'n', b'\'', ..] => self.read_quoted(2, b'\'', self.string_escapes()),
             [b'E' | b'e', b'\'', ..] => self.read_quoted(2, b'\'', Some(escapes::postgres)),
+            // Oracle's `q'[text]'`. A bracket is closed by its counterpart, and any other character by itself.
             [b'Q' | b'q', b'\'', open, ..] => {
                 let close = b"[({<".iter().position(|it| *it == open).map_or(open, |index| b"])}>"[index]);
                 self.read_verbatim(3, &[close, b'\''])
@@ -254,6 +255,7 @@ impl<R: BufRead> Lexer<R> {
             match (found, unescape) {
                 (b'\\', Some(unescape)) => self.lines.position.column += unescape(self.lines.rest(), &mut self.text),
                 (b'\\', None) => self.text.push(found),
+                // A doubled quote stands for one quote.
                 _ if self.lines.rest().first() == Some(&quote) => self.text.extend_from_slice(self.lines.take(1)),
                 (b'\'', _) => return Ok(Token::String),
                 _ => return Ok(Token::QuotedName),

@@ -247,6 +247,7 @@ impl<R: BufRead> Parser<R> {
             return Ok(Some((name, Action::Unsupported)));
         }
         let end = self.lexer.lines.position;
+        // The header is remembered only if it lies within one line.
         self.last_header = (start.offset == end.offset).then(|| InsertHeader {
             text: self.lexer.lines.line[start.column..end.column].to_vec(),
             name: name.clone(),

@@ -34,7 +34,9 @@ impl Record {
     /// The values, or why they cannot be read.
     pub fn values(&self) -> Result<Vec<&str>, &'static str> {
         const NOT_UTF8: &str = "it is not UTF-8";
-        self.fault.map_or(Ok(()), Err)?;
+        if let Some(fault) = self.fault {
+            return Err(fault);
+        }
         let text = str::from_utf8(&self.bytes).map_err(|_| NOT_UTF8)?;
         let mut values = Vec::with_capacity(self.ends.len());
         let mut start = 0;

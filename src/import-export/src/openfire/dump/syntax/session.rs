@@ -67,7 +67,10 @@ impl Session {
         let comment = String::from_utf8_lossy(comment.trim_ascii());
         for ((start, end), closed) in MARKERS.iter().zip(&mut self.closed) {
             if comment.starts_with(end) {
-                *closed = closed.and(Some(true));
+                // An end marker counts only after its start marker.
+                if closed.is_some() {
+                    *closed = Some(true);
+                }
             } else if comment.starts_with(start) {
                 *closed = Some(false);
             }

@@ -35,6 +35,7 @@ fn read_expression(lexer: &mut Lexer<impl BufRead>, text: &mut Vec<u8>) -> io::R
     while lexer.depth < DEPTH_MAX && read_term(lexer, text)? {
         check_size(text.len())?;
         match lexer.peek()? {
+            // The terms of a concatenation are joined by `||` or, in SQL Server, by `+`.
             Token::Symbol(b'|') => while lexer.accept(b'|')? {},
             Token::Symbol(b'+') if lexer.dialect() == Dialect::SqlServer => _ = lexer.advance()?,
             Token::Symbol(b':') => return skip_cast(lexer).map(|()| true),
