@@ -38,14 +38,17 @@ impl Author {
     }
 
     fn is_permitted(&self, file: &Metadata, bits: u32) -> bool {
+        // The shift moves the group's permission bits to the place of the others' bits. An owner is always permitted.
         let mode = if file.gid() == self.group { file.mode() >> 3 } else { file.mode() };
         file.uid() == self.user || mode & bits == bits
     }
 
     fn can_access(&self, path: &Path, access: Access) -> bool {
+        // A path that cannot be resolved has nothing to read, but a write may create it.
         let Ok(path) = path.canonicalize() else { return access == Access::Read || self.can_create(path) };
         let ancestors = Vec::from_iter(path.ancestors().filter_map(|it| it.metadata().ok()));
-        if ancestors.iter().any(|it| it.uid() == self.user) {
+        let owns_path_or_ancestor = ancestors.iter().any(|it| it.uid() == self.user);
+        if owns_path_or_ancestor {
             return true;
         }
         let directory_bits = if access == Access::Write { READ | WRITE | SEARCH } else { READ | SEARCH };

@@ -194,8 +194,10 @@ fn find_fault(path: &Path, expected: &Checksum) -> Option<String> {
 }
 
 fn checksum_fault(found: Option<&Checksum>, expected: &Checksum) -> Option<String> {
-    let altered = || (found != Some(expected)).then(|| "altered: its checksum differs".into());
-    size_fault(found.map(|it| it.bytes), expected.bytes).or_else(altered)
+    if let Some(fault) = size_fault(found.map(|it| it.bytes), expected.bytes) {
+        return Some(fault);
+    }
+    (found != Some(expected)).then(|| "altered: its checksum differs".into())
 }
 
 async fn check_database(path: &Path, now: Timestamp) -> Result<Vec<Upload>> {

@@ -91,7 +91,8 @@ fn create_partial_directory(destination: &Path) -> Result<TempDir> {
         let name = entry.map(|it| it.file_name()).unwrap_or_default();
         name == LOST_AND_FOUND || name.to_string_lossy().starts_with(PARTIAL_BACKUP_PREFIX)
     };
-    if destination.exists() && !destination.read_dir().is_ok_and(|mut entries| entries.all(is_ignored)) {
+    let is_empty = || destination.read_dir().is_ok_and(|mut entries| entries.all(is_ignored));
+    if destination.exists() && !is_empty() {
         return Err(BackupError::Refused(format!(
             "{} exists already; name a new or empty directory",
             destination.display()
@@ -107,6 +108,7 @@ fn create_partial_directory(destination: &Path) -> Result<TempDir> {
         .map_err(write_error(destination))
 }
 
+/// Moves a finished backup to its destination: as a whole or, if it was written inside the destination, entry by entry.
 fn publish(partial: &Path, destination: &Path) -> io::Result<()> {
     if !is_same_file(parent_of(partial), destination) {
         return disk::rename(partial, destination);

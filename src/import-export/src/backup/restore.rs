@@ -118,7 +118,9 @@ impl Restore<'_> {
         let mut lost = self.backup.problems().iter().filter(|it| !it.is_upload() || needs_own_uploads).count();
         if lost == 0 && !discard_uploads {
             for upload in &self.backup.absent_uploads {
-                lost += usize::from(!self.target.files.holds(upload).await?);
+                if !self.target.files.holds(upload).await? {
+                    lost += 1;
+                }
             }
         }
         if lost > 0 && !allow_missing_files {
@@ -184,7 +186,8 @@ impl Restore<'_> {
             if has_same_content(&self.backup.directory.join(name), &path)? {
                 continue;
             }
-            if path.exists() && name != KEY_FILE_NAME && !Path::new(name).starts_with(CERTIFICATES) {
+            let is_replaceable = name == KEY_FILE_NAME || Path::new(name).starts_with(CERTIFICATES);
+            if path.exists() && !is_replaceable {
                 self.notes.push(format!(
                     "{} differs from the backup's, and is kept. Delete it first to restore it.",
                     path.display()
@@ -257,7 +260,11 @@ impl Restore<'_> {
         for name in self.backup.files.keys() {
             let Some(object) = object_name(name) else { continue };
             let source = self.backup.directory.join(name);
-            if !storage.directory().map_or(Ok(false), |root| has_same_content(&source, &root.join(object)))? {
+            let is_present = match storage.directory() {
+                Some(root) => has_same_content(&source, &root.join(object))?,
+                None => false,
+            };
+            if !is_present {
                 storage.put(object, &source, owner).await?;
             }
         }

@@ -30,7 +30,9 @@ impl UploadImport<'_> {
             return Ok(());
         }
         from.check_links(Access::Read)?;
-        to.map_or(Ok(()), |to| to.check_links(Access::Write))?;
+        if let Some(to) = to {
+            to.check_links(Access::Write)?;
+        }
         let mut present = Vec::new();
         for upload in listed_uploads(snapshot, now).await? {
             if from.holds(&upload).await? {

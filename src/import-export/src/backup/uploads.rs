@@ -34,12 +34,13 @@ pub(super) async fn listed_uploads(snapshot: &Path, now: Timestamp) -> Result<Ve
     let mut database = SqliteFile::open_immutable(snapshot).await?;
     let mut uploads = Vec::new();
     let add = |entity: &str, key: &str, value: &[u8]| {
-        uploads.extend(StoredFile::from_record(entity, value, now).map(|file| Upload {
+        let Some(file) = StoredFile::from_record(entity, value, now) else { return };
+        uploads.push(Upload {
             entity: entity.into(),
             key: key.into(),
             object: ObjectPath::from_iter(file.object_path).to_string(),
             bytes: file.size_bytes,
-        }));
+        });
     };
     database.for_each_data(StoredFile::KEY_PREFIX, add).await?;
     database.close().await?;
@@ -171,6 +172,7 @@ fn copy_if_exists(from: &Path, to: &Path) -> Result<bool> {
         return Ok(false);
     }
     match Owner::default().copy(from, to) {
+        // The file was deleted during the copy.
         Err(_) if !from.exists() => Ok(false),
         outcome => outcome.map(|()| true).map_err(write_error(to)),
     }
