@@ -40,6 +40,7 @@ fn decode_bytes<'a>(bytes: &'a [u8], report: &mut Report) -> Result<Cow<'a, str>
     } else if bytes.starts_with(b"\x1f\x8b") {
         return Err(notice!("csv-is-compressed", "the file is compressed; unpack it with gunzip"));
     }
+    // Without a byte order mark, a zero byte in the first character shows UTF-16.
     let (encoding, start) = Encoding::for_bom(bytes).unwrap_or(match bytes {
         [0, _, ..] => (UTF_16BE, 0),
         [_, 0, ..] => (UTF_16LE, 0),
@@ -50,7 +51,10 @@ fn decode_bytes<'a>(bytes: &'a [u8], report: &mut Report) -> Result<Cow<'a, str>
         return Ok(text);
     }
     let line = text.split('\u{fffd}').next().unwrap_or_default().matches('\n').count() + 1;
-    if start > 0 || encoding != UTF_8 || text.contains(|it: char| !it.is_ascii() && it != '\u{fffd}') {
+    // A byte order mark, UTF-16, or one valid character beyond ASCII shows that the file is not simply Windows-1252.
+    let is_partly_unicode =
+        start > 0 || encoding != UTF_8 || text.contains(|it: char| !it.is_ascii() && it != '\u{fffd}');
+    if is_partly_unicode {
         let encoding = encoding.name();
         let reason =
             notice!("csv-encoding-mixed", "the file is partly {encoding}, and partly not; save it as UTF-8", encoding);
@@ -150,7 +154,11 @@ impl<'a> Iterator for Records<'a> {
         while !self.rest.is_empty() {
             match self.read_record() {
                 Ok(record) if !record.has_stray_quote && record.cells.iter().all(Cell::is_blank) => {}
-                outcome => return Some(outcome.inspect_err(|_| self.rest = "")),
+                Ok(record) => return Some(Ok(record)),
+                Err(error) => {
+                    self.rest = "";
+                    return Some(Err(error));
+                }
             }
         }
         None

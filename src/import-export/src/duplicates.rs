@@ -39,6 +39,7 @@ pub(crate) struct RecentRows {
 impl RecentRows {
     /// Returns whether to write the row. A message whose id is taken gets another one.
     pub(crate) fn admit(&mut self, owner: &BareJid, row: &mut Row, report: &mut Report) -> bool {
+        // The content is `None` for rows that are not compared. Their duplicates are always reported.
         let (key, content) = match row {
             Row::Change(Change::Log(entry)) => return self.admit_message(owner, entry, report),
             Row::Change(Change::RosterPut { item, .. }) => (["contact", "", item.contact.as_str()], None),
@@ -48,7 +49,8 @@ impl RecentRows {
             _ => return true,
         };
         let Some(earlier) = self.claim(hash((owner, key)), content.unwrap_or_default()) else { return true };
-        if content != Some(earlier) {
+        let is_identical = content == Some(earlier);
+        if !is_identical {
             let name = Vec::from_iter(key.into_iter().filter(|part| !part.is_empty())).join(" ");
             report.record_skipped(COUNTED_ROWS, format_args!("{owner} {name}"), DUPLICATE);
         }
@@ -90,7 +92,8 @@ impl RecentRows {
         if self.current.len() >= KEYS_PER_GENERATION {
             self.previous = std::mem::take(&mut self.current);
         }
-        self.current.insert(key, content)
+        self.current.insert(key, content);
+        None
     }
 }
 

@@ -32,6 +32,11 @@ const BATCH_BYTES_MAX: usize = 8 << 20;
 /// The number of passwords that are hashed in one batch, on all cores.
 const BATCH_PASSWORDS_MAX: usize = 256;
 const DAY_MS: u64 = 24 * 3600 * 1000;
+/// How many low bits of an imported message's id hold its number. The bits above them hold its `MessageCategory`.
+const MESSAGE_NUMBER_BITS: u32 = 17;
+const MESSAGE_NUMBER_MASK: u64 = (1 << MESSAGE_NUMBER_BITS) - 1;
+/// A complete account has verifiers for SHA-1, SHA-256 and SHA-512.
+const SCRAM_HASH_COUNT: usize = 3;
 
 /// A virtual host's services, as they are configured.
 #[derive(Clone, Debug)]
@@ -154,7 +159,8 @@ impl Importer {
         {
             room_secret_seed = runtime.block_on(store.deployment_secret("import", random_bytes()))?;
             let mut writer = runtime.block_on(store.import_writer(options.source_id.clone(), options.now))?;
-            if !accounts.values().any(|state| matches!(state, AccountState::Unfinished(_))) {
+            let is_resumed = accounts.values().any(|state| matches!(state, AccountState::Unfinished(_)));
+            if !is_resumed {
                 writer.reject_duplicates();
             }
             let runtime = runtime.clone();
@@ -353,7 +359,7 @@ impl Importer {
     }
 
     pub(crate) fn add_verifiers(&mut self, account: &BareJid, credentials: Credentials) -> Result<()> {
-        if credentials.verifiers.len() < 3 {
+        if credentials.verifiers.len() < SCRAM_HASH_COUNT {
             self.report.record_imported("accounts without all SCRAM verifiers", 1);
             self.settings.insert((account.domain().into(), "authentication.partial_verifiers"), "true".into());
         }
@@ -388,7 +394,9 @@ impl Importer {
         if at.0 > self.options.now.0 + DAY_MS {
             return Err("its time is in the future".into());
         }
-        Ok(StoredId(StoredId::first_at_or_after(at).0 | (list as u64) << 17 | (number & 0x1_ffff)).opaque())
+        // Within a millisecond, each list has a range of its own for its messages' numbers.
+        let counter = ((list as u64) << MESSAGE_NUMBER_BITS) | (number & MESSAGE_NUMBER_MASK);
+        Ok(StoredId(StoredId::first_at_or_after(at).0 | counter).opaque())
     }
 
     /// Writes the remaining rows, and marks the accounts as complete.

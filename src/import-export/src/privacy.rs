@@ -11,9 +11,17 @@ pub(crate) use vesta_modules::xep0191_blocking::privacy::NAMESPACE as NS_PRIVACY
 
 const KIND: &str = "privacy lists";
 
-/// Returns a rule with its order in the input, and whether all of it was understood. If not, it is read in the way that
-/// allows least.
-fn parse_rule(item: &Element) -> Result<(i64, Rule, bool), SkipReason> {
+/// A rule of a privacy list in the input.
+struct ParsedRule {
+    /// The rule's position in its list. It may be outside the range of `Rule::order`.
+    order: i64,
+    rule: Rule,
+    /// Whether the order, the action and the kinds of stanza were all valid.
+    is_understood: bool,
+}
+
+/// Parses a rule. If a part of it is invalid, the rule is read in the way that allows least.
+fn parse_rule(item: &Element) -> Result<ParsedRule, SkipReason> {
     let target = match (item.name(), item.attribute("type"), item.attribute("value")) {
         ("item", Some("jid"), Some(value)) => Target::Address(xml::parse_jid(value)?),
         _ => Target::parse(item)?,
@@ -26,9 +34,10 @@ fn parse_rule(item: &Element) -> Result<(i64, Rule, bool), SkipReason> {
     }
     let order = item.attribute("order").and_then(|it| it.trim().parse().ok());
     let is_understood = order.is_some() && traffic.is_some() && (allows || item.attribute("action") == Some("deny"));
+    // Without a valid order, a rule that allows comes last, and a rule that denies comes first.
     let order = order.unwrap_or(if allows { i64::MAX } else { i64::MIN });
     let rule = Rule { order: u32::try_from(order).unwrap_or(0), target, allows, traffic: traffic.unwrap_or_default() };
-    Ok((order, rule, is_understood))
+    Ok(ParsedRule { order, rule, is_understood })
 }
 
 /// Imports an account's `<list/>` elements. A `<default/>` among them names the default list.
@@ -45,7 +54,7 @@ pub(crate) fn import(importer: &mut Importer, account: &BareJid, elements: &[Ele
         for item in list.children() {
             let subject = format!("{account} {name:?} {}", item.attribute("value").unwrap_or(item.name()));
             match parse_rule(item) {
-                Ok((order, rule, is_understood)) => {
+                Ok(ParsedRule { order, rule, is_understood }) => {
                     if !is_understood {
                         let reason =
                             "a rule with an invalid order, action or kind of stanza is read in its strictest sense";
@@ -56,8 +65,8 @@ pub(crate) fn import(importer: &mut Importer, account: &BareJid, elements: &[Ele
                 Err(reason) => report.record_skipped("privacy rules", subject, reason),
             }
         }
-        rules.sort_by_key(|it| it.0);
-        lists.insert(name.into(), rules.into_iter().map(|it| it.1).collect());
+        rules.sort_by_key(|(order, _)| *order);
+        lists.insert(name.into(), rules.into_iter().map(|(_, rule)| rule).collect());
     }
     match elements.iter().find(|it| it.name() == "default").and_then(|it| it.attribute("name")) {
         Some(name) if lists.by_name.contains_key(name) => lists.default = Some(name.into()),

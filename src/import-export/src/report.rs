@@ -125,7 +125,8 @@ impl Report {
         let is_fully_listed = key.kind.is_fully_listed();
         let reasons_max = if is_fully_listed { FULL_LIST_MAX } else { REASONS_MAX };
         let subjects_max = if is_fully_listed { FULL_LIST_MAX } else { SUBJECTS_PER_REASON_MAX };
-        if self.items.len() >= reasons_max && key.outcome != Outcome::Imported && !self.items.contains_key(&key) {
+        let is_new_reason = key.outcome != Outcome::Imported && !self.items.contains_key(&key);
+        if is_new_reason && self.items.len() >= reasons_max {
             new.reason = notice!("import-other-reasons", "other reasons");
             key.reason = new.reason.to_string();
         }
@@ -151,7 +152,9 @@ impl Report {
         };
         let reason = Notice::from("the imported data needs them");
         let key = Key { outcome: Outcome::Changed, kind: ItemKind::RuntimeSettings, reason: reason.to_string() };
-        if !self.items.get(&key).is_some_and(|items| items.subjects.iter().any(|it| it.english() == text)) {
+        let is_reported =
+            self.items.get(&key).is_some_and(|items| items.subjects.iter().any(|it| it.english() == text));
+        if !is_reported {
             self.write_to_file(&key, 1, &text);
             self.add(key, Items { reason, count: 1, subjects: vec![text.into()], is_truncated: false });
         }
@@ -164,7 +167,9 @@ impl Report {
 
     /// Adds the items of a report from [`Report::new_part`].
     pub(crate) fn merge(&mut self, part: Report) {
-        part.items.into_iter().for_each(|(key, items)| self.add(key, items));
+        for (key, items) in part.items {
+            self.add(key, items);
+        }
     }
 
     /// Whether the report omits the names of some items.
@@ -180,6 +185,7 @@ impl Report {
         }
         let skipped =
             self.items.iter().filter(|(key, _)| key.outcome == Outcome::Skipped && !key.kind.is_fully_listed());
+        // Skipped accounts explain most. Otherwise, the most frequent reason counts.
         Some(match skipped.max_by_key(|(key, items)| (key.kind == ItemKind::Accounts, items.count)) {
             Some((key, _)) => format!("skipped {}: {}", key.kind.label(), to_printable(&key.reason)),
             None => "the input has no accounts".into(),
@@ -210,7 +216,8 @@ impl Display for Report {
         }
         let mut heading = None;
         for (Key { outcome, kind, reason }, Items { count, subjects, is_truncated, .. }) in &self.items {
-            if heading.replace(outcome) != Some(outcome) {
+            if heading != Some(outcome) {
+                heading = Some(outcome);
                 writeln!(out, "{outcome:?}:")?;
             }
             let kind = kind.label();

@@ -40,7 +40,10 @@ impl ReportFile {
     }
 
     pub(crate) fn finish(&mut self) -> io::Result<()> {
-        self.error.take().map_or_else(|| self.writer.flush(), |error| Err(error.into()))
+        match self.error.take() {
+            Some(error) => Err(error.into()),
+            None => self.writer.flush(),
+        }
     }
 }
 

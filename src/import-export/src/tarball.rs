@@ -45,7 +45,10 @@ impl Stream {
     /// Writes the archive's files below `directory`, and returns their paths.
     pub fn unpack(self, directory: &Path) -> io::Result<Vec<PathBuf>> {
         let mut paths = Vec::new();
-        self.for_each_file(|member| member.save_in(directory).map(|path| paths.push(path)))?;
+        self.for_each_file(|member| {
+            paths.push(member.save_in(directory)?);
+            Ok(())
+        })?;
         paths.sort();
         paths.dedup();
         Ok(paths)
@@ -98,6 +101,7 @@ impl Read for EndlessReader {
 
 type ReadAhead<R> = Chain<Cursor<Vec<u8>>, R>;
 
+/// Reads the first block of `source`, so that `head` can show it. The returned reader still yields all bytes.
 fn read_ahead<R: Read>(mut source: R) -> io::Result<ReadAhead<R>> {
     let mut head = Vec::new();
     source.by_ref().take(BLOCK_BYTES).read_to_end(&mut head).map_err(name_truncation)?;
@@ -105,7 +109,8 @@ fn read_ahead<R: Read>(mut source: R) -> io::Result<ReadAhead<R>> {
 }
 
 fn head<R>(source: &ReadAhead<R>) -> &[u8] {
-    source.get_ref().0.get_ref()
+    let (first_block, _rest) = source.get_ref();
+    first_block.get_ref()
 }
 
 fn truncated() -> io::Error {
@@ -149,6 +154,7 @@ impl Member<'_> {
 }
 
 /// Writes an archive. Only [`Packer::finish`] writes the end marker, so readers refuse the output of a failed command.
+/// The builder is never dropped, because dropping it would write that marker.
 pub struct Packer<'a>(ManuallyDrop<tar::Builder<&'a mut dyn Write>>);
 
 impl<'a> Packer<'a> {

@@ -44,7 +44,9 @@ impl BatchWriter {
             [] => return Err(StoreError::Broken(reason)),
             [(account, row)] => {
                 self.report.record_skipped(COUNTED_ROWS, account, reason);
-                self.rejected_accounts.extend(matches!(row, Row::Account { .. }).then(|| account.clone()));
+                if matches!(row, Row::Account { .. }) {
+                    self.rejected_accounts.insert(account.clone());
+                }
             }
             _ => {
                 let mut second = batch.split_off(batch.len() / 2);

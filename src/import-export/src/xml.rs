@@ -17,10 +17,9 @@ pub(crate) fn parse_jid(text: &str) -> Result<Jid, SkipReason> {
 
 /// Replaces the characters that XML or PostgreSQL cannot hold.
 pub(crate) fn sanitize(text: &str) -> String {
-    text.replace(
-        |it: char| (it < ' ' && !matches!(it, '\t' | '\n' | '\r')) || matches!(it, '\u{fffe}' | '\u{ffff}'),
-        "\u{fffd}",
-    )
+    let is_forbidden =
+        |it: char| (it < ' ' && !matches!(it, '\t' | '\n' | '\r')) || matches!(it, '\u{fffe}' | '\u{ffff}');
+    text.replace(is_forbidden, "\u{fffd}")
 }
 
 fn parse_envelope(bytes: &[u8]) -> Result<Envelope, SkipReason> {
@@ -32,6 +31,7 @@ fn parse_envelope(bytes: &[u8]) -> Result<Envelope, SkipReason> {
 
 /// Checks an element that will be a stanza's payload.
 pub(crate) fn check_payload(element: &Element) -> Result<(), SkipReason> {
+    // The wrapper gives the payload the depth that it has in a pubsub notification.
     let mut bytes = Vec::from(b"<message xmlns='jabber:client'><event><items><item>");
     element.write(&mut bytes, ns::CLIENT);
     bytes.extend_from_slice(b"</item></items></event></message>");
@@ -83,7 +83,8 @@ pub(crate) fn with_profile(mut card: Element, name: Option<&str>, email: Option<
     });
     let is_filled = |field: &Element| !field.child(ns::VCARD, "USERID").unwrap_or(field).text().trim().is_empty();
     for field in name.map(|name| text("FN", name)).into_iter().chain(email) {
-        if replaces || !card.children().any(|it| it.name() == field.name() && is_filled(it)) {
+        let keeps_existing = !replaces && card.children().any(|it| it.name() == field.name() && is_filled(it));
+        if !keeps_existing {
             card.take_child(ns::VCARD, field.name());
             card.push(field);
         }
