@@ -45,7 +45,8 @@ impl<T> Cache<T> {
         load: impl Future<Output = Result<T, String>>,
     ) -> Result<Arc<T>, String> {
         let requested_at = Instant::now();
-        if let Some(cached) = self.cached(if self.is_failing() { STALE_AGE_MAX } else { self.ttl }, loaded_since) {
+        let age_max = if self.is_failing() { STALE_AGE_MAX } else { self.ttl };
+        if let Some(cached) = self.cached(age_max, loaded_since) {
             return Ok(cached);
         }
         let _loading = self.load_permit.acquire().await;
@@ -54,7 +55,13 @@ impl<T> Cache<T> {
         // If another task finished a load while this one waited for the permit, reuse its result.
         if attempted_at.is_none_or(|at| at < requested_at) {
             tokio::time::sleep_until(attempted_at.map_or(requested_at, |at| at + RELOAD_INTERVAL_MIN)).await;
-            let new_error = load.await.map(|value| self.set(value)).err();
+            let new_error = match load.await {
+                Ok(value) => {
+                    self.set(value);
+                    None
+                }
+                Err(cause) => Some(cause),
+            };
             if let Some(cause) = new_error.as_ref()
                 && new_error != error
             {
@@ -63,6 +70,8 @@ impl<T> Cache<T> {
             error = new_error;
             *self.last_attempt.lock() = Some((Instant::now(), error.clone()));
         }
+        // A load that has succeeded is recent enough. After a failure, an older value serves only a caller who did not
+        // ask for a newer one.
         let loaded_since = if error.is_some() { loaded_since } else { None };
         self.cached(STALE_AGE_MAX, loaded_since).ok_or_else(|| error.unwrap_or_default())
     }
@@ -72,6 +81,7 @@ impl<T> Cache<T> {
         (loaded_at.elapsed() < age_max && loaded_since.is_none_or(|since| loaded_at >= since)).then_some(value)
     }
 
+    /// Whether the last load has failed, and another one is either in progress or not due yet.
     fn is_failing(&self) -> bool {
         let is_loading = self.load_permit.available_permits() == 0;
         self.last_attempt

@@ -82,7 +82,7 @@ impl RequiredClaims<'_> {
     pub(crate) fn check(&self, claims: &Value, describe_missing: impl Fn(&str) -> String) -> Result<(), String> {
         for (name, _) in self.pairs() {
             let actual = claim(claims, name);
-            let allowed = Vec::from_iter(self.pairs().filter(|it| it.0 == name).map(|it| it.1));
+            let allowed = Vec::from_iter(self.pairs().filter(|(other, _)| *other == name).map(|(_, value)| value));
             if !allowed.iter().any(|value| has_value(actual, value)) {
                 let cause =
                     if actual.is_null() { describe_missing(name) } else { format!("the claim {name:?} is {actual}") };

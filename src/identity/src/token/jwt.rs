@@ -58,9 +58,9 @@ impl<'a> Jwt<'a> {
     pub(crate) fn verify(&self, algorithm: Algorithm, keys: &KeySet) -> Result<bool, Failure> {
         let mut validation = Validation::new(algorithm);
         validation.set_required_spec_claims(&["exp", "iss"]);
-        // The caller checks the audience, in the same way for introspected tokens.
         validation.leeway = LEEWAY_SECONDS;
         validation.validate_nbf = true;
+        // The caller checks the audience, in the same way as for introspected tokens.
         validation.validate_aud = false;
         for key in self.candidates(algorithm, keys) {
             let Err(error) = jsonwebtoken::decode::<Value>(self.text, key, &validation) else { return Ok(true) };
@@ -70,6 +70,7 @@ impl<'a> Jwt<'a> {
                 ErrorKind::MissingRequiredClaim(name) => {
                     format!("the token lacks the claim {name:?}; add it at the provider")
                 }
+                // This key does not verify the token, but another one may.
                 _ => continue,
             }));
         }

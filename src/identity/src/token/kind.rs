@@ -67,8 +67,14 @@ impl TokenKind {
             _ => is_offline && (claims["aud"].is_null() || has_scope(claims, "openid")),
         };
         let has_only_nonce = has_any(claims, &["nonce"]) && !has_any(claims, &["scope", "scp"]);
-        let id = (has_only_nonce || has_any(claims, &HASH_CLAIMS)).then_some(Self::Id);
-        Self::declared_in(claims).or(if is_ambiguous { None } else { id.or(Some(Self::Access)) })
+        let inferred = if is_ambiguous {
+            None
+        } else if has_only_nonce || has_any(claims, &HASH_CLAIMS) {
+            Some(Self::Id)
+        } else {
+            Some(Self::Access)
+        };
+        Self::declared_in(claims).or(inferred)
     }
 
     /// The kind of a JWT without a label. The first matching rule wins, and a token that could be an ID token counts as
@@ -107,6 +113,7 @@ impl TokenKind {
 /// Whether `sub` is a Protobuf message of two short strings, which for Dex are the ids of the user and the connector.
 fn has_dex_subject(claims: &Value) -> bool {
     let message = claims["sub"].as_str().and_then(|subject| URL_SAFE_NO_PAD.decode(subject).ok());
+    // The bytes 0x0a and 0x12 are the tags of the string fields 1 and 2.
     let Some([0x0a, user_length, rest @ ..]) = message.as_deref() else { return false };
     // A length from 128 to 255 takes a second byte.
     let second_field = rest.get(usize::from(*user_length) + usize::from(*user_length >= 128)..);
