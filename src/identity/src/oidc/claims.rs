@@ -31,7 +31,7 @@ pub(super) fn shared_id(config: &Config, claims: &Value) -> Option<String> {
     }
 }
 
-/// Whether two sets of claims describe one user.
+/// Whether two sets of claims describe one user: either id of the first equals either id of the second.
 pub(super) fn is_same_user(config: &Config, first: &Value, second: &Value) -> bool {
     let [first, second] = [first, second].map(|it| [it["sub"].as_str().map(str::to_owned), shared_id(config, it)]);
     first.iter().any(|id| id.is_some() && second.contains(id))
@@ -42,7 +42,9 @@ pub(super) fn add_missing(claims: &mut Value, source: &Value) {
     let has_other_email = !claims["email"].is_null() && claims["email"] != source["email"];
     let (Some(claims), Some(source)) = (claims.as_object_mut(), source.as_object()) else { return };
     for (name, value) in source {
-        if claims.get(name).is_none_or(Value::is_null) && !(has_other_email && name == "email_verified") {
+        let is_missing = claims.get(name).is_none_or(Value::is_null);
+        let verifies_other_email = has_other_email && name == "email_verified";
+        if is_missing && !verifies_other_email {
             claims.insert(name.clone(), value.clone());
         }
     }

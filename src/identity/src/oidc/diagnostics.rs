@@ -38,6 +38,8 @@ impl Oidc {
             Err(failure) => return Err(failure),
         };
         let has_secret = self.config.client_secret.is_some() || self.config.client_secret_file.is_some();
+        // Introspection is not available, so the token endpoint tests the credentials. It is expected to refuse the
+        // code.
         match self.redeem_code(PROBE, redirect_uri, PROBE).await {
             Err(failure @ Failure::Unavailable(_)) if has_secret => Err(failure),
             _ if self.config.issuer == GOOGLE_ISSUER => {

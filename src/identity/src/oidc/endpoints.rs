@@ -103,6 +103,7 @@ impl Oidc {
         let remedy = match status.as_u16() {
             _ if refuses_client(status, &body) => "check client_id and client_secret",
             200 if body.is_object() => return Ok((body["active"] == true).then_some(body)),
+            // The provider refuses the token itself, which counts as an inactive token.
             400 | 401 | 403 | 413 | 422 => return Ok(None),
             _ => "check the provider and any proxy in front of it",
         };

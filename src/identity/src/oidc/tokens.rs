@@ -38,7 +38,9 @@ impl Oidc {
             return Ok((jwt.claims, kind));
         }
         let mut claims = self.introspect(token).await?;
-        TokenKind::declared_in(&claims).map_or(Ok(()), |kind| rules::check_kind(&self.config, kind))?;
+        if let Some(declared_kind) = TokenKind::declared_in(&claims) {
+            rules::check_kind(&self.config, declared_kind)?;
+        }
         // The response need not repeat all of the JWT's claims. Those count only with a signature that Vesta can
         // verify.
         let provider = self.discover(None).await?;

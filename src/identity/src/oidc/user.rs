@@ -121,7 +121,10 @@ impl UserClaims<'_> {
             }
         }
         let role = match &groups {
-            Ok(own) => Ok(config.roles.groups_by_role().into_iter().find(|it| is_member(own, it.1)).map(|it| it.0)),
+            Ok(own) => {
+                let highest = config.roles.groups_by_role().into_iter().find(|(_, groups)| is_member(own, groups));
+                Ok(highest.map(|(role, _)| role))
+            }
             Err(cause) if config.has_roles() => Err(cause.clone()),
             Err(_) => Ok(None),
         };
