@@ -213,8 +213,11 @@ impl Config {
     /// Each entry of `room_members`, as a room and a group.
     pub fn rooms(&self) -> impl Iterator<Item = (BareJid, &str)> {
         self.room_members.iter().filter_map(|entry| {
-            let (room, group) = entry.split_at(entry.find('@').and_then(|at| Some(at + entry[at..].find('=')?))?);
-            Some((BareJid::parse(room.trim()).ok()?, group[1..].trim()))
+            // A room's name and a group's DN may both contain `=`, so the separator is the first one after the `@`.
+            let at = entry.find('@')?;
+            let separator = at + entry[at..].find('=')?;
+            let room = BareJid::parse(entry[..separator].trim()).ok()?;
+            Some((room, entry[separator + 1..].trim()))
         })
     }
 }

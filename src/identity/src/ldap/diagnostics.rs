@@ -27,13 +27,14 @@ impl Ldap {
         steps
     }
 
+    /// Connects to one server, binds, and reads its listing. Returns `None` at the first of these steps that fails.
     async fn diagnose_server(&self, server: usize, steps: &mut DiagnosticSteps) -> Option<()> {
         let url = &self.config.urls[server];
         let has_tls = url.starts_with("ldaps") || self.config.starttls;
         let security = if has_tls { "with TLS and a valid certificate" } else { "without TLS" };
         let mut connection =
             steps.record(self.pool.connect(server).await, |_| format!("connected to {url} {security}"))?;
-        let name = Some(self.config.bind_dn.as_str()).filter(|dn| !dn.is_empty()).unwrap_or("an anonymous user");
+        let name = if self.config.bind_dn.is_empty() { "an anonymous user" } else { self.config.bind_dn.as_str() };
         steps.record(self.pool.bind_service_account(&mut connection).await, |()| format!("bound as {name}"))?;
         let listing = self.read_listing(connection.ldap.clone(), &[]).await;
         let listing = steps.record(listing.map_err(|error| format!("{url}: {}", describe_error(&error))), |it| {

@@ -29,6 +29,8 @@ const SECONDS_PER_DAY: u64 = 86_400;
 const ACCOUNT_DISABLED_BIT: u64 = 2;
 /// The seconds from the Windows epoch (1601) to the Unix epoch (1970).
 const WINDOWS_EPOCH_SECONDS: u64 = 11_644_473_600;
+/// Windows counts time in units of 100 nanoseconds.
+const WINDOWS_TICKS_PER_SECOND: u64 = 10_000_000;
 
 /// A user in the directory.
 #[derive(Clone, Debug)]
@@ -58,13 +60,22 @@ fn is_disabled(entry: &SearchEntry, unix_seconds: u64) -> bool {
     // Kerberos writes the Unix epoch for "never".
     let has_passed =
         |attribute| first_value(entry, attribute).and_then(parse_time).is_some_and(|it| (1..=now.0).contains(&it.0));
-    number("userAccountControl") & ACCOUNT_DISABLED_BIT != 0
-        || (1..unix_seconds + WINDOWS_EPOCH_SECONDS).contains(&(number("accountExpires") / 10_000_000))
-        || (1..=unix_seconds / SECONDS_PER_DAY).contains(&number("shadowExpire"))
+    let has_disabled_bit = number("userAccountControl") & ACCOUNT_DISABLED_BIT != 0;
+    // In these two expiry attributes, 0 means "never".
+    let windows_expiry_seconds = number("accountExpires") / WINDOWS_TICKS_PER_SECOND;
+    let has_windows_expiry_passed = (1..unix_seconds + WINDOWS_EPOCH_SECONDS).contains(&windows_expiry_seconds);
+    let has_shadow_expiry_passed = (1..=unix_seconds / SECONDS_PER_DAY).contains(&number("shadowExpire"));
+    let is_locked = first_value(entry, "nsAccountLock").is_some_and(|value| value.eq_ignore_ascii_case("true"));
+    // OpenLDAP's ppolicy marks a permanent lock with a time in the year 0.
+    let is_locked_permanently =
+        first_value(entry, "pwdAccountLockedTime").is_some_and(|value| value.starts_with("00000101"));
+    has_disabled_bit
+        || has_windows_expiry_passed
+        || has_shadow_expiry_passed
         || has_passed("krbPrincipalExpiration")
         || has_passed("pwdEndTime")
-        || first_value(entry, "nsAccountLock").is_some_and(|value| value.eq_ignore_ascii_case("true"))
-        || first_value(entry, "pwdAccountLockedTime").is_some_and(|value| value.starts_with("00000101"))
+        || is_locked
+        || is_locked_permanently
 }
 
 /// Parses a Generalized Time (RFC 4517 §3.3.13), without its fraction.

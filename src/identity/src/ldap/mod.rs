@@ -115,7 +115,8 @@ impl Ldap {
             let result = ldap.with_timeout(self.config.timeout.0).simple_bind(dn, password).await?;
             if is_user_refused(result.rc) { Ok(false) } else { result.success().map(|_| true) }
         };
-        Ok(self.pool.with_connection(ConnectionPurpose::Bind, Some(server), bind).await?.0)
+        let (is_accepted, _server) = self.pool.with_connection(ConnectionPurpose::Bind, Some(server), bind).await?;
+        Ok(is_accepted)
     }
 
     /// Binds as a user who does not exist. Servers refuse that with various codes.
@@ -123,7 +124,10 @@ impl Ldap {
         let dn = &format!("cn=vesta-unknown-user,{}", self.config.base_dn);
         let bind = |mut ldap: ldap3::Ldap| async move {
             let result = ldap.with_timeout(self.config.timeout.0).simple_bind(dn, "unknown").await?;
-            result.success().err().filter(is_server_failure).map_or(Ok(()), Err)
+            match result.success() {
+                Err(error) if is_server_failure(&error) => Err(error),
+                _ => Ok(()),
+            }
         };
         self.pool.with_connection(ConnectionPurpose::Bind, Some(server), bind).await.map(drop)
     }
@@ -135,7 +139,8 @@ impl Ldap {
             tracing::warn!(%account, "login refused: several directory entries have this user name");
         }
         let refusal = if users.is_empty() { Outcome::Unknown } else { Outcome::Rejected };
-        let Some(user) = users.pop().filter(|user| users.is_empty() && !user.is_disabled && is_sendable) else {
+        let is_unique = users.len() == 1;
+        let Some(user) = users.pop().filter(|user| is_unique && !user.is_disabled && is_sendable) else {
             // Send as many requests as for a known user, so that timing does not reveal which users exist (threat T14).
             self.bind_decoy(server).await?;
             return Ok(refusal);

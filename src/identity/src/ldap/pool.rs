@@ -152,6 +152,7 @@ impl Pool {
         }
         let mut servers = Vec::from_iter(0..self.config.urls.len());
         let mut causes = Vec::new();
+        // The sort is stable, so the preferred server comes first and the others keep their configured order.
         servers.sort_by_key(|server| Some(*server) != preferred_server);
         for server in servers {
             if let Some(cause) = self.recent_failure(server) {

@@ -88,7 +88,8 @@ impl Ldap {
     /// No server could answer for all of `accounts`.
     pub async fn list_including(&self, accounts: &[BareJid]) -> Result<DirectoryListing, String> {
         let read = |ldap| self.read_listing(ldap, accounts);
-        Ok(self.pool.with_connection(ConnectionPurpose::Search, None, read).await?.0)
+        let (listing, _server) = self.pool.with_connection(ConnectionPurpose::Search, None, read).await?;
+        Ok(listing)
     }
 
     pub(super) async fn read_listing(
@@ -152,7 +153,10 @@ impl Ldap {
         };
         let mut search = Search::new(ldap, &self.config, query, |entry: SearchEntry| {
             let users = self.users_from_entry(&entry);
-            listing.skipped_entry_count += usize::from(users.iter().all(|user| user.is_disabled));
+            // This also counts an entry without a usable name, which has no users.
+            if users.iter().all(|user| user.is_disabled) {
+                listing.skipped_entry_count += 1;
+            }
             index.add(&entry);
             if let Some(user) = users.first().filter(|user| !user.is_disabled) {
                 withheld.add(&entry);
@@ -182,7 +186,9 @@ impl Ldap {
             }
             namesakes.retain(|user| !user.is_disabled);
             match <[User; 1]>::try_from(namesakes) {
-                Ok([user]) => drop(listing.users.insert(account, user)),
+                Ok([user]) => {
+                    listing.users.insert(account, user);
+                }
                 Err(ambiguous) => listing.skipped_entry_count += ambiguous.len(),
             }
         }
@@ -226,6 +232,7 @@ impl Ldap {
         let is_named_by_uid = self.config.username_attribute.eq_ignore_ascii_case("uid");
         for uid in attribute_values(entry, "memberUid") {
             match index.by_lowercase_uid.get(&uid.to_lowercase()).map(Vec::as_slice) {
+                // Accounts are named by another attribute, so the `uid` leads to the account only through its entry.
                 Some([dn]) if !is_named_by_uid => member_dns.push(dn.clone()),
                 _ => member_uid_accounts.extend(self.account_of(&format!("{uid}{}", self.username_suffix))),
             }

@@ -164,7 +164,9 @@ impl<'a, F: FnMut(SearchEntry)> Search<'a, F> {
         while let Some(batch) = batches.pop() {
             let any = String::from_iter(batch.iter().map(|name| format!("({attribute}={})", ldap_escape(name))));
             match self.request(&format!("(|{any})"), "").await? {
+                // The answer is truncated, so the batch is halved.
                 Some(_) if batch.len() > 1 => batches.extend(batch.chunks(batch.len() / 2)),
+                // The server returns nothing even for a single name.
                 Some(Truncated { result, entry_count: 0, .. }) => return Err(LdapError::LdapResult { result }),
                 _ => {}
             }
