@@ -75,6 +75,7 @@ fn parse_jwks(text: &str) -> Result<Vec<SigningKey>, String> {
     if let Some(set) = KeySet::from_certificates(&document) {
         return Ok(set.usable);
     }
+    // The document is a key set, or else a single JWK.
     let jwks = document["keys"].as_array().map_or(std::slice::from_ref(&document), Vec::as_slice);
     let mut keys = Vec::new();
     for jwk in jwks.iter().filter(|jwk| jwk["use"] != "enc") {
@@ -86,7 +87,9 @@ fn parse_jwks(text: &str) -> Result<Vec<SigningKey>, String> {
             }
             _ => public_key(jwk),
         };
-        keys.extend(key.map(|key| SigningKey { id: jwk["kid"].as_str().map(str::to_owned), key }));
+        if let Some(key) = key {
+            keys.push(SigningKey { id: jwk["kid"].as_str().map(str::to_owned), key });
+        }
     }
     Ok(keys)
 }

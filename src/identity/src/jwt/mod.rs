@@ -79,6 +79,7 @@ impl AppTokens {
         if jwt.is_signed_by(algorithm, &*self.local_keys().await?) {
             return Ok(true);
         }
+        // A published key set has no shared keys, so it cannot verify an HMAC.
         let is_hmac = AlgorithmFamily::Hmac.algorithms().contains(&algorithm);
         if is_hmac {
             return Ok(false);

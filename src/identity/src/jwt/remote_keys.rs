@@ -47,13 +47,15 @@ impl RemoteKeys {
         let (status, body) = vesta_common::http::send(request, DOCUMENT_BYTES_MAX)
             .await
             .map_err(|cause| format!("{cause}; check jwks_url, ca_file and the network"))?;
-        let document: serde_json::Value =
-            serde_json::from_slice(body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&body)).unwrap_or_default();
-        let keys = document["keys"]
-            .is_array()
-            .then(|| KeySet::parse(&document))
-            .or_else(|| KeySet::from_certificates(&document));
-        let keys = if status == StatusCode::OK { keys } else { None };
+        let without_bom = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&body);
+        let document: serde_json::Value = serde_json::from_slice(without_bom).unwrap_or_default();
+        let keys = if status != StatusCode::OK {
+            None
+        } else if document["keys"].is_array() {
+            Some(KeySet::parse(&document))
+        } else {
+            KeySet::from_certificates(&document)
+        };
         keys.ok_or_else(|| match document["jwks_uri"].as_str() {
             Some(url) => format!("this is the issuer's discovery document; set jwks_url to {url:?}"),
             None => format!("the server has answered {status} without a key set; check jwks_url"),

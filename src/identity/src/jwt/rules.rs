@@ -43,7 +43,7 @@ fn describe_missing(name: &str) -> String {
     format!("the token lacks the claim {name:?}")
 }
 
-/// The library does not support `none`.
+/// The algorithm that a token's header names. `none` is refused, because the library does not support it.
 pub(super) fn algorithm(header: &Value) -> Result<Algorithm, String> {
     if !header["crit"].is_null() {
         return Err("the token's header has \"crit\"; sign it without extensions".into());
@@ -61,7 +61,8 @@ pub(super) fn check_issuer_and_audience(config: &Config, host: &String, claims: 
         return Err(format!("the token's issuer is {issuer}; set \"iss\" to {:?}", config.issuer));
     }
     let accepted = if config.audiences.is_empty() { std::slice::from_ref(host) } else { &config.audiences };
-    if accepted.iter().any(|it| has_value(audience, it)) || (claims["aud"].is_null() && !config.require_audience) {
+    let is_omission_allowed = claims["aud"].is_null() && !config.require_audience;
+    if is_omission_allowed || accepted.iter().any(|it| has_value(audience, it)) {
         return Ok(());
     }
     Err(format!("the token's audience is {audience}; set \"aud\" to one of {accepted:?}, or change audiences"))
@@ -132,6 +133,8 @@ pub(super) fn identity(config: &Config, host: &str, claims: &Value) -> Result<Id
         let (name_domain, resource) = rest.split_once('/')?;
         (name_domain.eq_ignore_ascii_case(domain) && !resource.contains('@')).then_some(local)
     });
+    // A localpart that was split off must not contain another `@`. An unusable name becomes empty, and is refused
+    // below.
     let local = bare
         .or_else(|| user_name(key, &name, domain))
         .filter(|it| *it == name || !it.contains('@'))
