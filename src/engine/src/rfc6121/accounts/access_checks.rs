@@ -22,7 +22,9 @@ impl Context<'_> {
     pub(crate) async fn reload_access(&mut self) -> Result<Option<AccountAccess>, StoreError> {
         self.account.forget_cached::<AccountAccess>();
         let access = self.store().access(&self.account.jid).await?;
-        access.iter().for_each(|access| self.account.cache(access.clone()));
+        if let Some(access) = &access {
+            self.account.cache(access.clone());
+        }
         Ok(access)
     }
 
@@ -52,9 +54,9 @@ pub(crate) async fn check_stream_access(
     stream_generation: Option<CredentialGeneration>,
     ports: &dyn Ports,
 ) -> Result<(), StanzaError> {
-    if stream_generation.is_some()
-        && deployment.login_cache.accepted_generation(ports.fence(), account) == stream_generation
-    {
+    let is_unchanged_since_login = stream_generation.is_some()
+        && deployment.login_cache.accepted_generation(ports.fence(), account) == stream_generation;
+    if is_unchanged_since_login {
         return Ok(());
     }
     let access = ports.store().access(account).await.map_err(store_unavailable_error)?;

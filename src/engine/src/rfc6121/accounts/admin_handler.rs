@@ -35,7 +35,7 @@ impl IqHandler for AdminRequestHandler {
             return provisioning_response(provisioning::provision(context, &identity, lookup.as_ref()).await?);
         }
         let request = Request::decode(request.is_set(), &payload).ok_or(Condition::BadRequest)?;
-        // A holder of grants may have been renamed to this name a moment ago.
+        // A holder of grants may have been renamed to this name a moment ago, so the cached "missing" may be wrong.
         if matches!(request, Request::Forget { .. }) && context.account.is_known_missing() {
             context.account.reset(None);
         }
@@ -59,7 +59,8 @@ impl IqHandler for AdminRequestHandler {
                 return provisioning_response(provisioning::disable(context, &provider).await?);
             }
             Request::SetProvider { provider, password } => {
-                ownership::set_owner(context, &provider, (provider == INTERNAL_PROVIDER).then_some(&password)).await?;
+                let password = if provider == INTERNAL_PROVIDER { Some(&password) } else { None };
+                ownership::set_owner(context, &provider, password).await?;
             }
             Request::Forget { grantee } => grants::revoke_grants_to(context, &grantee).await?,
             Request::CheckLogin { provider, issued_at } => return check_login(context, &provider, issued_at).await,
@@ -122,6 +123,8 @@ async fn list_devices(context: &mut Context<'_>) -> IqAnswer {
     Ok(Some(DeviceList { sessions: Some(sessions.len()), devices }.encode()))
 }
 
+/// Processes an IQ request as if the account's owner had sent it. An `IqResponder` sends its own response, so only an
+/// `IqHandler` gives a result here.
 pub(crate) async fn run_iq_as_owner(context: &mut Context<'_>, is_set: bool, query: &Element) -> IqAnswer {
     let from = Jid::from(context.account.jid.clone());
     let kind = if is_set { IqType::Set } else { IqType::Get };
@@ -144,6 +147,6 @@ fn send_message(context: &Context<'_>, to: Vec<Jid>, body: String) {
     if !bare.is_empty() {
         context.send(DeliveryClass::Durable, message.clone(), &bare);
     }
-    // Send the message as a headline, which is never stored or redelivered.
+    // Full JIDs get the message as a headline, which is never stored or redelivered.
     context.fan_out(Envelope { kind: StanzaType::Message(MessageType::Headline), ..message }, &full);
 }

@@ -62,6 +62,7 @@ encoded! {
     }
 }
 
+/// The name of each subscription state, in the order of the enum's variants.
 const SUBSCRIPTIONS: [(Subscription, &str); 4] = [
     (Subscription::None, "none"),
     (Subscription::To, "to"),
@@ -80,7 +81,13 @@ impl ShardRequest for Provision<'_> {
     type Response = ();
 
     fn to_iq(&self) -> (bool, Element) {
-        (true, self.1.iter().fold(self.0.to_request(), |request, lookup| lookup.add_to(request)))
+        let Self(identity, lookup) = self;
+        let mut request = identity.to_request();
+        if let Some(lookup) = lookup {
+            request = lookup.add_to(request);
+        }
+        let is_set = true;
+        (is_set, request)
     }
 }
 
@@ -129,7 +136,8 @@ pub struct StepOf(pub Rename, pub RenameStep);
 
 impl Encoded for StepOf {
     fn encode(&self) -> Element {
-        self.0.request(self.1)
+        let Self(rename, step) = self;
+        rename.request(*step)
     }
 
     fn decode(element: &Element) -> Option<Self> {

@@ -56,18 +56,22 @@ async fn try_admit_login(
     let Some(access) = context.reload_access().await? else { return Ok(Verdict::Denied(SaslCondition::NotAuthorized)) };
     match access.check_credential(generation) {
         Ok(()) => {}
+        // Only a user whom a provider has authenticated learns why the login fails.
         Err(AccessDenial::Locked | AccessDenial::Disabled) if identity.is_some() => {
             return Ok(Verdict::Denied(SaslCondition::AccountDisabled));
         }
         Err(_) => return Ok(Verdict::Denied(SaslCondition::NotAuthorized)),
     }
     match (&attempt.credential, &identity) {
+        // The login came through an external provider, so no stored verifier is upgraded.
         (_, Some(_)) => {}
+        // The server has seen the password itself, so it can derive the missing verifiers.
         (Credential::Question(CredentialQuery::Password { account, password }), None)
             if internal::has_partial_verifiers(deployment, account) =>
         {
             derive_missing_verifiers(context, password).await?;
         }
+        // Otherwise the client is asked for those that it has offered to compute.
         (_, None) => grant.upgrades = missing_verifiers(context, &attempt.upgrades).await?,
     }
     if is_internal && access.owning_provider().is_none() {
@@ -141,7 +145,9 @@ async fn missing_verifiers(context: &Context<'_>, offered: &[Hash]) -> Result<Ve
 async fn stored_verifiers(context: &Context<'_>) -> Result<BTreeMap<Hash, Verifier>, AccountError> {
     let mut verifiers = BTreeMap::new();
     for hash in SCRAM_HASHES {
-        verifiers.extend(context.store().verifier(&context.account.jid, hash).await?.map(|verifier| (hash, verifier)));
+        if let Some(verifier) = context.store().verifier(&context.account.jid, hash).await? {
+            verifiers.insert(hash, verifier);
+        }
     }
     Ok(verifiers)
 }

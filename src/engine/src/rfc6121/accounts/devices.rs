@@ -85,6 +85,18 @@ struct StoredToken {
     generation: Option<CredentialGeneration>,
 }
 
+impl StoredToken {
+    /// Whether a login may keep this token. It must be bound to the TLS exporter, and be younger than both the rotation
+    /// interval and half of its lifetime.
+    fn can_skip_rotation(&self, now: Timestamp) -> bool {
+        if self.mechanism.0 != Some(ChannelBindingType::TlsExporter) {
+            return false;
+        }
+        let half_lifetime_ms = (self.expires_at_ms - self.issued_at_ms) / 2;
+        now.0 < self.issued_at_ms + TOKEN_ROTATION_INTERVAL_MS.min(half_lifetime_ms)
+    }
+}
+
 impl Device {
     /// Whether the device has an unexpired FAST token.
     pub fn has_token(&self, now: Timestamp) -> bool {
@@ -161,7 +173,8 @@ impl Context<'_> {
     /// does not exist.
     pub async fn revoke_device(&mut self, id: &str) -> Result<bool, StoreError> {
         let mut devices = self.devices().await?;
-        if devices.extract_if(.., |device| device.id == id).count() == 0 {
+        let removed_count = devices.extract_if(.., |device| device.id == id).count();
+        if removed_count == 0 {
             return Ok(false);
         }
         // Notify the modules before saving, because a retry after the save would not find the device.
@@ -192,10 +205,13 @@ async fn save_devices(context: &mut Context<'_>, devices: Vec<Device>) -> Result
 /// Revokes the tokens of all devices. The devices stay in the list.
 pub(crate) async fn revoke_all_tokens(context: &mut Context<'_>) -> Result<(), StoreError> {
     let mut devices = context.devices().await?;
-    match devices.iter_mut().map(|device| device.tokens.drain(..).count()).sum() {
-        0usize => Ok(()),
-        _ => save_devices(context, devices).await,
+    if devices.iter().all(|device| device.tokens.is_empty()) {
+        return Ok(());
     }
+    for device in &mut devices {
+        device.tokens.clear();
+    }
+    save_devices(context, devices).await
 }
 
 async fn fast_token_hmac_key(context: &Context<'_>) -> Result<Secret, StoreError> {
@@ -303,17 +319,17 @@ pub(super) async fn log_in_with_token(
     let Some(access) = context.access().await? else { return refused };
     // An earlier release did not revoke the tokens from logins with the stored password when an external provider took
     // the account over.
-    if access.check_credential(used_token.generation).is_err()
-        || (device.provider == INTERNAL_PROVIDER && access.is_external())
-    {
+    let is_from_before_takeover = device.provider == INTERNAL_PROVIDER && access.is_external();
+    if access.check_credential(used_token.generation).is_err() || is_from_before_takeover {
         return refused;
     }
     if used_token.expires_at_ms <= now.0 || policy.token_lifetime.is_zero() {
         return Ok(Verdict::Denied(SaslCondition::CredentialsExpired));
     }
-    if used_token.highest_replay_counter > 0
-        && proof.count.is_none_or(|count| count <= used_token.highest_replay_counter)
-    {
+    // Once a token has been used with a replay counter, each later use needs a higher one.
+    let is_replayed = used_token.highest_replay_counter > 0
+        && proof.count.is_none_or(|count| count <= used_token.highest_replay_counter);
+    if is_replayed {
         context.count_event("login", "token_replayed", 1);
         return refused;
     }
@@ -322,11 +338,12 @@ pub(super) async fn log_in_with_token(
         attempt.account.clone(),
         fast::server_proof(&token_secret(&key, &used_token), &proof.binding).expose().to_vec(),
     );
-    let is_fresh = used_token.mechanism.0 == Some(ChannelBindingType::TlsExporter)
-        && now.0
-            < used_token.issued_at_ms
-                + TOKEN_ROTATION_INTERVAL_MS.min((used_token.expires_at_ms - used_token.issued_at_ms) / 2);
-    let rotation = attempt.token_request.or((!is_fresh && !proof.invalidate).then_some(used_token.mechanism));
+    let is_rotation_due = !used_token.can_skip_rotation(now) && !proof.invalidate;
+    // The mechanism of the new token, if the device gets one.
+    let rotation = match attempt.token_request {
+        None if is_rotation_due => Some(used_token.mechanism),
+        requested => requested,
+    };
     let must_save = rotation.is_some() || proof.invalidate || device.tokens.len() > 1;
     // An external provider must confirm the user from time to time, so rotation does not extend its tokens.
     let expires = if device.provider == INTERNAL_PROVIDER {
@@ -334,7 +351,7 @@ pub(super) async fn log_in_with_token(
     } else {
         used_token.expires_at_ms
     };
-    device.tokens = Vec::from_iter((!proof.invalidate).then_some(used_token));
+    device.tokens = if proof.invalidate { Vec::new() } else { vec![used_token] };
     device.last_seen = now;
     grant.token = rotation.map(|mechanism| issue_token(context, &key, device, mechanism, expires, access.generation));
     if must_save {

@@ -57,13 +57,19 @@ async fn revoke_listed(context: &Context<'_>, asked: &mut BTreeSet<BareJid>) -> 
         let mut served_holders = BTreeSet::new();
         for Grant { grantor, value } in &grants {
             match value {
+                // A ban outlives the account that it names.
                 Some((key, value)) if is_ban(context.deployment.owning_host_hooks(grantor.domain()), key, value) => {}
-                _ if context.routes.is_local(grantor.domain()) => drop(served_holders.insert(grantor)),
+                _ if context.routes.is_local(grantor.domain()) => {
+                    served_holders.insert(grantor);
+                }
                 _ => revoke_in_store(context, grantor, value.as_ref().map(|(key, _)| key)).await?,
             }
         }
-        for grantor in served_holders.into_iter().filter(|it| asked.insert((*it).clone())) {
-            context.ask_shard(grantor, Forget { grantee: account.clone() }).await?;
+        for grantor in served_holders {
+            let is_new = asked.insert(grantor.clone());
+            if is_new {
+                context.ask_shard(grantor, Forget { grantee: account.clone() }).await?;
+            }
         }
     }
 }

@@ -35,9 +35,9 @@ pub(crate) async fn answer_sasl_question(
         log_lookup_failure(&error);
         (CredentialAnswer::Denied(SaslCondition::TemporaryAuthFailure), None)
     });
-    generation.inspect(|generation| {
-        deployment.login_cache.record_accepted_login(cache_change_count, ports.fence(), &account, *generation)
-    });
+    if let Some(generation) = generation {
+        deployment.login_cache.record_accepted_login(cache_change_count, ports.fence(), &account, generation);
+    }
     (answer, generation)
 }
 
@@ -59,6 +59,7 @@ pub(super) async fn check_password(
     };
     let password = password.clone();
     match run_blocking(ports, move || verify_password(hash, verifier, password)).await {
+        // The verifier was a decoy.
         Ok(_) if generation.is_none() => (Outcome::Unknown, None),
         Ok(true) => (Outcome::Accepted(None), generation),
         Ok(false) => (Outcome::Rejected, None),
@@ -77,11 +78,11 @@ async fn try_answer_sasl_question(
             let found = find_verifier(deployment, &account, hash, ports).await?;
             // If the account has verifiers only for other hashes, answer `invalid-mechanism`, so that the client tries
             // its next mechanism.
-            if has_partial_verifiers(deployment, &account)
-                && find_plain_verifier(deployment, &account, ports).await?.1.is_real_account()
-                && !found.is_real_account()
-            {
-                return Ok((CredentialAnswer::Denied(SaslCondition::InvalidMechanism), None));
+            if has_partial_verifiers(deployment, &account) {
+                let (_, any_verifier) = find_plain_verifier(deployment, &account, ports).await?;
+                if any_verifier.is_real_account() && !found.is_real_account() {
+                    return Ok((CredentialAnswer::Denied(SaslCondition::InvalidMechanism), None));
+                }
             }
             let Verifier { salt, iterations, .. } = found.verifier.clone();
             deployment.login_cache.insert(cache_change_count, ports.fence(), &account, hash, found);
@@ -134,16 +135,18 @@ async fn find_plain_verifier(
     account: &BareJid,
     ports: &dyn Ports,
 ) -> Result<(Hash, LoginVerifier), StoreError> {
-    let mut best = (SASL_PLAIN_HASH, find_verifier(deployment, account, SASL_PLAIN_HASH, ports).await?);
+    let mut best_hash = SASL_PLAIN_HASH;
+    let mut best = find_verifier(deployment, account, best_hash, ports).await?;
     if has_partial_verifiers(deployment, account) {
         for hash in [Hash::Sha512, Hash::Sha1] {
             let found = find_verifier(deployment, account, hash, ports).await?;
-            if found.is_real_account() && !best.1.is_real_account() {
-                best = (hash, found);
+            if found.is_real_account() && !best.is_real_account() {
+                best_hash = hash;
+                best = found;
             }
         }
     }
-    Ok(best)
+    Ok((best_hash, best))
 }
 
 async fn find_verifier(

@@ -16,7 +16,9 @@ pub(super) async fn open_account(
     lookup: Option<&DirectoryLookup>,
 ) -> Result<Option<SaslCondition>, AccountError> {
     let access = context.reload_access().await?;
-    if !lookup.map_or(Ok(true), |lookup| lookup.allows_login(KERBEROS_PROVIDER, access.as_ref()))? {
+    if let Some(lookup) = lookup
+        && !lookup.allows_login(KERBEROS_PROVIDER, access.as_ref())?
+    {
         return Ok(Some(SaslCondition::AccountDisabled));
     }
     let is_outside_directory = lookup.is_some_and(|lookup| matches!(lookup.outcome, Outcome::Unknown));
@@ -32,12 +34,15 @@ pub(super) async fn open_account(
         }
         lifecycle::create_without_password(context).await?;
     }
-    if access.is_none_or(|access| !access.is_external() && access.provider_link(KERBEROS_PROVIDER).is_none()) {
+    let needs_link =
+        access.is_none_or(|access| !access.is_external() && access.provider_link(KERBEROS_PROVIDER).is_none());
+    if needs_link {
         ownership::add_empty_provider_link(context, KERBEROS_PROVIDER).await?;
     }
     Ok(None)
 }
 
+/// Why the principal may not use the account, if it may not. `access` is `None` if the account does not exist yet.
 fn refusal_reason(
     access: Option<&AccountAccess>,
     is_privileged: bool,

@@ -67,7 +67,7 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
     context.account.reset(None);
     let store = ports.store();
     let name = &context.account.jid;
-    // A guest's name is never used again.
+    // A guest's name is never used again, so a guest needs no id other than its name.
     let created = if context.is_guest(name) || !ports.supports_account_ids() {
         store.create_account(ports.fence(), name, credentials, ports.now()).await
     } else {
@@ -111,7 +111,9 @@ impl Hook<Timer> for CreationCheck {
         // A query would block the account's events until the database is back.
         let access = if context.store().is_away() { None } else { context.reload_access().await.ok() };
         match access {
+            // The database has not answered, so the check is repeated later.
             None => Self::schedule(context),
+            // The account is gone although this leader has not removed it, so the database has lost it.
             Some(None) if !context.account.is_known_missing() => {
                 context.account.reset(Some(false));
                 context.invalidate_access();
@@ -149,6 +151,7 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
         viewers = groups::get_or_load(context).await?.audience(&context.account.jid);
         filter::load(context).await?;
     }
+    // The resets below drop the filter rules, which must still apply to the account's last presence.
     let rules = context.account.filter_rules.take();
     context.account.reset(None);
     let removed = ports.yield_if_fenced(ports.store().begin_removal(ports.fence(), &context.account.jid).await);
@@ -160,11 +163,13 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     for item in &contacts {
         subscribing::cancel_subscriptions(context, item);
     }
-    // By the time its sessions end, the account is in no group. Its subscribers have just been told.
-    contacts
-        .iter()
-        .filter(|it| State::from_item(it).is_contact_subscribed())
-        .for_each(|it| viewers.set(&it.contact, false));
+    // By the time its sessions end, the account is in no group, so the viewers of its groups get unavailable presence
+    // now. Its subscribers are left out, because they have just been told.
+    for item in &contacts {
+        if State::from_item(item).is_contact_subscribed() {
+            viewers.set(&item.contact, false);
+        }
+    }
     context.account.filter_rules = rules;
     for session in context.sessions().iter().filter(|it| it.available.is_some() && !viewers.is_empty()) {
         let unavailable = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
@@ -326,7 +331,9 @@ impl Context<'_> {
     pub async fn set_password(&mut self, password: &Secret) -> Result<(), AccountError> {
         // With a password of their own, Kerberos users would keep their access after the KDC has removed them.
         let access = self.reload_access().await?.ok_or(AccountError::NotFound)?;
-        if !access.has_password && !access.is_external() && access.provider_link(KERBEROS_PROVIDER).is_some() {
+        let uses_only_kerberos =
+            !access.has_password && !access.is_external() && access.provider_link(KERBEROS_PROVIDER).is_some();
+        if uses_only_kerberos {
             let reason = "this account uses Kerberos, and only an administrator can give it a password";
             return Err(AccountError::Password(reason.into()));
         }

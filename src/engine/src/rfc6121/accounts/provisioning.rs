@@ -49,7 +49,9 @@ pub(crate) async fn provision(
     let access = context.reload_access().await?;
     let provider = &identity.provider;
     let mut new_link = identity.to_stored_element();
-    if !lookup.map_or(Ok(true), |lookup| lookup.allows_login(provider, access.as_ref()))? {
+    if let Some(lookup) = lookup
+        && !lookup.allows_login(provider, access.as_ref())?
+    {
         return Ok(Err(ProvisioningRefusal::Disabled));
     }
     let mut old_link = None;
@@ -77,7 +79,9 @@ pub(crate) async fn provision(
         fill_vcard(context, identity).await?;
     }
     let was_empty_link = old_link == Some(Identity::new(provider, identity.account.clone()).to_stored_element());
-    if old_link.as_ref().is_some_and(|before| has_password_changed(before, &new_link)) && !was_empty_link {
+    // An empty link has no password stamp yet, so the first stamp is no change of the password.
+    let has_new_password = old_link.as_ref().is_some_and(|before| has_password_changed(before, &new_link));
+    if has_new_password && !was_empty_link {
         revocation::increment_credential_generation(context, RevocationCause::Password, AccessChange::default())
             .await?;
     }
@@ -115,7 +119,8 @@ async fn fill_vcard(context: &mut Context<'_>, identity: &Identity) -> Result<()
         Err(error) if error.kind == vesta_xmpp::stanza_error::ErrorType::Wait => {
             return Err(OutcomeUnknown.into());
         }
-        card => card.ok().flatten().unwrap_or(empty),
+        Ok(Some(card)) => card,
+        Ok(None) | Err(_) => empty,
     };
     for (path, value) in &identity.profile {
         let (outer, inner) = path.split_once('/').map_or((path.as_str(), None), |(outer, inner)| (outer, Some(inner)));
@@ -127,8 +132,9 @@ async fn fill_vcard(context: &mut Context<'_>, identity: &Identity) -> Result<()
         match inner {
             Some(inner) => {
                 field.take_child(ns::VCARD, inner);
-                field =
-                    field.with_children((!value.is_empty()).then(|| Element::new(ns::VCARD, inner).with_text(value)));
+                if !value.is_empty() {
+                    field.push(Element::new(ns::VCARD, inner).with_text(value));
+                }
             }
             None if value.is_empty() => {}
             None => field = field.with_text(value),
@@ -137,7 +143,9 @@ async fn fill_vcard(context: &mut Context<'_>, identity: &Identity) -> Result<()
             card.push(field);
         }
     }
-    let card = card.with_children((identity.provider == "jwt").then(crate::data::identity::app_marker));
+    if identity.provider == "jwt" {
+        card.push(crate::data::identity::app_marker());
+    }
     if let Err(error) = admin_handler::run_iq_as_owner(context, true, &card).await {
         tracing::debug!(account = %context.account.jid, %error, "the provider's profile was not saved, because the vCard module is off or has refused it");
     }

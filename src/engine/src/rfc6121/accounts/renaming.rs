@@ -28,7 +28,9 @@ pub(super) async fn run_step(
     let pending = context.store().pending_rename(&rename.old).await?.filter(|it| it.rename == rename);
     let is_old = context.account.jid == rename.old;
     let is_new = context.account.jid == rename.new;
-    match (step, pending.map(|it| it.blocks_login)) {
+    // `None` if this rename is not pending: the account has not moved yet, or the rename is complete.
+    let blocks_login = pending.map(|pending| pending.blocks_login);
+    match (step, blocks_login) {
         (RenameStep::Drain, _) if is_old => {
             close_sessions(context, &rename).await;
             let is_busy = context.session_count() > 0 || context.account.has_pending_writes();
@@ -145,16 +147,17 @@ async fn update_in_store(context: &Context<'_>, holder: &BareJid, rename: &Renam
 /// The changes that move a holder's grants and bans to the new address, and apply the modules' rewriters.
 async fn value_changes(context: &Context<'_>, holder: &BareJid, rename: &Rename) -> Result<Vec<Change>, StoreError> {
     let hooks = context.deployment.owning_host_hooks(holder.domain()).unwrap_or(context.hooks);
-    let before =
-        StoredValues::from_iter(if hooks.domains_renaming_only_grants.iter().any(|it| it == holder.domain()) {
-            context.store().data_granted_to(holder, &rename.old).await?
-        } else {
-            context.store().all_data(holder).await?
-        });
+    let reads_only_grants = hooks.domains_renaming_only_grants.iter().any(|domain| domain == holder.domain());
+    let before = StoredValues::from_iter(if reads_only_grants {
+        context.store().data_granted_to(holder, &rename.old).await?
+    } else {
+        context.store().all_data(holder).await?
+    });
     let mut after = before.clone();
     for (key, value) in before.iter().filter(|(key, _)| is_granted_to(key, &rename.old)) {
         after.remove(key);
-        after.insert([&key[..key.len() - rename.old.as_str().len()], rename.new.as_str()].concat(), value.clone());
+        let prefix = &key[..key.len() - rename.old.as_str().len()];
+        after.insert([prefix, rename.new.as_str()].concat(), value.clone());
     }
     for (_, rewrite) in &hooks.rename_rewriters {
         rewrite(rename, holder, &mut after);
@@ -191,14 +194,19 @@ async fn resubscribe(context: &mut Context<'_>, rename: &Rename) -> Result<(), S
         let pending_out = item.pending_out || is_subscribed_to_contact(&item);
         let approved = item.approved || matches!(item.subscription, Subscription::From | Subscription::Both);
         let presence = |kind, from: &BareJid| Envelope::new(StanzaType::Presence(kind)).with_from(from.clone());
-        let stanzas = [
-            pending_out.then(|| presence(PresenceType::Unsubscribe, &rename.old)),
-            (approved || item.pending_in.is_some()).then(|| presence(PresenceType::Unsubscribed, &rename.old)),
-            Some(presence(PresenceType::Subscribe, &rename.new))
-                .filter(|it| pending_out && context.may_send(it, &item.contact)),
-        ];
+        let mut stanzas = Vec::new();
+        if pending_out {
+            stanzas.push(presence(PresenceType::Unsubscribe, &rename.old));
+        }
+        if approved || item.pending_in.is_some() {
+            stanzas.push(presence(PresenceType::Unsubscribed, &rename.old));
+        }
+        let request = presence(PresenceType::Subscribe, &rename.new);
+        if pending_out && context.may_send(&request, &item.contact) {
+            stanzas.push(request);
+        }
         if context.domain_kind(item.contact.domain()).is_some() {
-            for stanza in stanzas.into_iter().flatten() {
+            for stanza in stanzas {
                 context.send(DeliveryClass::Durable, stanza, std::slice::from_ref(&item.contact));
             }
         }

@@ -47,14 +47,12 @@ pub(crate) async fn verify_login(deployment: &Deployment, attempt: Attempt, port
     let denied = |condition| Verification::Decided(Verdict::Denied(condition));
     let account = &attempt.account.clone();
     let Some(policy) = deployment.login_policy(account.domain()) else { return denied(SaslCondition::NotAuthorized) };
-    let identity = Default::default();
-    let generation = Default::default();
     let mut verified = Box::new(VerifiedLogin {
         attempt,
-        identity,
-        signature: Default::default(),
-        generation,
-        directory_lookup: Default::default(),
+        identity: None,
+        signature: Vec::new(),
+        generation: None,
+        directory_lookup: None,
         is_internal: false,
     });
     let accept_if_enabled = |provider| {
@@ -84,6 +82,7 @@ pub(crate) async fn verify_login(deployment: &Deployment, attempt: Attempt, port
     };
     match outcome {
         Outcome::Accepted(Some(identity)) if identity.account != *account => match account.local() {
+            // The attempt has named only the host, so the credential determines the account.
             None => Verification::Decided(Verdict::Redirect(identity.account)),
             Some(_) => denied(SaslCondition::InvalidAuthzid),
         },

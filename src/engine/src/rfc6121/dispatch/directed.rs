@@ -97,5 +97,6 @@ async fn must_record_recipient(context: &mut Context<'_>, session: &Session, to:
         return false;
     }
     let subscribed = context.account.roster(context.ports).await.is_ok_and(|roster| roster.is_subscriber(to));
-    !(session.available.is_some() && subscribed)
+    let gets_unavailable_broadcast = session.available.is_some() && subscribed;
+    !gets_unavailable_broadcast
 }

@@ -108,6 +108,7 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelo
 async fn handle_for_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match stanza.kind {
         StanzaType::Message(_) => message::handle_inbound(context, stanza).await,
+        // In the next two arms, the guard itself handles the stanza if it returns `true`.
         StanzaType::Iq(IqType::Result) if receive_signal(context, &stanza).await => {}
         _ if is_intercepted(context, &stanza).await => {}
         _ if context.account.timers.is_awaited_response(&stanza) => {
@@ -155,6 +156,7 @@ pub(crate) async fn continue_after_write(
     if outcome.is_err() && offline_state == OfflineState::Offline {
         context.account.message_store.adjust_offline_count(false);
     }
+    // Some failed writes do not fail their stanza, and continue as if they had succeeded.
     let outcome = match (&step, outcome) {
         (_, outcome @ (Ok(()) | Err(StoreError::Fenced))) => outcome,
         // An earlier write has stored the message, and this one only kept its place in the order.
@@ -163,6 +165,7 @@ pub(crate) async fn continue_after_write(
             | AfterWriteStep::Sent { stanza, .. },
             _,
         ) if stanza.flags.has(Flags::MAYBE_DELIVERED) && offline_state == OfflineState::NotOffline => Ok(()),
+        // The message has been routed already, so the sender's copy is stored later.
         (AfterWriteStep::Sent { stanza, entry } | AfterWriteStep::DeferredCopyStored { stanza, entry }, _) => {
             repair::store_sent_later(context, stanza, entry.id);
             Ok(())
@@ -266,7 +269,8 @@ pub(crate) async fn handle_for_service(context: &mut Context<'_>, service: &dyn 
             stanza.kind,
             StanzaType::Presence(PresenceType::Unavailable | PresenceType::Probe) | StanzaType::Iq(IqType::Get)
         );
-    if !is_harmless && !stanza.from.iter().all(|from| context.hooks.admits(from)) {
+    let is_blocked = !is_harmless && stanza.from.as_ref().is_some_and(|from| !context.hooks.admits(from));
+    if is_blocked {
         return bounce(
             context,
             &stanza,

@@ -35,7 +35,8 @@ pub(crate) async fn handle_available(
     deliver(context, &available_sessions(context), stanza);
     if may_be_initial {
         send_initial_state(context, &updated_session).await?;
-        if available_sessions(context).len() == 1 {
+        let is_first_resource = available_sessions(context).len() == 1;
+        if is_first_resource {
             pending::repeat_unanswered_requests(context);
         }
     }
@@ -131,8 +132,11 @@ pub(crate) async fn session_ended(context: &mut Context<'_>, session: &Arc<Sessi
 /// Sends `stanza` to the session's directed presence recipients, except those that get it as subscribers.
 fn notify_directed_recipients(context: &Context<'_>, session: &Session, stanza: &Envelope) {
     let roster = if session.available.is_some() { context.account.last_known_roster() } else { None };
-    for entity in session.directed.iter().filter(|entity| !roster.is_some_and(|roster| roster.is_subscriber(entity))) {
-        send_filtered(context, stanza.clone().with_to(entity.clone()));
+    for entity in &session.directed {
+        let gets_broadcast = roster.is_some_and(|roster| roster.is_subscriber(entity));
+        if !gets_broadcast {
+            send_filtered(context, stanza.clone().with_to(entity.clone()));
+        }
     }
 }
 

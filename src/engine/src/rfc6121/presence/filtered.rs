@@ -18,6 +18,7 @@ use crate::rfc6121::routing::deliver;
 fn send_visibility_changes(context: &Context<'_>, before: &RuleSet) {
     let account = &*context.account;
     let sessions = available_sessions(context);
+    // Returns whether the stanza was allowed before the change, and whether it is allowed now.
     let change = |direction, stanza: &Envelope| {
         (before.allows(account, direction, stanza), account.rules_allow(direction, stanza))
     };
@@ -25,10 +26,13 @@ fn send_visibility_changes(context: &Context<'_>, before: &RuleSet) {
     let roster = account.last_known_roster();
     let groups = groups::cached_groups(context);
     let group_subscriptions = group_subscriptions(context);
+    // Collect the viewers to check one by one: those whom the new or the old rules name, and those in the account's
+    // groups. Subscribers are left out, because the roster lists them.
     let named = account.filter_rules.iter().chain([before]).filter_map(|it| it.named_accounts(account)).flatten();
     let mut group_subscribers = BTreeSet::from_iter(named.filter(|it| groups.is_viewer(it)));
     group_subscribers.extend(groups.listed_viewers(&account.jid));
     group_subscribers.retain(|it| !roster.is_some_and(|roster| roster.is_subscriber(it)));
+    // Correct the presence that others see of the account.
     for session in context.sessions() {
         let mut subscribers = Vec::new();
         if session.available.is_some() {
@@ -39,12 +43,16 @@ fn send_visibility_changes(context: &Context<'_>, before: &RuleSet) {
             subscribers.into_iter().map(|it| (it, true)).chain(session.directed.iter().map(|it| (it, false)))
         {
             let unavailable = unavailable.clone().with_to(peer.clone());
-            match (change(Direction::Outbound, &unavailable), &session.available) {
-                ((true, false), _) => send_unfiltered(context, unavailable),
-                ((false, true), Some(current)) if is_subscriber => {
-                    send_filtered(context, Envelope::clone(&current.stanza).with_to(peer.clone()))
-                }
-                _ => {}
+            let (was_allowed, is_allowed) = change(Direction::Outbound, &unavailable);
+            let is_newly_allowed = is_allowed && !was_allowed;
+            if was_allowed && !is_allowed {
+                // The new rules would stop this stanza too.
+                send_unfiltered(context, unavailable);
+            } else if is_newly_allowed
+                && is_subscriber
+                && let Some(current) = &session.available
+            {
+                send_filtered(context, Envelope::clone(&current.stanza).with_to(peer.clone()));
             }
         }
     }
@@ -52,6 +60,7 @@ fn send_visibility_changes(context: &Context<'_>, before: &RuleSet) {
         let told = roster.into_iter().flat_map(Roster::subscribers).chain(&group_subscribers).chain([&*account.jid]);
         update_domain(context, before, &Vec::from_iter(told.cloned()));
     }
+    // Correct the presence that the account sees of others.
     for contact in roster.into_iter().flat_map(Roster::subscriptions).chain(&group_subscriptions) {
         let unavailable = Arc::new(presence(PresenceType::Unavailable).with_from(contact.clone()));
         for session in &sessions {

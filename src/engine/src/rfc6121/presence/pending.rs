@@ -11,6 +11,8 @@ use crate::data::roster::Roster;
 
 /// The maximum total size of the subscription requests that a resource gets when it becomes available.
 const REQUESTS_BYTES_MAX: usize = 2 << 20;
+/// The longest `id` that a request keeps when it loses its content.
+const ID_BYTES_MAX: usize = 256;
 
 /// The unanswered subscription requests to send to a resource that becomes available. They must fit into the session's
 /// outbound queue, so requests beyond a quarter of `REQUESTS_BYTES_MAX` lose their content, and those beyond the full
@@ -44,6 +46,6 @@ pub(super) fn repeat_unanswered_requests(context: &Context<'_>) {
 }
 
 pub(crate) fn without_content(request: &Envelope) -> Envelope {
-    let id = request.id.clone().filter(|id| id.len() <= 256);
+    let id = request.id.clone().filter(|id| id.len() <= ID_BYTES_MAX);
     Envelope { from: request.from.clone(), to: request.to.clone(), id, ..Envelope::new(request.kind) }
 }

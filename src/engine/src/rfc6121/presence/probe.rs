@@ -35,6 +35,7 @@ pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions
         let denial = Envelope::new(StanzaType::Presence(PresenceType::Unsubscribed));
         return send_filtered(context, denial.with_from(account).with_to(from.to_bare()));
     }
+    // A probe to the members of shared groups gets no answer for resources that are unavailable.
     if probe.flags.has(Flags::BULK) {
         for available in sessions.iter().filter_map(|session| session.available.as_ref()) {
             let stanza = Envelope { flags: available.stanza.flags | Flags::BULK, ..Envelope::clone(&available.stanza) };
@@ -47,9 +48,10 @@ pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions
         Some(resource) => {
             let probed = sessions.iter().find(|session| session.jid.resource() == resource);
             let available = probed.and_then(|session| session.available.as_ref());
-            available
-                .map(|available| send_filtered(context, (*available.stanza).clone().with_to(from.clone())))
-                .is_some()
+            if let Some(available) = available {
+                send_filtered(context, (*available.stanza).clone().with_to(from.clone()));
+            }
+            available.is_some()
         }
     };
     if !was_sent {

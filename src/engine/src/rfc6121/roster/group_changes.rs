@@ -18,7 +18,8 @@ impl Context<'_> {
         self.group_view_changed(affected.iter().cloned().collect(), affected.into_iter().collect()).await
     }
 
-    /// Reloads the account's shared groups. It may have begun or ceased to see `contacts`, and `viewers` to see it.
+    /// Reloads the account's shared groups. `contacts` are those whom the account may have begun or ceased to see.
+    /// `viewers` are those who may have begun or ceased to see the account.
     pub async fn group_view_changed(
         &mut self,
         mut contacts: BTreeSet<Jid>,
@@ -30,10 +31,11 @@ impl Context<'_> {
         let roster = self.account.roster(self.ports).await?;
         viewers.set(&account, false);
         contacts.remove(account.as_str());
-        // A viewer's own item changes its subscription.
+        // A viewer's roster item shows a different subscription now, so it is pushed too.
         contacts.extend(
             roster.items().filter(|it| it.listed && viewers.contains(&it.contact)).map(|it| it.contact.clone()),
         );
+        // The affected viewers who see the account now. The others, `former`, get unavailable presence.
         let current = if viewers.domain.is_some() {
             contacts.extend(groups.shown_members(&account).into_iter().filter(|it| viewers.contains(it)));
             viewers.combine(&groups.audience(&account), |is_affected, is_viewer| is_affected && is_viewer)

@@ -156,9 +156,11 @@ async fn check_size(context: &mut Context<'_>, item: &RosterItem) -> Result<(), 
     let limit = context.settings.roster_items_max.max(3_000).saturating_mul(AVERAGE_ITEM_BYTES);
     let roster = context.account.roster(context.ports).await?;
     let before = roster.get(&item.contact).filter(|it| it.listed).map_or(0, size);
-    if size(item) > before
-        && roster.items().filter(|it| it.listed).map(size).sum::<usize>() - before + size(item) > limit
-    {
+    if size(item) <= before {
+        return Ok(());
+    }
+    let total: usize = roster.items().filter(|it| it.listed).map(size).sum();
+    if total - before + size(item) > limit {
         let reason = notice!("roster-too-large", "The roster is full. Its limit is {limit} bytes.", limit);
         return Err(context.refusal(Condition::PolicyViolation, reason));
     }
@@ -196,6 +198,7 @@ async fn remove_item(context: &mut Context<'_>, requested: Item, stanza: &Envelo
         if !stanza.flags.has(Flags::MAYBE_APPLIED) {
             return Err(Condition::ItemNotFound.into());
         }
+        // The request is a retransmission. An earlier leader may have removed the item without notifying anybody.
         subscribing::resend_subscription_cancellations(context, &requested.jid);
         RosterPush::NONE.or_resend_if_retransmitted(context, &requested.jid, stanza).send(context);
         return Ok(None);

@@ -159,7 +159,8 @@ async fn handle_subscribe(context: &mut Context<'_>, contact: BareJid, stanza: &
         send_presence_for_transition(context, &contact, before, next);
         return Ok(());
     }
-    if (forward == ShouldForward::No && !is_retransmitted(stanza)) || !context.account.exists(context.ports).await? {
+    let is_already_pending = forward == ShouldForward::No && !is_retransmitted(stanza);
+    if is_already_pending || !context.account.exists(context.ports).await? {
         return Ok(());
     }
     if !item.listed && is_at_request_limit {
@@ -293,8 +294,10 @@ impl Context<'_> {
         child: Option<&Element>,
     ) -> Result<(), StanzaError> {
         let mut stanza = Envelope::new(StanzaType::Presence(kind));
-        stanza.payload =
-            child.inspect(|child| stanza.append(child)).map(|child| Name::new(child.namespace(), child.name()));
+        if let Some(child) = child {
+            stanza.append(child);
+            stanza.payload = Some(Name::new(child.namespace(), child.name()));
+        }
         handle_outbound(self, to, &stanza).await
     }
 }

@@ -74,17 +74,21 @@ pub(super) enum RecipientState {
 impl RecipientState {
     pub(super) fn from_sessions(targets: &Sessions) -> Self {
         let all = |predicate: fn(&Session) -> bool| targets.iter().all(|session| predicate(session));
-        match targets.is_empty() {
-            true => RecipientState::NoSession,
-            _ if all(Session::accepts_messages) => RecipientState::AcceptsMessages,
-            _ if all(|session| session.available.is_some()) => RecipientState::NegativePriority,
-            _ => RecipientState::Connected,
+        if targets.is_empty() {
+            RecipientState::NoSession
+        } else if all(Session::accepts_messages) {
+            RecipientState::AcceptsMessages
+        } else if all(|session| session.available.is_some()) {
+            RecipientState::NegativePriority
+        } else {
+            RecipientState::Connected
         }
     }
 }
 
 pub(super) fn recipient_state(context: &Context<'_>, stanza: &Envelope) -> RecipientState {
-    RecipientState::from_sessions(&select_recipients(context, stanza).1)
+    let (_, recipients) = select_recipients(context, stanza);
+    RecipientState::from_sessions(&recipients)
 }
 
 /// Selects the sessions that get an already accepted message. The message is not bounced if its resource has
@@ -101,10 +105,14 @@ pub(super) fn select_recipients(context: &Context<'_>, stanza: &Envelope) -> (De
 /// The sessions that a stanza's address selects.
 pub(super) fn select_sessions(context: &Context<'_>, stanza: &Envelope) -> (DeliveryAction, Sessions) {
     let (address_match, targets) = match_address(stanza, &context.sessions());
-    let accepted =
+    // The rule table would bounce such a message, but it has been accepted already.
+    let is_normal_to_missing_resource =
         stanza.kind == StanzaType::Message(MessageType::Normal) && address_match == AddressMatch::NoResourceMatches;
-    let action =
-        if accepted { DeliveryAction::TreatAsBareJid } else { rules::delivery_action(stanza.kind, address_match) };
+    let action = if is_normal_to_missing_resource {
+        DeliveryAction::TreatAsBareJid
+    } else {
+        rules::delivery_action(stanza.kind, address_match)
+    };
     resolve_as_bare(context, stanza, action, targets)
 }
 

@@ -28,6 +28,8 @@ pub(crate) async fn store_and_send(
     context.limits().check_message_size(stored_form)?;
     context.account.load_message_store(context.ports).await?;
     let dedup_hashes = entity_message_dedup_keys(context, cause);
+    // A retransmission of `cause` is not stored again. Its keys are inherited if an earlier leader stored the first
+    // copy.
     if let Some(first_copy_id) = account_dedup_table(context).find(dedup_hashes) {
         let is_inherited = account_dedup_table(context).claim_from_previous_leader(dedup_hashes);
         if is_inherited {

@@ -43,13 +43,17 @@ fn evaluate_for_recipients(context: &Context<'_>, rules: &RuleSet, stanza: &Enve
     rules.evaluate_in(rules.scope(context.account, deciding.map(|it| it.jid.resource())), Direction::Inbound, stanza)
 }
 
-/// An account without sessions is not told of changes to its groups.
+/// Reloads the groups that the rules use, because an account without sessions is not told of changes to them.
 async fn refresh_groups(context: &mut Context<'_>) {
     if context.store().is_away() {
         return;
     }
     match groups::get_or_load(context).await {
-        Ok(groups) => context.account.filter_rules.iter_mut().for_each(|it| it.groups = groups.clone()),
+        Ok(groups) => {
+            if let Some(rules) = &mut context.account.filter_rules {
+                rules.groups = groups;
+            }
+        }
         Err(error) => tracing::warn!(%error, "an account's filters use its last known groups; check the database"),
     }
 }

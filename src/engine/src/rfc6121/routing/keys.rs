@@ -20,7 +20,7 @@ pub(super) fn entity_message_dedup_keys(context: &Context<'_>, cause: &Envelope)
 /// The key by which a client's retransmission of a `chat` or `normal` message is recognised, also from a new session.
 pub(super) fn direct_message_key(context: &Context<'_>, stanza: &Envelope) -> Option<DedupHash> {
     let is_direct = matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal));
-    is_direct.then(|| origin_key(context, stanza, Jid::as_str))?
+    if is_direct { origin_key(context, stanza, Jid::as_str) } else { None }
 }
 
 /// The key of a service's notification. It comes by fan-out, and so has no ingress id.
@@ -29,13 +29,14 @@ pub(super) fn notification_key(stanza: &Envelope) -> Option<DedupHash> {
         return None;
     }
     let key = stanza.unstored_dedup_key()?;
+    // The key has only a sender and a sequence, so the incarnation, the shard and the part are 0.
     Some(DedupHash::ingress(0, 0, key.sender, key.sequence, 0))
 }
 
 /// The key that all copies of a room's private message share. A room sends one copy to each device behind a nickname.
 pub(super) fn private_message_key(context: &Context<'_>, stanza: &Envelope) -> Option<DedupHash> {
     let is_copy = is_from_occupant(context, stanza) && stanza.to.as_ref().is_some_and(Jid::is_full);
-    is_copy.then(|| origin_key(context, stanza, Jid::bare_str))?
+    if is_copy { origin_key(context, stanza, Jid::bare_str) } else { None }
 }
 
 fn origin_key(context: &Context<'_>, stanza: &Envelope, recipient: fn(&Jid) -> &str) -> Option<DedupHash> {

@@ -109,7 +109,8 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, mut stanza: Arc<En
     if stanza.stored_id() > 0 || stanza.flags.has(Flags::SESSION_COPY) {
         // An earlier leader had queued this message for a session. Its sender may also have retransmitted it.
         let may_be_duplicate = context.ports.ingress().is_some();
-        if !(may_be_duplicate && store::check_and_mark_handled(context, &stanza).await) {
+        let was_handled = may_be_duplicate && store::check_and_mark_handled(context, &stanza).await;
+        if !was_handled {
             offline::reroute_undelivered(context, stanza).await;
         }
         return;
@@ -207,11 +208,12 @@ async fn keys_if_new(
     recipient_state: RecipientState,
 ) -> Result<Option<DedupHashes>, StanzaError> {
     let mut keys = DedupHashes { server_key: None, origin_id_hash: direct_message_key(context, stanza) };
-    if is_archived
+    // The server's key is needed only if this copy or an earlier one may be in the store.
+    let may_be_stored = is_archived
         || recipient_state != RecipientState::AcceptsMessages
         || offline::are_recipients_behind(context, stanza)
-        || offline::has_recent_offline_messages(context).await?
-    {
+        || offline::has_recent_offline_messages(context).await?;
+    if may_be_stored {
         context.account.load_message_store(context.ports).await?;
         keys.server_key = context.ports.ingress().or_else(|| notification_key(stanza));
     }
@@ -236,6 +238,7 @@ async fn keys_if_new(
     Ok(Some(keys))
 }
 
+/// Gathers the facts that decide a message's placement.
 async fn examine(
     context: &mut Context<'_>,
     stanza: &Envelope,

@@ -53,14 +53,14 @@ pub(super) async fn must_wait_in_store(
     would_be_out_of_order(context, stanza, recipient_state).await
 }
 
+/// Whether a message should wait in the store because its sessions read too slowly or, for a notification, hibernate.
 pub(super) fn are_recipients_behind(context: &Context<'_>, stanza: &Envelope) -> bool {
     let is_notification = stanza.kind == StanzaType::Message(MessageType::Headline);
-    if !(is_notification || context.ports.has_slow_readers())
-        || !may_wait_in_store(context.hooks, context.routes, stanza)
-    {
+    let may_be_behind = is_notification || context.ports.has_slow_readers();
+    if !may_be_behind || !may_wait_in_store(context.hooks, context.routes, stanza) {
         return false;
     }
-    let recipients: Vec<_> = select_recipients(context, stanza).1.iter().map(|session| session.key).collect();
+    let recipients = recipient_keys(context, stanza);
     // A hibernating session's chat is replicated, but its notifications are not.
     let are_asleep =
         is_notification && !recipients.is_empty() && recipients.iter().all(|key| context.ports.is_hibernating(*key));
@@ -110,6 +110,11 @@ async fn would_be_out_of_order(
     Ok(offline.is_ok_and(|offline| !offline.is_empty()))
 }
 
+fn recipient_keys(context: &Context<'_>, stanza: &Envelope) -> Vec<SessionKey> {
+    let (_, recipients) = select_recipients(context, stanza);
+    recipients.iter().map(|session| session.key).collect()
+}
+
 fn offline_query(sender: &Jid, limit: u32) -> StoredQuery {
     let peer = Some(sender.clone());
     StoredQuery { peer, ..StoredQuery::oldest(View::Waiting, limit) }
@@ -126,7 +131,7 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
     if context.account.message_store.has_pending_offline_write_from(from) {
         context.write(Vec::new()).await?;
     }
-    let targets: Vec<_> = select_recipients(context, stanza).1.iter().map(|session| session.key).collect();
+    let targets = recipient_keys(context, stanza);
     let is_for_resource =
         |message: &StoredMessage| Envelope::read_standalone(&message.stanza).is_ok_and(|it| it.to == stanza.to);
     // Flush only offline messages that are older than `stanza`. If `stanza` is not stored and so has no id, compare
@@ -220,6 +225,7 @@ fn schedule_flush(context: &mut Context<'_>) {
     }
 }
 
+/// Whether a client fetches the offline messages itself (XEP-0013), so that no session is sent them.
 fn is_flush_suspended(context: &Context<'_>) -> bool {
     context.sessions().iter().any(|it| it.slots.get(Slot::FETCHES_OFFLINE_MESSAGES).is_some())
 }
@@ -443,7 +449,7 @@ fn deliver_stored(context: &Context<'_>, message: &StoredMessage, only_session: 
     {
         stanza.set_dedup_origin(origin as u64);
     }
-    let mut recipients = select_recipients(context, &stanza).1;
+    let (_, mut recipients) = select_recipients(context, &stanza);
     recipients.retain(|it| context.session_may_receive(it, &stanza));
     let mut stanza = Arc::new(stanza);
     if let Some(session) = only_session {
@@ -521,15 +527,15 @@ async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
 
 /// Truncates a page to about [`PAGE_BYTES_MAX`]. Returns whether any message was removed.
 fn truncate_page(page: &mut Vec<StoredMessage>) -> bool {
-    let all = page.len();
     let mut bytes = 0;
-    let within_limit = page.iter().take_while(|message| {
-        let has_capacity = bytes < PAGE_BYTES_MAX;
-        bytes += message.stanza.len();
-        has_capacity
-    });
-    page.truncate(within_limit.count());
-    page.len() < all
+    let mut kept = 0;
+    while kept < page.len() && bytes < PAGE_BYTES_MAX {
+        bytes += page[kept].stanza.len();
+        kept += 1;
+    }
+    let is_truncated = kept < page.len();
+    page.truncate(kept);
+    is_truncated
 }
 
 /// Completes pending writes, so that the flush reads everything in order (P3). Messages for sessions that have ended

@@ -103,6 +103,7 @@ pub(crate) async fn delete_bounced(context: &mut Context<'_>) -> Result<(), Stor
     Ok(())
 }
 
+/// Queues a repair that takes `bytes` of memory, unless the repairs are at their limit. The first one starts the timer.
 fn add(context: &mut Context<'_>, bytes: usize, update: impl FnOnce(&mut Repairs)) {
     let is_first = context.account.message_store.repairs.is_none();
     let started_at = context.now();
@@ -131,17 +132,19 @@ fn report_abandoned(context: &Context<'_>, count: usize) {
 fn schedule(context: &mut Context<'_>) {
     let Some(repairs) = context.account.message_store.repairs.take() else { return };
     let delay = Duration::from_secs(repairs.failed_attempts.clamp(1, RETRY_SECONDS_MAX));
-    match repairs.changes.len() + repairs.bounced_ids.len() + repairs.deferred.len() + repairs.unindexed.len() {
-        0 => {}
-        _ if context.now().0 < repairs.started_at.0 + TIMEOUT_MS
-            && context.call_after(delay, Arc::new(Attempt)).is_ok() =>
-        {
-            context.account.message_store.repairs = Some(repairs)
-        }
-        count => report_abandoned(context, count),
+    let count = repairs.changes.len() + repairs.bounced_ids.len() + repairs.deferred.len() + repairs.unindexed.len();
+    if count == 0 {
+        return;
+    }
+    let has_time_left = context.now().0 < repairs.started_at.0 + TIMEOUT_MS;
+    if has_time_left && context.call_after(delay, Arc::new(Attempt)).is_ok() {
+        context.account.message_store.repairs = Some(repairs);
+    } else {
+        report_abandoned(context, count);
     }
 }
 
+/// The timer that starts the next attempt at the repairs.
 struct Attempt;
 
 #[async_trait]
@@ -160,7 +163,8 @@ impl Hook<Timer> for Attempt {
     }
 }
 
-/// Continues after the write of an attempt.
+/// Continues after the write of an attempt. `is_done` says whether that write has succeeded, and is cleared when a
+/// later step fails.
 pub(crate) async fn finish_attempt(context: &mut Context<'_>, written: &[Change], mut is_done: bool) {
     let has_deferred = context.account.message_store.repairs.as_ref().is_some_and(|it| !it.deferred.is_empty());
     if is_done && has_deferred && context.account.load_message_store(context.ports).await.is_ok() {
@@ -179,10 +183,14 @@ pub(crate) async fn finish_attempt(context: &mut Context<'_>, written: &[Change]
         is_done = are_deleted;
         while is_done && let Some(entry) = repairs.unindexed.front() {
             is_done = context.restore_in_indexes(entry).await.is_ok();
-            repairs.unindexed.pop_front_if(|_| is_done);
+            if is_done {
+                repairs.unindexed.pop_front();
+            }
         }
     }
-    repairs.failed_attempts += u64::from(!is_done || !repairs.deferred.is_empty());
+    if !is_done || !repairs.deferred.is_empty() {
+        repairs.failed_attempts += 1;
+    }
     context.account.message_store.repairs = Some(repairs);
     schedule(context);
 }

@@ -176,9 +176,10 @@ pub(super) fn is_duplicate(
     } else if archived && account_dedup_table(context).claim_from_previous_leader(dedup_hashes) {
         let step = |stanza, entry| AfterWriteStep::Received { stanza, entry, was_unacked_at_session_end: false };
         redeliver(context, stanza, MessageDirection::In, first_copy_id, step);
-    } else if let (StoredId(0), Some(dedup_key)) =
-        (first_copy_id, with_origin_key(stanza.clone(), dedup_hashes).unstored_dedup_key())
+    } else if first_copy_id == StoredId(0)
+        && let Some(dedup_key) = with_origin_key(stanza.clone(), dedup_hashes).unstored_dedup_key()
     {
+        // The id 0 means that the first copy was not stored.
         context.ports.await_unlogged(&context.account.jid, dedup_key);
     } else {
         context.ports.await_entry(&context.account.jid, first_copy_id);
@@ -192,7 +193,9 @@ pub(super) async fn check_and_mark_handled(context: &mut Context<'_>, stanza: &E
     let is_loaded = context.account.load_message_store(context.ports).await.is_ok();
     let keys = dedup_keys(context, stanza);
     let messages = account_dedup_table(context);
-    is_loaded && messages.find(keys) == Some(StoredId(stanza.stored_id())) && !messages.claim_from_previous_leader(keys)
+    let is_known = is_loaded && messages.find(keys) == Some(StoredId(stanza.stored_id()));
+    // Keys that were inherited from an earlier leader do not count as handled, and this call claims them.
+    is_known && !messages.claim_from_previous_leader(keys)
 }
 
 /// Redelivers an archived message, which an earlier leader has stored, to the sessions that have not received it.

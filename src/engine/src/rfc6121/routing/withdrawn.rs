@@ -57,7 +57,8 @@ async fn deleted_from_store(context: &mut Context<'_>, stanzas: &[Arc<Envelope>]
             let page = store.log_page(&owner, &query).await?;
             for (index, id) in entries {
                 match page.binary_search_by_key(id, |it| it.id) {
-                    Ok(at) => deleted.extend(is_tombstone(&page[at].stanza).then_some(*index)),
+                    Ok(at) if is_tombstone(&page[at].stanza) => deleted.push(*index),
+                    Ok(_) => {}
                     Err(_) => missing.push((*index, *id)),
                 }
             }
@@ -75,6 +76,8 @@ async fn deleted_from_store(context: &mut Context<'_>, stanzas: &[Arc<Envelope>]
 /// A message that has no stored entry is withdrawn if its retraction follows it in the queue.
 fn retracted_by_later(stanzas: &[Arc<Envelope>]) -> BTreeSet<usize> {
     let end = stanzas.iter().rposition(|it| retraction::is_mentioned(&it.content)).map_or(0, |last| last + 1);
+    // The queue is read backwards from its last retraction. A target is a sender's bare JID, an occupant and a message
+    // id.
     let mut targets = BTreeSet::<[String; 3]>::new();
     let mut withdrawn = BTreeSet::new();
     for (index, stanza) in stanzas[..end].iter().enumerate().rev() {
@@ -84,11 +87,18 @@ fn retracted_by_later(stanzas: &[Arc<Envelope>]) -> BTreeSet<usize> {
         let keys = |id: &str| [occupant, ""].map(|by| [from, by, id].map(str::to_owned));
         if let Some(target) = retraction::target(&message) {
             targets.insert([from, occupant, target].map(str::to_owned));
-        } else if corrected_id(&message).into_iter().flat_map(keys).any(|it| targets.contains(&it))
-            || sender_assigned_ids(&message).flat_map(keys).any(|it| targets.remove(&it))
-        {
+            continue;
+        }
+        let corrects_target = corrected_id(&message).is_some_and(|id| keys(id).iter().any(|key| targets.contains(key)));
+        // A target withdraws only the nearest message with its id, so a match removes it.
+        let is_withdrawn =
+            corrects_target || sender_assigned_ids(&message).flat_map(keys).any(|key| targets.remove(&key));
+        if is_withdrawn {
             withdrawn.insert(index);
-            targets.extend(corrected_id(&message).map(|id| [from, occupant, id].map(str::to_owned)));
+            // A withdrawn correction also withdraws the message that it corrects.
+            if let Some(id) = corrected_id(&message) {
+                targets.insert([from, occupant, id].map(str::to_owned));
+            }
         }
     }
     withdrawn
