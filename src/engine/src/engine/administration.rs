@@ -149,11 +149,14 @@ impl Engine {
                 let request = Arc::new(request.with_from(context.account.jid.to_domain()));
                 let handler =
                     context.hooks.admin_handlers.iter().find(|(namespace, _)| *namespace == payload.namespace());
+                // A service answers all requests to its domain, except the engine's own and those that a module handles
+                // for any owner.
+                let is_for_service = || {
+                    !crate::rfc6121::accounts::admin_requests::is_engine_request(&payload)
+                        && !payload.namespace().starts_with("urn:vesta:any-owner:")
+                };
                 let answer = match (hosted_service, handler, &request.from) {
-                    (Some(hosted_service), ..)
-                        if !crate::rfc6121::accounts::admin_requests::is_engine_request(&payload)
-                            && !payload.namespace().starts_with("urn:vesta:any-owner:") =>
-                    {
+                    (Some(hosted_service), ..) if is_for_service() => {
                         hosted_service.service.administer(&mut context, &request).await
                     }
                     (_, Some((_, handler)), Some(from)) => {

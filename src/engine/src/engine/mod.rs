@@ -138,28 +138,28 @@ impl Engine {
     pub fn recipient(&self, stanza: &Envelope) -> Option<Jid> {
         let to = stanza.to.as_ref()?;
         match self.deployment.routes.kind(to.domain())? {
-            DomainKind::Host => return Some(to.clone()),
-            DomainKind::Component => return Jid::from_parts(None, to.domain(), None).ok(),
+            DomainKind::Host => Some(to.clone()),
+            DomainKind::Component => Jid::from_parts(None, to.domain(), None).ok(),
             DomainKind::Remote => {
+                let sender_domain = stanza.from.as_ref()?.domain();
                 // Nothing is relayed between two other servers.
-                let local = stanza
-                    .from
-                    .as_ref()
-                    .map(Jid::domain)
-                    .filter(|it| self.deployment.routes.kind(it).is_some_and(|it| it != DomainKind::Remote));
-                return Jid::from_parts(Some(local?), to.domain(), None).ok();
+                if self.deployment.routes.kind(sender_domain)? == DomainKind::Remote {
+                    return None;
+                }
+                // The outgoing queue has the address `SENDER_DOMAIN@REMOTE_DOMAIN`.
+                Jid::from_parts(Some(sender_domain), to.domain(), None).ok()
             }
-            DomainKind::Service => {}
+            DomainKind::Service => Some(self.locate_entity(to, stanza).unwrap_or_else(|| to.clone())),
         }
-        let entity = || {
-            Jid::from_parts(
-                Some(&self.deployment.services.get(to.domain())?.service.locate(stanza)?),
-                to.domain(),
-                None,
-            )
-            .ok()
-        };
-        Some(to.is_domain().then(entity).flatten().unwrap_or_else(|| to.clone()))
+    }
+
+    /// The entity to which a service assigns a stanza for its own domain, if there is one.
+    fn locate_entity(&self, to: &Jid, stanza: &Envelope) -> Option<Jid> {
+        if !to.is_domain() {
+            return None;
+        }
+        let localpart = self.deployment.services.get(to.domain())?.service.locate(stanza)?;
+        Jid::from_parts(Some(&localpart), to.domain(), None).ok()
     }
 
     /// Processes a stanza from a session's client. `from` is the session's full JID.
@@ -240,15 +240,16 @@ impl Engine {
     /// through the account's event queue.
     pub fn admits_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
         let filter_count = self.deployment.filter_count;
-        let admits = |account: &Account, rules: &RuleSet| {
+        if filter_count == 0 {
+            return true;
+        }
+        // Without current rules in the cache, only the account's event can decide.
+        let Some(account) = account.filter(|account| account.has_current_rules(filter_count)) else { return false };
+        account.filter_rules.as_ref().is_none_or(|rules: &RuleSet| {
             rules.rules.is_empty()
                 || (rules.allows(account, Direction::Inbound, stanza)
-                    && rules.resources().all(|it| rules.allows_resource(account, it, stanza)))
-        };
-        filter_count == 0
-            || account.is_some_and(|it| {
-                it.has_current_rules(filter_count) && it.filter_rules.iter().all(|rules| admits(it, rules))
-            })
+                    && rules.resources().all(|resource| rules.allows_resource(account, resource, stanza)))
+        })
     }
 
     /// Whether a module watches this broadcast for the account. If so, the broadcast must pass through the account's
@@ -409,7 +410,8 @@ impl Engine {
 
     /// Answers one SASL step. Unknown accounts are answered like known ones (T14).
     pub async fn authenticate(&self, question: CredentialQuery, ports: &dyn Ports) -> CredentialAnswer {
-        self.authenticate_stream(question, ports).await.0
+        let (answer, _generation) = self.authenticate_stream(question, ports).await;
+        answer
     }
 
     /// Like [`Engine::authenticate`], but on success also returns the credential generation, which the stream must
@@ -524,11 +526,11 @@ impl Engine {
 
     /// Drops the cached groups, after the database was changed without the routers.
     pub fn invalidate_groups(&self) {
-        self.deployment
-            .hooks_by_host
-            .values()
-            .filter_map(|hooks| hooks.group_source.as_ref())
-            .for_each(|it| it.invalidate());
+        for hooks in self.deployment.hooks_by_host.values() {
+            if let Some(source) = &hooks.group_source {
+                source.invalidate();
+            }
+        }
     }
 
     /// A host's source of groups, if it has this type.
@@ -569,9 +571,9 @@ async fn answer_registration(
     host: &BareJid,
     stanza: &Envelope,
 ) -> Result<Option<Element>, StanzaError> {
-    let request = matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set));
+    let is_request = matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set));
     match context.hooks.registration_handler() {
-        Some(handler) if request => {
+        Some(handler) if is_request => {
             let request = IqRequest { stanza, from: host, scope: Scope::Server };
             handler.answer(context, &request).await
         }

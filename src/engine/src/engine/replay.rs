@@ -41,6 +41,7 @@ impl Engine {
             ..StoredQuery::oldest(View::Archived, PAGE_MESSAGES)
         };
         let entries = ports.store().log_page(entity, &query).await?;
+        // A full page may not reach the end of the range, so it covers only the ids up to its last entry.
         if let Some(last) = entries.get(PAGE_MESSAGES as usize - 1) {
             page.range.up_to = last.id;
         }
