@@ -98,6 +98,7 @@ impl AccountAccess {
         let providers = providers
             .filter_map(|(key, _)| key.strip_prefix(LINK_KEY_PREFIX))
             .filter(|name| ![CERTIFICATE_PROVIDER, KERBEROS_PROVIDER].contains(name));
+        // `false` sorts before `true`, which gives the priority described above.
         providers.min_by_key(|name| (*name != INTERNAL_PROVIDER, TOKEN_PROVIDERS.contains(name), *name))
     }
 
@@ -139,7 +140,8 @@ impl AccountAccess {
         // An account at the initial generation accepts any generation, because an imported account brings credentials
         // that another server issued.
         let is_current = |issued| issued == self.generation || self.generation == CredentialGeneration::INITIAL;
-        if !issued.is_none_or(is_current) {
+        let is_valid = issued.is_none_or(is_current);
+        if !is_valid {
             return Err(AccessDenial::Revoked);
         }
         Ok(())

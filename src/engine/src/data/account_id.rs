@@ -56,12 +56,14 @@ pub struct IdOwner {
 pub(crate) struct SenderStamp([u64; 2]);
 
 impl SenderStamp {
+    /// Stands for an id that is the sender's bare JID. Any other stamp holds the high and the low half of a 128-bit id.
     const OWN_NAME: Self = Self([0, 1]);
 
     pub(crate) fn new(account: &BareJid, id: &AccountId) -> Self {
         match u128::from_str_radix(id.as_str(), 16) {
             Ok(number) if AccountId::from_number(number) == *id => Self([(number >> 64) as u64, number as u64]),
             _ if id.as_str() == account.as_str() => Self::OWN_NAME,
+            // The id is neither a number nor the current name, so it does not fit into a stamp.
             _ => Self::default(),
         }
     }

@@ -19,6 +19,8 @@ use super::ports::Ports;
 use super::secrets::deployment_secret;
 use super::store::StoreError;
 
+const OPAQUE_ID_DIGITS: usize = 32;
+
 /// Converts between [`StoredId`]s and the ids that clients see.
 #[derive(Clone, Copy)]
 pub struct ArchiveIds {
@@ -42,10 +44,14 @@ impl ArchiveIds {
     /// The inverse of [`ArchiveIds::format`]. `None` for any text that it does not produce for this owner.
     pub fn parse(self, owner: &BareJid, text: &str) -> Option<StoredId> {
         let number = u128::from_str_radix(text, 16).ok()?;
-        let id = match text.len() {
-            32 => StoredId(number as u64 ^ self.mask_for_tag((number >> 64) as u64)),
-            _ => StoredId(number.try_into().ok()?),
+        let id = if text.len() == OPAQUE_ID_DIGITS {
+            let tag = (number >> 64) as u64;
+            let masked_id = number as u64;
+            StoredId(masked_id ^ self.mask_for_tag(tag))
+        } else {
+            StoredId(number.try_into().ok()?)
         };
+        // Formatting the id again verifies its MAC.
         (self.format(owner, id) == text).then_some(id)
     }
 

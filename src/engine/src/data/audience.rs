@@ -26,7 +26,8 @@ impl Audience {
 
     /// Whether the address's bare JID is in the set.
     pub fn contains(&self, address: &Jid) -> bool {
-        self.covers(address) != self.exceptions.contains(address.bare_str())
+        let is_exception = self.exceptions.contains(address.bare_str());
+        if self.covers(address) { !is_exception } else { is_exception }
     }
 
     /// Whether the set has no domain and no address.
@@ -36,11 +37,12 @@ impl Audience {
 
     /// Adds or removes a bare JID.
     pub fn set(&mut self, address: &Jid, is_included: bool) {
-        if self.covers(address) == is_included {
-            self.exceptions.remove(address)
+        let is_included_by_default = self.covers(address);
+        if is_included == is_included_by_default {
+            self.exceptions.remove(address);
         } else {
-            self.exceptions.insert(address.clone())
-        };
+            self.exceptions.insert(address.clone());
+        }
     }
 
     /// A set operation. `includes` is given whether an address is in each of the two sets, and must be false if it is
@@ -59,7 +61,9 @@ impl Audience {
 
 impl<'a> Extend<&'a Jid> for Audience {
     fn extend<T: IntoIterator<Item = &'a Jid>>(&mut self, addresses: T) {
-        addresses.into_iter().for_each(|address| self.set(address, true));
+        for address in addresses {
+            self.set(address, true);
+        }
     }
 }
 

@@ -31,7 +31,8 @@ pub(crate) fn take_author(message: &mut Arc<Envelope>) -> Option<AccountId> {
         return None;
     }
     let found = author(&message.to_element().ok()?)?;
-    Arc::make_mut(message).remove_children(|namespace, _| namespace == NAMESPACE).ok().map(|_| found)
+    Arc::make_mut(message).remove_children(|namespace, _| namespace == NAMESPACE).ok()?;
+    Some(found)
 }
 
 /// Names the arrival time of a message whose id is dated later.
@@ -47,6 +48,7 @@ fn named_arrival_time(message: &Element) -> Option<Timestamp> {
 
 /// Like [`named_arrival_time`], for a message's stored form.
 pub(crate) fn stored_arrival_time(stored: &[u8]) -> Option<Timestamp> {
+    // A search for the name of the element saves parsing the messages that lack it.
     memchr::memmem::find(stored, b"arrived")?;
     named_arrival_time(&Element::parse(stored).ok()?)
 }
@@ -68,7 +70,7 @@ pub fn body(message: &Element) -> Option<String> {
     message.child(ns::CLIENT, "body").or_else(original).map(Element::text)
 }
 
-/// Removes these parts. Returns `None` if the message is malformed.
+/// Removes the children in this namespace from a message. Returns `None` if the message is malformed.
 pub fn remove(mut message: Envelope) -> Option<Envelope> {
     if memchr::memmem::find(&message.content, NAMESPACE.as_bytes()).is_some() {
         message.remove_children(|namespace, _| namespace == NAMESPACE).ok()?;

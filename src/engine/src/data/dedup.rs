@@ -196,7 +196,9 @@ impl AccountDedup<'_> {
 
     /// Records a message as seen. A message without keys cannot be deduplicated.
     pub(crate) fn insert(self, id: StoredId, hashes: DedupHashes) {
-        self.key_hashes(hashes).for_each(|key| self.table.keys().insert(key, id.0));
+        for key in self.key_hashes(hashes) {
+            self.table.keys().insert(key, id.0);
+        }
     }
 
     /// Removes the keys of a message that was rejected or could not be stored.

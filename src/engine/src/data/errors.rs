@@ -17,11 +17,11 @@ impl From<StoreError> for StanzaError {
             StoreError::Fenced => tracing::debug!(%error, "leadership lost; the next leader handles the stanza"),
             _ => tracing::warn!(%error, "cannot process a stanza; its sender gets an error. Check the database"),
         }
-        match error {
-            StoreError::Unavailable(_) | StoreError::Fenced => StanzaError::new(Condition::ResourceConstraint),
-            StoreError::Broken(_) => StanzaError::new(Condition::InternalServerError),
-        }
-        .with_text("The server is temporarily unavailable.")
+        let condition = match error {
+            StoreError::Unavailable(_) | StoreError::Fenced => Condition::ResourceConstraint,
+            StoreError::Broken(_) => Condition::InternalServerError,
+        };
+        StanzaError::new(condition).with_text("The server is temporarily unavailable.")
     }
 }
 

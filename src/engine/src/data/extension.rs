@@ -195,7 +195,10 @@ pub fn relay_targets(stanza: &Envelope) -> Vec<Jid> {
 
 /// The text of a message's first body.
 pub fn body_of(message: &Envelope) -> Option<String> {
-    let element = message.flags.has(vesta_xmpp::Flags::BODY).then(|| message.to_element().ok())??;
+    if !message.flags.has(vesta_xmpp::Flags::BODY) {
+        return None;
+    }
+    let element = message.to_element().ok()?;
     element.child(vesta_xmpp::ns::CLIENT, "body").map(vesta_xmpp::Element::text)
 }
 

@@ -94,7 +94,7 @@ impl Publication<'_> {
         }
         let mut stanza = feed_message(source, inner, (self.wrap)(inner));
         let postmark = Postmark::ForSubscribers {
-            mark_key: !address_hash(source),
+            mark_key: feed_key(source),
             previous_id: previous.unwrap_or(previous_id(&stanza)).0,
             author_hash: self.author.as_ref().map_or(0, address_hash),
         };
@@ -158,7 +158,14 @@ impl FeedMarks {
 
 fn newest_id(marks: &BTreeMap<u64, u64>, source: &BareJid) -> Option<StoredId> {
     let key = FeedMarks::direct_key(source);
-    marks.get(&key).max(marks.get(&!key)).copied().map(StoredId)
+    let newest_direct = marks.get(&key);
+    let newest_in_feed = marks.get(&!key);
+    newest_direct.max(newest_in_feed).copied().map(StoredId)
+}
+
+/// The key of the high-water mark for a source's feed: the complement of the key for its own `groupchat` messages.
+fn feed_key(source: &BareJid) -> u64 {
+    !address_hash(source)
 }
 
 fn address_hash(address: &BareJid) -> u64 {
@@ -175,6 +182,7 @@ pub(crate) fn feed_message(source: &BareJid, inner: &Envelope, wrapper: Envelope
         | Flags::MARKER
         | Flags::STORE
         | Flags::OTHER;
+    // In a feed message, `MUC_USER` marks a wrapped presence (see `wraps_presence`).
     let presence_flag = if matches!(inner.kind, StanzaType::Presence(_)) { Flags::MUC_USER } else { Flags(0) };
     let from = inner.from.clone().filter(|from| from.bare_str() == source.as_str());
     let mut message = Envelope {
@@ -186,7 +194,7 @@ pub(crate) fn feed_message(source: &BareJid, inner: &Envelope, wrapper: Envelope
         ..wrapper
     };
     let previous_id = inner.stored_id().saturating_sub(1);
-    Postmark::ForSubscribers { mark_key: !address_hash(source), previous_id, author_hash: 0 }.attach_to(&mut message);
+    Postmark::ForSubscribers { mark_key: feed_key(source), previous_id, author_hash: 0 }.attach_to(&mut message);
     message
 }
 

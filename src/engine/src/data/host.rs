@@ -109,12 +109,14 @@ pub(crate) fn assign_domains<'a, S>(
     let mut collisions = Vec::new();
     claims.sort_by_key(|(_, host, _)| *host);
     for (domain, host, service) in claims {
+        // The domain itself, followed by its parent domains.
         let mut parents = std::iter::successors(Some(domain), |domain| Some(domain.split_once('.')?.1));
         let (host, owner) = match parents.find(|parent| hosts.contains(parent)) {
             Some(nearest) if nearest == domain => (host.to_owned(), DomainOwner::Host),
             _ if components.contains(domain) => (host.to_owned(), DomainOwner::Component),
             Some(nearest) if nearest != host => (host.to_owned(), DomainOwner::OtherHost(nearest.into())),
             _ => match services.insert(domain.to_owned(), (host.to_owned(), service)) {
+                // The later claim replaces the earlier one, so the collision names the earlier host.
                 Some((earlier, _)) => (earlier, DomainOwner::Service),
                 None => continue,
             },
@@ -142,8 +144,11 @@ impl RouteTable {
 
     /// The domain's owner, if there is a route to it.
     pub fn kind(&self, domain: &str) -> Option<DomainKind> {
-        let remote = || self.remote_filter.as_ref().filter(|it| it.admits(domain)).map(|_| DomainKind::Remote);
-        self.domain_kinds.get(domain).copied().or_else(remote)
+        if let Some(kind) = self.domain_kinds.get(domain) {
+            return Some(*kind);
+        }
+        let is_remote = self.remote_filter.as_ref().is_some_and(|filter| filter.admits(domain));
+        is_remote.then_some(DomainKind::Remote)
     }
 
     /// Whether the domain is a virtual host.

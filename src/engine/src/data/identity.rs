@@ -16,6 +16,7 @@ pub(crate) const LINK_KEY_PREFIX: &str = "identity:";
 /// cannot gain fields. XML cannot hold this character, so no stored value contains it.
 const SEPARATOR: char = '\0';
 
+/// Splits a field into its first value and its optional second one.
 fn split_values(field: &str) -> (&str, Option<&str>) {
     field.split_once(SEPARATOR).map_or((field, None), |(first, second)| (first, Some(second)))
 }
@@ -28,8 +29,10 @@ fn set_second_value(field: &mut String, value: Option<&str>) {
 
 /// Whether the difference between two provider links shows that the user has a new password.
 pub(crate) fn has_password_changed(before: &Element, after: &Element) -> bool {
-    before.attribute("password") != after.attribute("password")
-        || before.attribute("keys").zip(after.attribute("keys")).is_some_and(|(before, after)| before != after)
+    // A key stamp that only one of the links has is no change.
+    let key_stamps = before.attribute("keys").zip(after.attribute("keys"));
+    let have_keys_changed = key_stamps.is_some_and(|(before, after)| before != after);
+    before.attribute("password") != after.attribute("password") || have_keys_changed
 }
 
 /// A user, as an external provider describes them.
@@ -121,7 +124,9 @@ impl Identity {
         if self.is_stamp_withheld() {
             merged.password_stamp = link.attribute("password").unwrap_or_default().into();
         }
-        let merged = merged.with_key_stamp(split_values(&self.password_stamp).1.or(link.attribute("keys")));
+        let (_, key_stamp) = split_values(&self.password_stamp);
+        let merged = merged.with_key_stamp(key_stamp.or(link.attribute("keys")));
+        // A link without a subject is for nobody yet, so this user gets it.
         let Some(stored_subject) = link.attribute("subject").filter(|it| !it.is_empty()) else {
             return Some(merged.to_stored_element());
         };
@@ -129,6 +134,7 @@ impl Identity {
         let stored_id = link.attribute("shared-id");
         let is_same_user = match (id, stored_id) {
             (Some(id), Some(stored_id)) => id == stored_id,
+            // At most one side has a shared id. It may equal the other side's subject.
             _ => subject == stored_subject || id == Some(stored_subject) || stored_id == Some(subject),
         };
         let merged = Self { subject: stored_subject.into(), ..merged }.with_shared_id(id.or(stored_id));
@@ -166,11 +172,12 @@ impl Identity {
     pub(crate) fn from_request(account: BareJid, request: &Element) -> Self {
         let text = |element: &Element, name| element.attribute(name).unwrap_or_default().to_owned();
         let [provider, subject, password_stamp] = ["provider", "subject", "password"].map(|name| text(request, name));
+        let is_withheld = request.attribute("stamp-withheld").is_some();
         Self {
             provider,
             account,
             subject,
-            password_stamp: request.attribute("stamp-withheld").map_or(password_stamp, |_| Self::WITHHELD_STAMP.into()),
+            password_stamp: if is_withheld { Self::WITHHELD_STAMP.into() } else { password_stamp },
             profile: request.children().map(|it| (text(it, "path"), it.text())).collect(),
         }
         .with_shared_id(request.attribute("shared-id"))
@@ -215,7 +222,9 @@ impl DirectoryLookup {
         let owner = access.and_then(AccountAccess::owning_provider);
         Ok(match self.outcome {
             Outcome::Accepted(_) => true,
+            // The directory has disabled a user of this name, which concerns every account but an internal one.
             Outcome::Rejected => owner == Some(INTERNAL_PROVIDER),
+            // The directory does not know the user, which concerns only an account that it owns.
             Outcome::Unknown => owner != Some(&self.provider),
             // The directory is unavailable. If a provider owns the account, the last directory synchronization decides.
             // An account without an owner may belong to the directory.

@@ -73,8 +73,11 @@ fn parse(value: &[u8]) -> Option<(u64, u64, bool)> {
     let words = str::from_utf8(value).ok()?.split(' ');
     let numbers: Vec<_> = words.map(|word| u64::from_str_radix(word, 16).ok()).collect::<Option<_>>()?;
     let (&[accepted, _, read, _, count, _, _, retracted, ..], rest) = numbers.split_first_chunk::<10>()?;
-    let retracted = rest.iter().take(retracted as usize).filter(|it| **it > read).count() as u64;
-    Some((rest.last_chunk::<4>()?[0], count.saturating_sub(read + retracted), accepted != 0))
+    let retracted_counters = rest.iter().take(retracted as usize);
+    let retracted_since_read = retracted_counters.filter(|counter| **counter > read).count() as u64;
+    let &[last_id, ..] = rest.last_chunk::<4>()?;
+    let unread = count.saturating_sub(read + retracted_since_read);
+    Some((last_id, unread, accepted != 0))
 }
 
 /// Computes the totals from all values under [`KEY_PREFIX`], for a store without an index.
@@ -88,7 +91,7 @@ pub fn totals(values: &[(String, Bytes)]) -> Totals {
     totals
 }
 
-/// Computes [`Store::inbox_chats`](crate::Store::inbox_chats) likewise.
+/// Computes [`Store::inbox_chats`](crate::Store::inbox_chats) from all values, for a store without an index.
 pub fn select(values: Vec<(String, Bytes)>, selection: &Selection, end: End, limit: u64) -> Vec<IndexedChat> {
     let mut chats = Vec::from_iter(values.into_iter().filter_map(|(key, value)| {
         let (last_id, unread, _) = parse(&value).unwrap_or_default();
@@ -103,9 +106,11 @@ pub fn select(values: Vec<(String, Bytes)>, selection: &Selection, end: End, lim
     chats
 }
 
-/// Computes [`Store::inbox_displaced_chat`](crate::Store::inbox_displaced_chat) likewise.
+/// Computes [`Store::inbox_displaced_chat`](crate::Store::inbox_displaced_chat) from all values, for a store without
+/// an index.
 pub fn displaced(values: Vec<(String, Bytes)>, stranger_domain: Option<&str>) -> Option<IndexedChat> {
     let chats = select(values, &Selection { last_ids: 0..=u64::MAX, is_unread_only: false }, End::Oldest, u64::MAX);
+    // Strangers are grouped by their domain, and all accepted conversations under `None`. Each group is oldest first.
     let mut by_domain = BTreeMap::<_, Vec<_>>::new();
     for chat in &chats {
         let (.., is_accepted) = parse(&chat.value).unwrap_or_default();
@@ -113,6 +118,8 @@ pub fn displaced(values: Vec<(String, Bytes)>, stranger_domain: Option<&str>) ->
         let domain = if is_accepted { None } else { domain };
         by_domain.entry(domain).or_default().push(chat);
     }
+    // A stranger displaces only a stranger, and an accepted conversation only an accepted one. The largest group loses
+    // its oldest conversation. The new one counts towards its own group, and the older conversation breaks a tie.
     by_domain
         .into_iter()
         .filter(|(domain, _)| domain.is_some() == stranger_domain.is_some())

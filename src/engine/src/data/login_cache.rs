@@ -104,10 +104,11 @@ impl LoginCache {
         if state.change_count != change_count.0 {
             return;
         }
-        if state.accepted_logins[0].len() >= CACHED_LOGINS_MIN {
-            state.accepted_logins[1] = std::mem::take(&mut state.accepted_logins[0]);
+        let [current, previous] = &mut state.accepted_logins;
+        if current.len() >= CACHED_LOGINS_MIN {
+            *previous = std::mem::take(current);
         }
-        state.accepted_logins[0].insert(account.clone(), (fence, generation));
+        current.insert(account.clone(), (fence, generation));
     }
 
     /// The credential generation of the account's latest login, if its access has not changed since.
@@ -122,7 +123,9 @@ impl LoginCache {
         let mut state = self.state();
         state.change_count += 1;
         let State { current, previous, accepted_logins, .. } = &mut *state;
-        accepted_logins.iter_mut().for_each(|half| _ = half.remove(account));
+        for half in accepted_logins {
+            half.remove(account);
+        }
         for entries in [current, previous] {
             entries.retain(|(cached_account, _), _| cached_account != account);
         }

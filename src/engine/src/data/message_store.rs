@@ -68,7 +68,8 @@ pub(crate) fn add_delay_stamp(time: Timestamp, stanza: &mut Envelope, owner: &Ba
     let has_own_delay = |element: Element| {
         element.children().filter_map(|child| Delay::parse(child).ok()).any(|it| it.from.as_ref() == Some(&domain))
     };
-    if !(stanza.flags.has(Flags::DELAY) && stanza.to_element().is_ok_and(has_own_delay)) {
+    let is_stamped = stanza.flags.has(Flags::DELAY) && stanza.to_element().is_ok_and(has_own_delay);
+    if !is_stamped {
         let delay = Delay { from: Some(domain), stamp: DateTime::from_unix_ms(time.0), reason: reason.map(Into::into) };
         stanza.append(&delay.to_element());
         stanza.flags.set(Flags::DELAY);
@@ -109,11 +110,13 @@ impl DedupHash {
         // If the stanza has extra attributes, serialize the children together. Otherwise each would repeat the stanza's
         // namespace prefix declarations.
         if message.attributes.is_empty() {
-            element.children().for_each(|child| child.write(&mut content, ns::CLIENT))
+            for child in element.children() {
+                child.write(&mut content, ns::CLIENT);
+            }
         } else {
             Element::new(ns::CLIENT, "message")
                 .with_children(element.children().cloned())
-                .write(&mut content, ns::CLIENT)
+                .write(&mut content, ns::CLIENT);
         }
         let kind = message.kind.attribute().unwrap_or_default();
         Some(Self(digest128(&[b"origin", sender.as_bytes(), recipient.as_bytes(), kind.as_bytes(), &content])))

@@ -78,7 +78,9 @@ pub(crate) fn password_forms(typed: &Secret) -> Result<PasswordForms, Notice> {
     })?;
     let mut alternatives = Vec::new();
     for form in [prepared, typed.clone()] {
-        if !std::iter::once(&primary).chain(&alternatives).any(|known: &Secret| known.matches(form.expose())) {
+        let is_duplicate =
+            std::iter::once(&primary).chain(&alternatives).any(|known: &Secret| known.matches(form.expose()));
+        if !is_duplicate {
             alternatives.push(form);
         }
     }

@@ -187,12 +187,17 @@ impl Policy {
     /// The only provider whose password is accepted for an account. `None`: the first provider that knows the user
     /// decides.
     pub fn sole_password_provider<'a>(&self, access: &'a AccountAccess, is_privileged: bool) -> Option<&'a str> {
-        access.owning_provider().or((access.has_role || is_privileged).then_some(INTERNAL_PROVIDER))
+        match access.owning_provider() {
+            // No external provider may take over an account that has a role or privileges.
+            None if access.has_role || is_privileged => Some(INTERNAL_PROVIDER),
+            owner => owner,
+        }
     }
 
     /// [`Policy::check_password_with_providers`] for an account that no identity provider owns.
     pub async fn check_password(&self, account: &BareJid, password: &Secret, internal: Outcome) -> Outcome {
-        self.check_password_with_providers(None, account, password, internal).await.0
+        let (outcome, _is_complete) = self.check_password_with_providers(None, account, password, internal).await;
+        outcome
     }
 
     /// Asks the providers in order. If the account has a [`Policy::sole_password_provider`], only its answer counts.
@@ -247,7 +252,8 @@ impl Policy {
         // `jwt` is asked first, so that the app's tokens are not sent to an OpenID provider for introspection.
         let mut providers = self.providers.clone();
         providers.sort_by_key(|provider| provider.name() != JWT_PROVIDER);
-        Self::first_decision(providers, query).await.0
+        let (outcome, _is_complete) = Self::first_decision(providers, query).await;
+        outcome
     }
 
     pub(crate) fn token_issued_at(&self, provider: &str, token: &Secret) -> Option<Timestamp> {
@@ -258,7 +264,7 @@ impl Policy {
     }
 
     /// Asks the providers in order until one decides. After an unavailable provider, a later one can accept, but a
-    /// refusal is reported as `Unavailable`.
+    /// refusal is reported as `Unavailable`. Also returns whether every provider that was asked has answered.
     async fn first_decision<F: Future<Output = Outcome>>(
         providers: Vec<Provider>,
         query: impl Fn(Provider) -> F,

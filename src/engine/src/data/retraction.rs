@@ -14,8 +14,11 @@ pub fn is_mentioned(xml: &[u8]) -> bool {
 
 /// The message as an element and its [`target`], if it is a retraction.
 pub fn parse(message: &Envelope) -> Option<(Element, String)> {
-    let element =
-        (is_mentioned(&message.content) || is_mentioned(&message.attributes)).then(|| message.to_element().ok())??;
+    let may_be_retraction = is_mentioned(&message.content) || is_mentioned(&message.attributes);
+    if !may_be_retraction {
+        return None;
+    }
+    let element = message.to_element().ok()?;
     let target = target(&element)?.to_owned();
     Some((element, target))
 }
@@ -55,8 +58,10 @@ pub fn author(message: &Element) -> (&str, &str) {
 
 /// A message as its sender wrote it, without the wrapper of a feed or a carbon copy.
 pub fn inner_message(stanza: &Envelope) -> Option<Element> {
-    let outer = matches!(stanza.kind, StanzaType::Message(_)).then(|| stanza.to_element().ok())??;
+    let StanzaType::Message(_) = stanza.kind else { return None };
+    let outer = stanza.to_element().ok()?;
     let is_carbon = stanza.flags.has(Flags::SESSION_COPY) && stanza.from.as_ref().is_some_and(|it| !it.is_full());
+    // The wrappers are nested: each is the first child of the one before.
     let mut wrappers = std::iter::successors(Some(&outer), |it| it.children().next());
     let is_wrapper = is_carbon || stanza.flags.has(Flags::FEED);
     let inner = if is_wrapper { wrappers.find_map(|it| it.child(ns::CLIENT, "message")).cloned() } else { None };

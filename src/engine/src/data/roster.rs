@@ -64,11 +64,12 @@ impl RosterItem {
     pub(crate) fn set_state(&mut self, state: State, request: impl FnOnce() -> Bytes) {
         self.subscription = state.subscription();
         self.pending_out = state.pending_out();
-        self.pending_in = match self.pending_in.take() {
-            _ if !state.pending_in() => None,
-            Some(first) => Some(first),
-            None => Some(request()),
-        };
+        if !state.pending_in() {
+            self.pending_in = None;
+        } else if self.pending_in.is_none() {
+            // Only the contact's first request is kept.
+            self.pending_in = Some(request());
+        }
     }
 
     /// Sets the subscription without the handshake of RFC 6121 §3, and drops the pending requests that it grants.

@@ -76,8 +76,11 @@ pub trait Store: Send + Sync + 'static {
         limit: u32,
     ) -> Result<Vec<(BareJid, Bytes)>, StoreError> {
         let wanted = [key_prefix, account.as_str()].concat();
-        let grants = self.grants_to(account, None, u32::MAX).await?.into_iter();
-        let values = grants.filter_map(|it| Some((it.grantor, it.value.filter(|(key, _)| *key == wanted)?.1)));
+        let grants = self.grants_to(account, None, u32::MAX).await?;
+        let values = grants.into_iter().filter_map(|grant| {
+            let (key, value) = grant.value?;
+            (key == wanted).then_some((grant.grantor, value))
+        });
         Ok(values.take(limit as usize).collect())
     }
 
@@ -200,6 +203,7 @@ pub trait Store: Send + Sync + 'static {
     /// Makes the store reject the writes of a shard's earlier leaders. This needs no account's part of a
     /// [distributed](Store::is_distributed) store.
     async fn advance_fence(&self, fence: Fence) -> Result<(), StoreError> {
+        // Reading the state of any message store advances the fence, so this reads that of an unused address.
         let nobody = BareJid::parse("fence.invalid").expect("a valid domain");
         self.log_state(fence, &nobody, 0).await.map(drop)
     }

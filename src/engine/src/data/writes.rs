@@ -197,6 +197,7 @@ struct PendingWrite {
 }
 
 impl PendingWrite {
+    /// Whether the write stores an inbound message that will be delivered live, not as an offline message.
     fn is_live_inbound(&self) -> bool {
         self.offline_state == OfflineState::NotOffline
             && self.id > StoredId(0)
@@ -292,11 +293,14 @@ impl MessageStoreCache {
     /// capacity is twice `quota`, and a party may use half of the capacity that the other parties leave free.
     fn is_within_quota(&self, quota: usize, party: impl FnOnce() -> Option<String>) -> bool {
         let total = self.pending_writes.len();
-        total < quota
-            || party().is_some_and(|party| {
-                let senders = self.pending_writes.iter().filter_map(|it| it.sender_and_direction.as_ref());
-                senders.filter(|(from, _)| matches_quota_key(from, &party)).count() + total < 2 * quota
-            })
+        if total < quota {
+            return true;
+        }
+        let Some(party) = party() else { return false };
+        let senders = self.pending_writes.iter().filter_map(|write| write.sender_and_direction.as_ref());
+        let own = senders.filter(|(from, _)| matches_quota_key(from, &party)).count();
+        // This is `own < (2 * quota - others) / 2` without the division, where `others` is `total - own`.
+        own + total < 2 * quota
     }
 
     /// How many of the pending writes store an offline message from this account.
