@@ -111,8 +111,11 @@ impl Account {
             + rules.chain(values).sum::<usize>();
         let has_data =
             !self.is_known_missing() && (bytes > 0 || self.exists == Some(true) || self.message_store.is_loaded());
-        ((has_data || self.retain_caches) && !self.is_being_imported)
-            .then(|| size_of::<Self>() + self.jid.as_str().len() + bytes)
+        let is_worth_keeping = has_data || self.retain_caches;
+        if !is_worth_keeping || self.is_being_imported {
+            return None;
+        }
+        Some(size_of::<Self>() + self.jid.as_str().len() + bytes)
     }
 
     /// Whether the account's filter rules are loaded, and no module with a filter has been enabled or disabled since.
@@ -151,6 +154,7 @@ impl Account {
         match self.stored_keys.contains(key) {
             Some(false) => return Ok(None),
             Some(true) => {}
+            // The list of keys is not loaded yet.
             None => {
                 ports.yield_if_fenced(ports.fence_off(&self.jid).await)?;
                 self.load_keys(ports).await?;

@@ -55,7 +55,8 @@ impl Contacts<'_> {
     /// domain](Contacts::is_visible_to_domain), accounts that its roster does not show may be missing.
     pub fn subscribers(&self) -> Vec<Jid> {
         let viewers = self.groups.listed_viewers(&self.account);
-        let personal = self.roster.items.keys().filter(|it| viewers.binary_search(it).is_err());
+        // `viewers` is sorted. It is appended below, so its members are left out of the personal contacts.
+        let personal = self.roster.items.keys().filter(|contact| viewers.binary_search(contact).is_err());
         let mut subscribers =
             Vec::from_iter(personal.filter(|it| !it.is_full() && self.is_presence_subscriber(it)).cloned());
         subscribers.extend(viewers);

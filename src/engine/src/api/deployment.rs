@@ -16,6 +16,7 @@ use crate::data::provider::Policy;
 use crate::data::session::Session;
 use crate::data::settings::{Limits, SCRAM_ITERATIONS_MIN, Settings};
 
+/// The settings, virtual hosts, services and routes that all handlers of an engine share.
 pub(crate) struct Deployment {
     pub(crate) settings: Settings,
     pub(crate) limits: Limits,
@@ -57,9 +58,15 @@ impl Deployment {
         let filter_count =
             hooks_by_host.values().map(|hooks| (hooks.filters.len() + hooks.watchers.len()) as u32).sum();
         let mut routes = RouteTable::new(settings.peers.federation.clone());
-        hooks_by_host.keys().for_each(|domain| routes.add(domain, DomainKind::Host));
-        settings.peers.components.keys().for_each(|domain| routes.add(domain, DomainKind::Component));
-        services.keys().for_each(|domain| routes.add(domain, DomainKind::Service));
+        for domain in hooks_by_host.keys() {
+            routes.add(domain, DomainKind::Host);
+        }
+        for domain in settings.peers.components.keys() {
+            routes.add(domain, DomainKind::Component);
+        }
+        for domain in services.keys() {
+            routes.add(domain, DomainKind::Service);
+        }
         Self {
             settings,
             limits: Limits::default(),

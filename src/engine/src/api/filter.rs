@@ -141,6 +141,7 @@ impl RuleSet {
         FilterScope { resource, account: &account.jid, roster: account.last_known_roster(), groups }
     }
 
+    /// Returns the first decision that stops the stanza, or `Pass` if there is none.
     pub(crate) fn evaluate_in(
         &self,
         scope: FilterScope<'_>,
@@ -148,17 +149,23 @@ impl RuleSet {
         stanza: &Envelope,
     ) -> FilterDecision {
         let peer = if direction == Direction::Inbound { &stanza.from } else { &stanza.to };
-        let is_foreign =
-            |peer: &&Jid| peer.bare_str() != scope.account.as_str() && peer.as_str() != scope.account.domain();
-        let check =
-            |rules: &Arc<dyn Rules>| Some(rules.check_in(scope, direction, peer.as_ref().filter(is_foreign)?, stanza));
-        self.rules
-            .iter()
-            .filter_map(check)
-            .find(|it| !matches!(it, FilterDecision::Pass))
-            .unwrap_or(FilterDecision::Pass)
+        let Some(peer) = peer else { return FilterDecision::Pass };
+        let is_own_account_or_server =
+            peer.bare_str() == scope.account.as_str() || peer.as_str() == scope.account.domain();
+        if is_own_account_or_server {
+            return FilterDecision::Pass;
+        }
+        for rules in &self.rules {
+            let decision = rules.check_in(scope, direction, peer, stanza);
+            if !matches!(decision, FilterDecision::Pass) {
+                return decision;
+            }
+        }
+        FilterDecision::Pass
     }
 
+    /// The local accounts that any of the rules may treat differently from the rest of their domain. `None` if some
+    /// rules cannot list theirs.
     pub(crate) fn named_accounts(&self, account: &Account) -> Option<Vec<Jid>> {
         let mut named = self.rules.iter().map(|rules| rules.named_accounts()).collect::<Option<Vec<_>>>()?.concat();
         if self.uses_roster() {
@@ -199,12 +206,15 @@ impl RuleSet {
 impl Context<'_> {
     /// Whether the filters let one session receive a stanza, or a copy of it.
     pub fn session_may_receive(&self, session: &Session, stanza: &Envelope) -> bool {
-        self.account.filter_rules.iter().all(|it| it.allows_resource(self.account, session.jid.resource(), stanza))
+        let Some(rules) = &self.account.filter_rules else { return true };
+        rules.allows_resource(self.account, session.jid.resource(), stanza)
     }
 
     /// The available sessions whose presence the filters let `peer` see.
     pub fn sessions_visible_to(&self, peer: &Jid) -> Sessions {
-        let is_visible = |it: &Arc<Session>| it.available.as_ref().is_some_and(|it| self.may_send(&it.stanza, peer));
+        let is_visible = |session: &Arc<Session>| {
+            session.available.as_ref().is_some_and(|presence| self.may_send(&presence.stanza, peer))
+        };
         self.sessions().into_iter().filter(is_visible).collect()
     }
 

@@ -12,6 +12,7 @@ use crate::data::store::{Change, StoreError};
 /// The value has a line per former address, oldest first: the id of its last stored message, a space, and the address.
 const FORMER_NAMES_KEY: &str = "former-names";
 
+/// Each former address with the id of the last message that was stored under it, oldest first.
 struct FormerNames(Vec<(StoredId, BareJid)>);
 
 impl Context<'_> {
@@ -36,6 +37,7 @@ impl Context<'_> {
         self.account.cached::<FormerNames>().map_or(&[], |names| &names.0)
     }
 
+    /// The address under which the message `id` was stored. `None` if that is the current address.
     fn former_name_at(&self, id: StoredId) -> Option<&BareJid> {
         self.former_names().iter().find(|(last, _)| id <= *last).map(|(_, name)| name)
     }
@@ -45,7 +47,8 @@ impl Context<'_> {
     pub(crate) async fn former_name_change(&mut self) -> Result<Option<Change>, StoreError> {
         self.load_former_names().await?;
         let last = self.ports.yield_if_fenced(self.store().log_state(self.fence(), &self.account.jid, 1).await)?.last;
-        if last == StoredId(0) || self.former_name_at(last).is_some() {
+        let has_message_under_current_name = last != StoredId(0) && self.former_name_at(last).is_none();
+        if !has_message_under_current_name {
             return Ok(None);
         }
         let names = self.former_names().iter().cloned().chain([(last, self.account.jid.clone())]);

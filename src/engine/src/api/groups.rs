@@ -117,9 +117,11 @@ impl GroupView {
 
     /// The viewers who are in one of the view's groups. That is all of them, unless the whole domain sees the account.
     pub(crate) fn listed_viewers(&self, account: &BareJid) -> Vec<Jid> {
-        let shown = if self.is_public() { Some(self.shown.iter()) } else { None };
-        let mut viewers = other_members(self.viewers.iter().chain(shown.into_iter().flatten()), account);
-        viewers.retain(|it| !self.is_public() || self.is_viewer(it));
+        if !self.is_public() {
+            return other_members(self.viewers.iter(), account);
+        }
+        let mut viewers = other_members(self.viewers.iter().chain(&self.shown), account);
+        viewers.retain(|member| self.is_viewer(member));
         viewers
     }
 
@@ -166,6 +168,7 @@ impl GroupView {
     }
 }
 
+/// The members of `groups` except `account`, sorted and without duplicates.
 fn other_members<'a>(groups: impl Iterator<Item = &'a Arc<Group>>, account: &BareJid) -> Vec<Jid> {
     let mut members =
         Vec::from_iter(groups.flat_map(|group| &group.members).filter(|it| it.as_str() != account.as_str()).cloned());
@@ -174,6 +177,7 @@ fn other_members<'a>(groups: impl Iterator<Item = &'a Arc<Group>>, account: &Bar
     members
 }
 
+/// Adds `group` to a roster item, and subscribes the account to the contact's presence.
 fn show_in_group(item: &mut Item, group: &Group) {
     item.name = item.name.take().or_else(|| group.names.get(&item.jid).cloned());
     if !item.groups.contains(&group.name) {
@@ -184,6 +188,7 @@ fn show_in_group(item: &mut Item, group: &Group) {
     item.ask = false;
 }
 
+/// Marks the contact of a roster item as subscribed to the account's presence.
 fn as_subscriber(item: Item) -> Item {
     let is_mutual = matches!(item.subscription, Subscription::To | Subscription::Both);
     Item { subscription: if is_mutual { Subscription::Both } else { Subscription::From }, approved: false, ..item }
@@ -217,7 +222,8 @@ pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
 /// The account's groups, whether or not it has sessions.
 pub(crate) async fn get_or_load(context: &mut Context<'_>) -> Result<Groups, StoreError> {
     let is_cheap = context.hooks.group_source.as_ref().is_some_and(|source| source.is_cached());
-    // Presence does not wait for an unavailable database.
+    // A source that answers from memory is asked at each use, except during an outage of the database, for which
+    // presence must not wait.
     if let Some(groups) = context.account.groups.as_ref()
         && (!is_cheap || context.store().is_away())
     {

@@ -58,11 +58,12 @@ pub(crate) fn is_request(stanza: &Envelope) -> bool {
 }
 
 pub(crate) async fn respond(context: &mut Context<'_>, stanza: &Envelope) -> IqAnswer {
-    let request = stanza.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
+    let Ok(Some(request)) = stanza.payload_element() else { return Err(Condition::BadRequest.into()) };
     let Forward { method, path, query, body } = Forward::decode(&request).ok_or(Condition::BadRequest)?;
     let covers = |route: &str| route == path || (route.ends_with('/') && path.starts_with(route));
     let route =
         context.hooks.http_routes.iter().find(|(route_method, route, _)| *route_method == method && covers(route));
+    // Only a domain has routes, not its accounts.
     if !context.account.jid.is_domain() {
         return Err(Condition::ItemNotFound.into());
     }

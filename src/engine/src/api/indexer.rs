@@ -56,6 +56,7 @@ impl Context<'_> {
     pub async fn wait_for_writes(&self) -> Result<(), StoreError> {
         let messages = &self.account.message_store;
         if messages.has_pending_writes() || (!messages.is_loaded() && self.store().is_distributed()) {
+            // An empty write changes nothing. It serves as a barrier behind the account's earlier writes.
             self.write(Vec::new()).await
         } else {
             self.wait_for_fence().await
@@ -79,7 +80,7 @@ impl Context<'_> {
         Ok(changes)
     }
 
-    /// Removes those of these inbound messages that are archived from the indexes.
+    /// Removes the inbound messages `ids` from the indexes. Messages that are not archived are skipped.
     pub(crate) async fn remove_from_indexes(&mut self, ids: &[StoredId]) -> Result<(), StoreError> {
         let hooks = self.hooks;
         for indexer in &hooks.indexers {
@@ -110,6 +111,8 @@ impl Context<'_> {
 
     pub(crate) fn discard_indexes(&mut self) {
         let hooks = self.hooks;
-        hooks.indexers.iter().for_each(|indexer| indexer.discard(self));
+        for indexer in &hooks.indexers {
+            indexer.discard(self);
+        }
     }
 }

@@ -104,13 +104,17 @@ impl Context<'_> {
 /// The event for a message. There is none for errors, headlines, chat states, receipts and read markers.
 fn event_kind(message: &Envelope) -> Option<MessageEventKind> {
     let has = |flag| message.flags.has(flag);
-    // Archive results and pubsub events are `normal` messages with only such elements.
+    // Other elements do not count in a `normal` message, because archive results and pubsub events are `normal`
+    // messages that have only such elements.
     let has_extension = has(Flags::OTHER)
         && message.kind != StanzaType::Message(MessageType::Normal)
         && ![Flags::CHAT_STATE, Flags::SUBJECT, Flags::SESSION_COPY].into_iter().any(has);
     let is_custom_payload = (has(Flags::STORE) || has_extension) && !has(Flags::RECEIPT) && !has(Flags::MARKER);
+    let has_content = has(Flags::BODY) || has(Flags::VISIBLE_CONTENT) || is_custom_payload;
+    if !has_content {
+        return None;
+    }
     match message.kind {
-        _ if !(has(Flags::BODY) || has(Flags::VISIBLE_CONTENT) || is_custom_payload) => None,
         StanzaType::Message(MessageType::Chat | MessageType::Normal) => Some(MessageEventKind::Direct),
         StanzaType::Message(MessageType::Groupchat) => Some(MessageEventKind::Room),
         _ => None,

@@ -66,6 +66,7 @@ impl Context<'_> {
     /// filters block.
     pub fn fan_out(&self, mut stanza: Envelope, to: &[Jid]) {
         let is_allowed = |to: &&Jid| self.may_send(&stanza, to) && self.domain_kind(to.domain()).is_some();
+        // A single full JID needs neither the lists below nor a copy of the stanza.
         if matches!(to, [only] if only.is_full() && is_allowed(&only)) {
             return self.ports.fan_out(Arc::new(stanza), to);
         }
@@ -86,6 +87,8 @@ impl Context<'_> {
         stanza.flags.set(Flags::TO_BARE);
         self.fan_out(stanza.clone(), &listed);
         let Some(domain) = &to.domain else { return Ok(()) };
+        // The filters treat all accounts that they do not name alike, so a random address stands for those. The named
+        // accounts are left out of the fan-out to the domain, and are checked one by one.
         let named =
             self.account.filter_rules.as_ref().map_or(Some(Vec::new()), |rules| rules.named_accounts(self.account));
         if let (Some(named), Ok(unnamed)) = (named, Jid::from_parts(Some(&self.random_id()), domain, None)) {
@@ -96,6 +99,8 @@ impl Context<'_> {
                 return Ok(());
             }
         }
+        // The filters cannot list the accounts that they name, or the fan-out to the domain was not possible. So the
+        // domain's accounts are read from the store, and each one is checked.
         let mut after = None;
         loop {
             let page = self.store().accounts(domain, after.as_ref(), ACCOUNTS_PAGE_SIZE).await?;
@@ -139,6 +144,8 @@ impl Context<'_> {
         self.fan_out(signal, &to);
     }
 
+    /// Builds the stanza that carries a signal. Also returns the addresses in `to` that can receive one: the local bare
+    /// JIDs.
     fn signal_stanza(&self, name: &str, topic: &str, content: Bytes, to: &[Jid]) -> (Envelope, Vec<Jid>) {
         let signal = Envelope {
             content,
@@ -151,7 +158,8 @@ impl Context<'_> {
     }
 }
 
-/// If the stanza carries a signal (a message between modules), passes it to the module's handler.
+/// If the stanza carries a signal (a message between modules), passes it to the module's handler. Returns
+/// whether it was a signal from a local sender, even if no handler is registered for it.
 pub(crate) async fn receive_signal(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     let Some(payload) = stanza.payload.as_ref().filter(|payload| &*payload.namespace == SIGNAL_NAMESPACE) else {
         return false;

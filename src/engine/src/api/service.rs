@@ -117,7 +117,9 @@ impl Context<'_> {
         let entity = self.account.jid.clone();
         let created = ports
             .yield_if_fenced(ports.store().create_account(ports.fence(), &entity, &no_credentials, ports.now()).await);
-        self.account.reset(created.is_ok().then_some(true));
+        // A failed write may still have been applied, so it is then unknown whether the entity exists.
+        let exists = if created.is_ok() { Some(true) } else { None };
+        self.account.reset(exists);
         created
     }
 
@@ -128,7 +130,9 @@ impl Context<'_> {
     pub async fn remove_entity(&mut self) -> Result<(), StoreError> {
         let removed =
             self.ports.yield_if_fenced(self.ports.store().remove_account(self.ports.fence(), &self.account.jid).await);
-        self.account.reset(removed.is_ok().then_some(false));
+        // A failed write may still have been applied, so it is then unknown whether the entity exists.
+        let exists = if removed.is_ok() { Some(false) } else { None };
+        self.account.reset(exists);
         removed.map(drop)
     }
 

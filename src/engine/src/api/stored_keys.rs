@@ -21,7 +21,8 @@ impl StoredKeys {
         Self(Mutex::new(Some(hashes)))
     }
 
-    /// Whether the key may have a value. `None` if the keys are not loaded.
+    /// Whether the key may have a value. `None` if the keys are not loaded. The list leaves out the keys with
+    /// `UNLISTED_KEY_PREFIX`, so any such key may have a value.
     pub(super) fn contains(&self, key: &str) -> Option<bool> {
         self.hashes()
             .as_ref()
@@ -40,13 +41,18 @@ impl StoredKeys {
         let Some(hashes) = loaded.as_mut() else { return };
         if let Err(at) = hashes.binary_search(&hash(key)) {
             hashes.insert(at, hash(key));
-            loaded.take_if(|hashes| hashes.len() % NEW_KEYS_PER_RELOAD == 0);
+            let is_reload_due = hashes.len().is_multiple_of(NEW_KEYS_PER_RELOAD);
+            if is_reload_due {
+                *loaded = None;
+            }
         }
     }
 
     pub(super) fn remove(&self, key: &str) {
         let removed = hash(key);
-        self.hashes().iter_mut().for_each(|hashes| hashes.retain(|it| *it != removed));
+        if let Some(hashes) = self.hashes().as_mut() {
+            hashes.retain(|it| *it != removed);
+        }
     }
 
     pub(super) fn size_bytes(&self) -> usize {

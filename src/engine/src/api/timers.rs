@@ -21,13 +21,19 @@ pub(crate) struct Timers(BTreeMap<u64, PendingTimer>);
 
 enum PendingTimer {
     Timer(Arc<dyn Hook<Timer>>),
-    Request { to: Jid, id: String, handler: Arc<dyn Hook<IqResponse>> },
+    Request {
+        to: Jid,
+        id: String,
+        handler: Arc<dyn Hook<IqResponse>>,
+    },
+    /// A request that has its response. It keeps its id until its timer expires.
     Answered,
 }
 
 impl PendingTimer {
     fn is_answered_by(&self, stanza: &Envelope) -> bool {
-        matches!(self, PendingTimer::Request { to, id, .. } if stanza.from.as_ref() == Some(to) && stanza.id.as_deref() == Some(id))
+        let PendingTimer::Request { to, id, .. } = self else { return false };
+        stanza.from.as_ref() == Some(to) && stanza.id.as_deref() == Some(id)
     }
 }
 
@@ -93,12 +99,14 @@ impl Context<'_> {
 /// Passes a response to the module that awaits it.
 pub(crate) async fn deliver_response(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let pending = context.account.timers.0.values_mut().find(|it| it.is_answered_by(&stanza));
-    if let Some(PendingTimer::Request { handler, .. }) = pending.map(|it| std::mem::replace(it, PendingTimer::Answered))
-    {
+    let Some(pending) = pending else { return };
+    let answered = std::mem::replace(pending, PendingTimer::Answered);
+    if let PendingTimer::Request { handler, .. } = answered {
         handler.on(context, &mut IqResponse { stanza: Some(stanza) }).await;
     }
 }
 
+/// Calls the handler of an expired timer, or tells the handler of an unanswered request that it has timed out.
 pub(crate) async fn handle_timer_expiry(context: &mut Context<'_>, id: u64) {
     match context.account.timers.0.remove(&id) {
         Some(PendingTimer::Timer(handler)) => drop(handler.on(context, &mut Timer).await),
