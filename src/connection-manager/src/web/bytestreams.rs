@@ -24,6 +24,7 @@ use vesta_xmpp::bytestreams::{METHOD_REPLY, REQUEST_BYTES, parse_request};
 
 use crate::state::ManagerState;
 
+const SOCKS_VERSION: u8 = 5;
 const CHUNK_BYTES: usize = 64 * 1024;
 /// How long a connection may wait for its activation.
 const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
@@ -48,14 +49,20 @@ pub(crate) struct Bytestreams {
 }
 
 /// Removes a connection from `sockets` and from its address's count when dropped.
-struct ConnectionGuard<'a>(&'a Bytestreams, IpAddr, u64);
+struct ConnectionGuard<'a> {
+    bytestreams: &'a Bytestreams,
+    network: IpAddr,
+    socket: u64,
+}
 
 impl Drop for ConnectionGuard<'_> {
     fn drop(&mut self) {
-        self.0.sockets.lock().remove(&self.2);
-        let mut addresses = self.0.connections_per_address.lock();
-        let left = addresses.remove(&self.1).unwrap_or(1) - 1;
-        addresses.extend((left > 0).then_some((self.1, left)));
+        self.bytestreams.sockets.lock().remove(&self.socket);
+        let mut addresses = self.bytestreams.connections_per_address.lock();
+        let left = addresses.remove(&self.network).unwrap_or(1) - 1;
+        if left > 0 {
+            addresses.insert(self.network, left);
+        }
     }
 }
 
@@ -70,18 +77,20 @@ impl Bytestreams {
         let (sender, response) = oneshot::channel();
         let queue =
             self.sockets.lock().get(&socket).map(|queues| queues[usize::from(kind == WRITE_REQUEST_TAG)].clone());
+        // If the socket is unknown or busy, the sender is dropped, which makes the response empty.
         drop(queue.map(|queue| queue.try_send((request, sender))));
         response.await.unwrap_or_default()
     }
 
     /// Serves one connection. Any failure closes it without an error reply.
     pub(crate) async fn serve(&self, shared: &Arc<ManagerState>, mut stream: TcpStream, client: IpAddr) -> Option<()> {
-        shared.admission.check_request(client, true, Instant::now()).ok()?;
+        let is_costly = true;
+        shared.admission.check_request(client, is_costly, Instant::now()).ok()?;
         let _slot = shared.admission.reserve_connection_slot()?;
         let number = crate::random::next_u64();
         let client = network_of(client);
         let count = *self.connections_per_address.lock().entry(client).and_modify(|count| *count += 1).or_insert(1);
-        let _entry = ConnectionGuard(self, client, number);
+        let _entry = ConnectionGuard { bytestreams: self, network: client, socket: number };
         if count > CONNECTIONS_PER_ADDRESS_MAX {
             return None;
         }
@@ -106,6 +115,7 @@ impl Bytestreams {
                 .ok()
                 .map(drop);
             }
+            // The second party polls until the transfer is activated, and then learns the first party's socket.
             let mut backoff = Backoff::new(Duration::from_millis(5), Duration::from_secs(1));
             let first = loop {
                 sleep(backoff.next_delay()).await;
@@ -128,6 +138,7 @@ impl Bytestreams {
         }
     }
 
+    /// Copies data in both directions between this connection and the first party's `socket` at `manager`.
     async fn relay_stream(
         &self,
         shared: &ManagerState,
@@ -171,13 +182,14 @@ impl Bytestreams {
 }
 
 async fn socks5_handshake(stream: &mut TcpStream) -> Option<(String, [u8; REQUEST_BYTES])> {
-    let mut greeting = [0; 2];
+    let mut greeting = [0_u8; 2];
     let mut request = [0; REQUEST_BYTES];
     stream.read_exact(&mut greeting).await.ok()?;
-    if greeting[0] != 5 {
+    let [version, method_count] = greeting;
+    if version != SOCKS_VERSION {
         return None;
     }
-    stream.read_exact(&mut vec![0; greeting[1].into()]).await.ok()?;
+    stream.read_exact(&mut vec![0; method_count.into()]).await.ok()?;
     stream.write_all(&METHOD_REPLY).await.ok()?;
     stream.read_exact(&mut request).await.ok()?;
     parse_request(&request)

@@ -109,12 +109,10 @@ async fn respond(web: &Arc<WebServer>, connection: &Connection, route: Route, re
         Err(error) if route == Route::Account => account_pages::refusal(web, error, languages.as_ref()),
         outcome => outcome.into_response(),
     };
-    let status = STATUS_CLASSES[usize::from(response.status().as_u16() / 100).clamp(1, 5) - 1];
-    web.shared
-        .metrics
-        .web_requests
-        .get_or_create(&WebRequestLabels { route: route.label_and_methods().0, status })
-        .inc();
+    let first_digit = usize::from(response.status().as_u16() / 100).clamp(1, 5);
+    let status = STATUS_CLASSES[first_digit - 1];
+    let (label, _) = route.label_and_methods();
+    web.shared.metrics.web_requests.get_or_create(&WebRequestLabels { route: label, status }).inc();
     let headers = response.headers_mut();
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     if let Some(origin) = allowed_origin {
@@ -151,7 +149,7 @@ async fn dispatch(
         let text = "Pages of this origin may not connect. The operator can add it to web.origins.";
         return Err(HttpError::new(StatusCode::FORBIDDEN, text));
     }
-    let methods = route.label_and_methods().1;
+    let (_, methods) = route.label_and_methods();
     if route != Route::Unknown && !methods.split(", ").any(|method| method == request.method()) {
         let text = format!("This URL accepts only {methods}.\n");
         return Ok((StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, methods)], text).into_response());

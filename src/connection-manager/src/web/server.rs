@@ -43,6 +43,8 @@ impl WebServer {
     /// Serves a new connection, unless a limit refuses it.
     pub(crate) fn accept(self: &Arc<Self>, stream: TcpStream, peer: IpAddr, scheme: Scheme) {
         let admission = &self.shared.admission;
+        // A trusted proxy carries the requests of many clients, so it takes a connection slot without the limits per
+        // address.
         let (admitted, reservation) = if self.is_trusted_proxy(peer) {
             (None, admission.reserve_connection_slot())
         } else {
@@ -95,7 +97,7 @@ impl WebServer {
         }
     }
 
-    /// Runs a connection to its end. `None`: it timed out.
+    /// Runs a connection to its end. Returns `None` if it timed out, or was closed before its first request.
     async fn run_connection<F: Future>(
         &self,
         connection: &Connection,
@@ -103,14 +105,17 @@ impl WebServer {
         shut_down: impl FnOnce(Pin<&mut F>),
     ) -> Option<F::Output> {
         let requests = || connection.request_count.load(Ordering::Relaxed);
+        // Completes after a pause without a new request. The first request must come within the authentication timeout.
         let idle = pin!(async {
             let mut seen = 0;
             let mut pause = self.shared.limits.authentication_timeout;
             loop {
                 sleep(pause).await;
-                if std::mem::replace(&mut seen, requests()) == seen {
+                let count = requests();
+                if count == seen {
                     return;
                 }
+                seen = count;
                 pause = IDLE_TIMEOUT;
             }
         });

@@ -45,6 +45,7 @@ pub(super) async fn run(mut session: Session, mut requests: mpsc::Receiver<Event
         tokio::select! {
             biased;
             written = writer.write(&session.input), if !session.input.is_empty() => {
+                // A write fails only if the stream has ended, and then the input is discarded.
                 session.input.advance(written.unwrap_or(session.input.len()));
             }
             Some(event) = requests.recv(), if session.input.is_empty() => match event {

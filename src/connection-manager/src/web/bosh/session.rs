@@ -24,7 +24,8 @@ const INACTIVITY_TIMEOUT: Duration = Duration::from_secs(60);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 /// Limits on the unacked responses kept for a client that sends acks (XEP-0124 §9.2): their number and their total
 /// bytes.
-const UNACKED_RESPONSES_AND_BYTES_MAX: (usize, usize) = (16, 1 << 20);
+const UNACKED_RESPONSES_MAX: usize = 16;
+const UNACKED_BYTES_MAX: usize = 1 << 20;
 /// The maximum number of simultaneous requests. At most one of them is held.
 const CONCURRENT_REQUESTS_MAX: usize = 2;
 /// Reads from the stream pause while this many bytes of output wait for a request.
@@ -202,10 +203,12 @@ impl Session {
         }
     }
 
+    /// Handles the next request in order: answers the held one, holds this one, and passes its payload to the stream.
     fn process_request(&mut self, body: &Body, request: Request, now: Instant) {
         let last_sent = self.sent_responses.back().map_or(0, |sent| sent.rid);
         // XEP-0124 §9.2: a request without the `ack` attribute means that the client has received all responses.
         self.last_acked_rid = self.last_acked_rid.map(|_| body.numeric_attribute("ack").unwrap_or(last_sent));
+        // If the client lacks a response that was sent, it gets a report at once, so that it can ask for it again.
         let missing = self
             .last_acked_rid
             .and_then(|acked| self.sent_responses.iter().find(|sent| Some(sent.rid) == acked.checked_add(1)));
@@ -279,10 +282,15 @@ impl Session {
         let payload = if request.is_connected() { std::mem::take(&mut self.output) } else { Vec::new() };
         attributes.append(&mut self.creation_attributes);
         // XEP-0124 §9.1: acknowledge the later requests that have already arrived.
-        attributes.extend((self.next_rid - 1 > request.rid).then(|| ("ack", (self.next_rid - 1).to_string())));
+        let last_received_rid = self.next_rid - 1;
+        if last_received_rid > request.rid {
+            attributes.push(("ack", last_received_rid.to_string()));
+        }
         if request.is_connected() && (self.has_stream_ended || self.terminal_condition.is_some()) {
             attributes.push(("type", "terminate".into()));
-            attributes.extend(self.terminal_condition.map(|condition| ("condition", condition.name().into())));
+            if let Some(condition) = self.terminal_condition {
+                attributes.push(("condition", condition.name().into()));
+            }
             self.is_finished = true;
         }
         let response = body::build_response(attributes.iter().map(|(name, value)| (*name, value.as_str())), &payload);
@@ -301,15 +309,12 @@ impl Session {
     }
 
     /// Drops old responses. Keeps one per simultaneous request, plus unacked ones up to
-    /// [`UNACKED_RESPONSES_AND_BYTES_MAX`].
+    /// `UNACKED_RESPONSES_MAX` and `UNACKED_BYTES_MAX`.
     fn prune_responses(&mut self) {
         while self.sent_responses.len() > CONCURRENT_REQUESTS_MAX {
             let bytes: usize = self.sent_responses.iter().map(|sent| sent.response.len()).sum();
             let is_unacked = self.last_acked_rid.is_some_and(|acked| self.sent_responses[0].rid > acked);
-            if is_unacked
-                && self.sent_responses.len() <= UNACKED_RESPONSES_AND_BYTES_MAX.0
-                && bytes <= UNACKED_RESPONSES_AND_BYTES_MAX.1
-            {
+            if is_unacked && self.sent_responses.len() <= UNACKED_RESPONSES_MAX && bytes <= UNACKED_BYTES_MAX {
                 break;
             }
             self.sent_responses.pop_front();

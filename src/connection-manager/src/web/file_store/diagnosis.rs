@@ -47,7 +47,8 @@ impl Operation {
             (text, remedy.into())
         };
         let detail = String::from_iter(detail.chars().filter(|it| !it.is_control()).take(MAX_DETAIL_CHARS));
-        format!("cannot {} files ({detail}). {remedy}", self.verb_and_permission().0)
+        let (verb, _) = self.verb_and_permission();
+        format!("cannot {verb} files ({detail}). {remedy}")
     }
 
     fn s3_remedy(self, code: &str, document: &str) -> String {
@@ -62,7 +63,8 @@ impl Operation {
                 "Check AWS_WEB_IDENTITY_TOKEN_FILE, and that IAM has the token's issuer as an OIDC provider"
             }
             "AccessDenied" | "AllAccessDisabled" => {
-                return format!("Check the access key, and allow it {} on the bucket", self.verb_and_permission().1);
+                let (_, permission) = self.verb_and_permission();
+                return format!("Check the access key, and allow it {permission} on the bucket");
             }
             "NoSuchBucket" => "The bucket does not exist. Create it, or correct files.s3_bucket",
             "InvalidAccessKeyId" => "The server does not know the access key. Correct files.s3_access_key_id",

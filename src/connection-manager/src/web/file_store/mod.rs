@@ -18,6 +18,9 @@ use crate::config::web::{FilesConfig, Storage};
 
 /// How long a client or the storage may make no progress.
 pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+/// The smallest part that S3 accepts.
+const S3_PART_BYTES: usize = 5 << 20;
+const DIRECTORY_PART_BYTES: usize = 256 << 10;
 
 /// The open object store for uploaded files, with its settings.
 #[derive(Debug)]
@@ -56,9 +59,8 @@ impl Storage {
 
 impl FilesConfig {
     pub(crate) fn open(&self) -> Result<Files, String> {
-        // 5 MiB is S3's smallest part.
         let store = self.storage.open()?;
-        let part_bytes = if matches!(self.storage, Storage::S3(_)) { 5 << 20 } else { 256 << 10 };
+        let part_bytes = if matches!(self.storage, Storage::S3(_)) { S3_PART_BYTES } else { DIRECTORY_PART_BYTES };
         Ok(Files { store, part_bytes, sweep_interval: self.sweep_interval, health: Health::new() })
     }
 }

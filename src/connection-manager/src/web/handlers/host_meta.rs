@@ -14,6 +14,10 @@ use crate::web::state::{Connection, Request, WebServer};
 
 const XRD_NAMESPACE: &str = "http://docs.oasis-open.org/ns/xri/xrd-1.0";
 const TTL_SECONDS: u32 = 3600;
+/// Clients try the link with the lower number first, as with SRV records.
+const WEBSOCKET_PRIORITY: i32 = 10;
+const BOSH_PRIORITY: i32 = 20;
+const LINK_WEIGHT: i32 = 50;
 
 pub(crate) fn respond(
     web: &WebServer,
@@ -38,15 +42,16 @@ pub(crate) fn respond(
     if web.config.public_ips.is_empty() {
         return Ok(axum::Json(json!({ "links": links })).into_response());
     }
-    for (link, priority) in links.iter_mut().zip([10, 20]) {
+    for (link, priority) in links.iter_mut().zip([WEBSOCKET_PRIORITY, BOSH_PRIORITY]) {
         link["ips"] = web.config.public_ips.iter().map(|ip| Value::from(ip.to_string())).collect();
         link["sni"] = base.host_str().into();
         link["priority"] = priority.into();
-        link["weight"] = 50.into();
+        link["weight"] = LINK_WEIGHT.into();
     }
     Ok(axum::Json(json!({ "xmpp": { "ttl": TTL_SECONDS }, "links": links })).into_response())
 }
 
+/// The base URL at which the client has reached this server, according to its request.
 fn requested_url(web: &WebServer, connection: &Connection, request: &Request) -> Option<Url> {
     let is_forwarded_https = web.is_trusted_proxy(connection.peer)
         && request.headers().get("x-forwarded-proto").is_some_and(|scheme| scheme == "https");

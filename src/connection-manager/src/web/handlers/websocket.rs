@@ -40,6 +40,8 @@ pub(crate) fn upgrade(
     }
     let accept = tungstenite::handshake::derive_accept_key(key.as_bytes());
     let shared = web.shared.clone();
+    // The WebSocket takes over the admission of its HTTP connection. A trusted proxy's connection has none, so its
+    // client is admitted now.
     let admitted =
         connection.admission_guard.lock().take().map(|admitted| admitted.with_transport(TransportLabel::WebSocket));
     let admitted = admitted.or_else(|| shared.admission.admit(client, TransportLabel::WebSocket, Instant::now()));

@@ -71,13 +71,13 @@ impl Drop for AbandonGuard<'_> {
 }
 
 fn abandon_request(web: &WebServer, sid: &str, rid: u64) {
-    if web
+    let is_refused = web
         .bosh_sessions
         .0
         .lock()
         .get(sid)
-        .is_some_and(|session| session.requests.try_send(Event::Abandoned(rid)).is_err())
-    {
+        .is_some_and(|session| session.requests.try_send(Event::Abandoned(rid)).is_err());
+    if is_refused {
         tracing::debug!("cannot tell a BOSH session that its request was closed: it has too many requests");
     }
 }
@@ -116,6 +116,7 @@ pub(crate) async fn respond(web: &Arc<WebServer>, client: IpAddr, request: Reque
     Ok((headers, response).into_response())
 }
 
+/// Passes a request to a new session, a local one, or another manager. `None` means that the client must repeat it.
 async fn route_request(web: &Arc<WebServer>, client: IpAddr, bytes: Bytes) -> Option<Bytes> {
     let Some(body) = Body::parse(&bytes) else { return Some(Condition::BadRequest.to_response()) };
     let Some(sid) = body.attribute("sid") else { return create_session(web, client, body).await };
@@ -128,7 +129,7 @@ async fn route_request(web: &Arc<WebServer>, client: IpAddr, bytes: Bytes) -> Op
             Err(RelayError::NoRouter) => None,
         },
     };
-    unanswered.sid.take();
+    unanswered.sid = None;
     response
 }
 

@@ -28,6 +28,8 @@ pub(super) fn incomplete_body_error() -> HttpError {
     HttpError::new(StatusCode::BAD_REQUEST, "The request is incomplete.")
 }
 
+/// Reads the whole body. Its memory is charged to the client's address while it is within the limit before login, and
+/// to the session's account once it exceeds that limit.
 pub(super) async fn read(web: &WebServer, client: IpAddr, mut body: Incoming) -> Result<Bytes, Refusal> {
     let limits = &web.shared.limits;
     let admission = &web.shared.admission;

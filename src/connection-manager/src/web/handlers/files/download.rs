@@ -71,6 +71,7 @@ pub(crate) async fn download(web: &WebServer, client: IpAddr, request: Parts) ->
         });
         let counter = web.shared.metrics.file_bytes.get_or_create_owned(&DirectionLabel { direction: "out" });
         Body::from_stream(content.inspect_ok(move |bytes| {
+            // The stream owns the permit, so the download counts against the quota until its body is dropped.
             let _permit_guard = &permit;
             counter.inc_by(bytes.len() as u64);
         }))
@@ -103,8 +104,10 @@ fn content_headers(declared: &str) -> (&'static str, &'static str) {
 /// Parses the `Range` header. `None` means the whole file. A malformed header and one with several ranges are ignored
 /// (RFC 9110 §14.2).
 fn requested_range(headers: &HeaderMap, size: u64) -> Result<Option<Range<u64>>, impl std::error::Error + use<>> {
-    let ranges = headers.get(header::RANGE).and_then(|value| value.to_str().ok());
-    let ranges = ranges.and_then(|value| http_range_header::parse_range_header(value).ok());
-    let ranges = ranges.filter(|parsed| parsed.ranges.len() == 1).map(|parsed| parsed.validate(size)).transpose();
-    ranges.map(|ranges| ranges?.first().map(|range| *range.start()..range.end() + 1))
+    let text = headers.get(header::RANGE).and_then(|value| value.to_str().ok());
+    let parsed = text.and_then(|text| http_range_header::parse_range_header(text).ok());
+    let single_range = parsed.filter(|parsed| parsed.ranges.len() == 1);
+    let validated = single_range.map(|parsed| parsed.validate(size)).transpose();
+    // The header's ranges include their last byte, whereas a `Range` excludes its end.
+    validated.map(|ranges| ranges?.first().map(|range| *range.start()..range.end() + 1))
 }

@@ -24,7 +24,7 @@ use crate::web::state::WebServer;
 
 /// How often each manager tries to acquire the lease that lets one manager run the sweep.
 const LEASE_ATTEMPT_INTERVAL: Duration = Duration::from_secs(60);
-/// A week, with the default interval.
+/// How many sweep intervals pass between two scans. With the default interval, that is a week.
 const SWEEPS_PER_SCAN: u64 = 168;
 /// The shared value with the Unix time of the last scan that had no failure.
 const LAST_SCAN_KEY: &str = "last file scan";
@@ -60,8 +60,8 @@ async fn sweep_if_due(web: &WebServer, files: &Files, folders: Folders, trigger:
         Folders::Due => state.try_lease("file sweep", files.sweep_interval).await?,
         Folders::All => {
             let last_scan = state.get(LAST_SCAN_KEY).await?.and_then(|it| it.parse().ok()).unwrap_or(0);
-            now.abs_diff(last_scan) / SWEEPS_PER_SCAN >= files.sweep_interval.as_secs()
-                && state.try_lease("file scan", files.sweep_interval).await?
+            let has_scan_interval_passed = now.abs_diff(last_scan) / SWEEPS_PER_SCAN >= files.sweep_interval.as_secs();
+            has_scan_interval_passed && state.try_lease("file scan", files.sweep_interval).await?
         }
     };
     if !is_due {
@@ -78,6 +78,7 @@ async fn sweep_if_due(web: &WebServer, files: &Files, folders: Folders, trigger:
         sweep.report();
     }
     match folders {
+        // A router of an earlier release schedules no sweeps. Clearing the time of the last scan makes a scan due.
         _ if has_older_router => state.put(LAST_SCAN_KEY, "").await,
         Folders::All if !has_failed => state.put(LAST_SCAN_KEY, &now.to_string()).await,
         _ => Ok(()),
@@ -108,6 +109,7 @@ impl HostSweep<'_> {
                 Ok(()) => {}
                 // The host has no upload service.
                 Err(error) if error.condition == Condition::ServiceUnavailable => {}
+                // A router of an earlier release does not know the request.
                 Err(error) if error.condition == Condition::BadRequest => self.has_older_router = true,
                 Err(error) => self.record_failure(&root, error),
             },
@@ -150,7 +152,8 @@ impl HostSweep<'_> {
                 Err(error) => self.record_failure(&object.location, Operation::Delete.explain(&error)),
             }
         }
-        if self.failures == earlier_failures {
+        let is_fully_swept = self.failures == earlier_failures;
+        if is_fully_swept {
             match self.web.shared.uplink.call_service(owner, Swept { kept: live.len() as u64 }).await {
                 Err(error) if error.condition == Condition::BadRequest => self.has_older_router = true,
                 outcome => outcome?,

@@ -66,11 +66,10 @@ async fn receive_upload(web: &WebServer, request: Request) -> Result<(), HttpErr
         return Err(failure);
     }
     let outcome = file.call(web, Stored { id, attempt }).await;
-    // A record that has ended during the upload may have had its sweep. After other errors, the record's expiry deletes
-    // the object.
-    if outcome.as_ref().is_err_and(|error| error.condition == Condition::ItemNotFound)
-        && let Err(error) = files.store.delete(&file.path()).await
-    {
+    // If the file's metadata record has ended during the upload, its sweep may already have run, so the object is
+    // deleted here. After any other error, a sweep deletes the object when the record expires.
+    let has_record_ended = outcome.as_ref().is_err_and(|error| error.condition == Condition::ItemNotFound);
+    if has_record_ended && let Err(error) = files.store.delete(&file.path()).await {
         tracing::warn!(%error, "cannot delete an upload whose slot has ended; the next scan retries");
     }
     outcome.map_err(|error| forbidden(error.into()))
