@@ -23,6 +23,7 @@ impl Uplink {
                 if changes.wait_for(|_| !self.routes.read().has_links()).await.is_err() {
                     return;
                 }
+                // The router's id and name are unknown until it answers.
                 let info = RouterInfo { node: NodeId(0), name: "".into(), address: name.clone() };
                 match self.connect_and_serve(&info).await {
                     Ok(()) => {

@@ -28,7 +28,9 @@ impl Uplink {
                 self.update_leaders(leaders.iter().copied());
                 // The manager may have announced sessions to a newly elected router before it was ready to lead.
                 // Announce them again.
-                leaders.iter().filter(|it| it.node == Some(link.node)).for_each(|it| self.reannounce_shard(it.shard));
+                for leader in leaders.iter().filter(|it| it.node == Some(link.node)) {
+                    self.reannounce_shard(leader.shard);
+                }
             }
             ToManager::Answered { request, .. }
             | ToManager::Verdict { request, .. }
@@ -86,7 +88,8 @@ impl Uplink {
             }
             ToManager::Relay(relay) => self.relays.receive(link, relay),
             ToManager::Dial(queue) => {
-                if self.dial_request_sender.get().is_none_or(|dials| dials.try_send(queue).is_err()) {
+                let is_queued = self.dial_request_sender.get().is_some_and(|dials| dials.try_send(queue).is_ok());
+                if !is_queued {
                     tracing::debug!("dropped a request to connect to another server; the router repeats it");
                 }
             }
@@ -94,7 +97,9 @@ impl Uplink {
                 self.sessions.sessions_of_shard(shard).iter().for_each(Session::sweep_acks)
             }
             ToManager::EraseUnacked(session, erased) => {
-                self.sessions.find(session).inspect(|it| it.erase_unacked(&erased));
+                if let Some(session) = self.sessions.find(session) {
+                    session.erase_unacked(&erased);
+                }
             }
             ToManager::Pong => {}
         }
@@ -128,14 +133,14 @@ impl Uplink {
         stanza: &Arc<Envelope>,
         trace: Trace,
     ) -> bool {
-        let known = self.routes.read().term(shard);
-        if term < known {
+        let known_term = self.routes.read().term(shard);
+        if term < known_term {
             self.metrics.frames_refused.inc_by(targets.len() as u64);
             tracing::debug!(%shard, node = %link.node, "refused a frame from a former shard leader");
             self.leave_former_leader(link, shard, targets);
             return false;
         }
-        if term > known {
+        if term > known_term {
             self.update_leaders([Leader { shard, term, node: Some(link.node) }]);
         }
         let mut xml = SharedStanza::new(stanza, targets.len());
@@ -172,7 +177,10 @@ impl Uplink {
     fn leave_former_leader(&self, link: &Arc<RouterLink>, shard: ShardId, targets: &[DeliveryTarget]) {
         let sessions =
             targets.iter().filter_map(|it| self.sessions.find(SessionId { shard, number: it.session_number }));
-        sessions.filter(|session| session.is_attached_to(link)).for_each(|session| self.attach(&session, true));
+        let force = true;
+        for session in sessions.filter(|session| session.is_attached_to(link)) {
+            self.attach(&session, force);
+        }
     }
 
     fn deliver_to(
@@ -197,7 +205,9 @@ impl Uplink {
             }
             DeliveryOutcome::SequenceGap => {
                 self.metrics.frames_refused.inc();
-                self.attach(session, true);
+                // Announce the session again, so that the leader learns which frame it has received last.
+                let force = true;
+                self.attach(session, force);
             }
             DeliveryOutcome::Overflow { .. } => self.metrics.record_limit(LimitLabel::Outgoing),
         }
@@ -220,6 +230,7 @@ impl<'a> SharedStanza<'a> {
     }
 
     fn write(&mut self, out: &mut Vec<u8>, session: &Session) {
+        // Without `to`, each session gets a copy that is addressed to its own JID.
         if self.stanza.to.is_none() {
             return self.stanza.write(out, Some(session.jid.as_str()));
         }

@@ -215,12 +215,19 @@ impl Uplink {
 
     /// Applies leader updates, and announces sessions to their shard's new leader.
     fn update_leaders(&self, updates: impl IntoIterator<Item = Leader>) {
-        let changed: Vec<ShardId> = {
+        let changed = {
             let mut routes = self.routes.write();
-            updates.into_iter().filter(|leader| routes.update_leader(*leader)).map(|leader| leader.shard).collect()
+            let mut changed = Vec::new();
+            for leader in updates {
+                if routes.update_leader(leader) {
+                    changed.push(leader.shard);
+                }
+            }
+            changed
         };
+        let force = true;
         for shard in &changed {
-            self.attach_shard(*shard, true);
+            self.attach_shard(*shard, force);
         }
         if !changed.is_empty() {
             self.route_changes.send_modify(|count| *count += 1);
@@ -234,6 +241,8 @@ impl Uplink {
         sessions.len()
     }
 
+    /// Announces a session to its shard's leader. Without `force`, a session that already uses that leader's link is
+    /// left alone.
     fn attach(&self, session: &Arc<Session>, force: bool) {
         session.attach(force, || {
             let routes = self.routes.read();

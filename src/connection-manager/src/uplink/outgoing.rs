@@ -62,7 +62,12 @@ impl OutgoingQueue {
     /// Takes all output that is ready to be sent.
     pub(super) fn take(&mut self) -> Option<Vec<u8>> {
         let after_barrier = match &mut self.barrier {
-            Some(at) => self.queued_xml.split_off(std::mem::replace(at, NonZeroU32::MIN).get() as usize - 1),
+            Some(barrier) => {
+                let offset = barrier.get() as usize - 1;
+                // The output before the barrier is taken, so the barrier moves to the start of the queue.
+                *barrier = NonZeroU32::MIN;
+                self.queued_xml.split_off(offset)
+            }
             None => Vec::new(),
         };
         let bytes = std::mem::replace(&mut self.queued_xml, after_barrier);

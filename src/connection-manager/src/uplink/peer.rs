@@ -94,7 +94,8 @@ impl Uplink {
         if version < OLDEST_SUPPORTED_VERSION {
             return Err(refused("it is too old for this connection manager: upgrade it"));
         }
-        // A seed name may lead to another router each time.
+        // A seed, which has no router name, may resolve to another router each time. So the further links go to the own
+        // address of the router that has answered.
         let router = routers.iter().find(|it| it.node == node && info.name.is_empty()).unwrap_or(info);
         let further =
             (1..pool_size.min(POOL_SIZE_MAX)).map(|index| self.dial(router, PoolSlot { index, size: pool_size }));

@@ -62,7 +62,8 @@ impl RelayDispatcher {
     pub(super) fn receive(&self, link: &Arc<RouterLink>, relay: Relay) {
         if relay.kind == RelayKind::Request {
             let incoming = RelayedRequest { link: link.clone(), request: relay };
-            if self.incoming_sender.get().is_none_or(|queue| queue.try_send(incoming).is_err()) {
+            let is_queued = self.incoming_sender.get().is_some_and(|queue| queue.try_send(incoming).is_ok());
+            if !is_queued {
                 tracing::debug!("dropped a request from another connection manager");
             }
         } else if let Some(requester) = self.pending_replies.lock().remove(&relay.id) {
@@ -73,11 +74,14 @@ impl RelayDispatcher {
 }
 
 /// Forgets a request when its future is dropped.
-struct PendingRelayGuard<'a>(&'a RelayDispatcher, u64);
+struct PendingRelayGuard<'a> {
+    dispatcher: &'a RelayDispatcher,
+    id: u64,
+}
 
 impl Drop for PendingRelayGuard<'_> {
     fn drop(&mut self) {
-        self.0.pending_replies.lock().remove(&self.1);
+        self.dispatcher.pending_replies.lock().remove(&self.id);
     }
 }
 
@@ -96,7 +100,8 @@ impl Uplink {
 
     /// Sends a request to the manager `peer`, and waits for its response. The caller sets the timeout.
     pub(crate) async fn relay(&self, peer: u64, payload: Bytes) -> Result<Bytes, RelayError> {
-        // A client chooses `peer` through its BOSH session id.
+        // A client chooses `peer` through its BOSH session id, so it could name the id that is reserved for the account
+        // pages.
         if peer == Relay::PAGES_PEER {
             return Err(RelayError::UnknownPeer);
         }
@@ -132,7 +137,11 @@ impl Uplink {
         request: Bytes,
         is_idempotent: bool,
     ) -> Option<(PageRouter, Bytes)> {
-        for link in router.map_or_else(|| self.relay_links(), |router| vec![router.0]) {
+        let links = match router {
+            Some(PageRouter(link)) => vec![link],
+            None => self.relay_links(),
+        };
+        for link in links {
             match self.relay_through(&link, Relay::PAGES_PEER, request.clone()).await {
                 Ok(response) => return Some((PageRouter(link), response)),
                 Err(RelayError::NoRouter) if !is_idempotent => break,
@@ -157,14 +166,19 @@ impl Uplink {
         let mut links = self.routes.read().links();
         let has_links = !links.is_empty();
         links.retain(|link| link.version >= levels::RELAY);
+        if has_links && links.is_empty() {
+            return None;
+        }
         links.sort_by_key(|link| link.node);
         let requests = links.iter().map(|link| {
             tokio::time::timeout(PROBE_INTERVAL / 2, self.relay_through(link, Relay::ROUTER_PEER, report.clone()))
         });
-        let responses = futures_util::future::join_all(requests).await.into_iter().flatten().flatten();
-        (!has_links || !links.is_empty()).then(|| responses.collect())
+        let outcomes = futures_util::future::join_all(requests).await;
+        // Skip the routers that have timed out or failed.
+        Some(outcomes.into_iter().filter_map(|outcome| outcome.ok()?.ok()).collect())
     }
 
+    /// Sends a request through one router, and probes the recipient periodically until the response arrives.
     async fn relay_through(
         &self,
         link: &RouterLink,
@@ -174,7 +188,7 @@ impl Uplink {
         let id = self.relays.next_id.fetch_add(1, Ordering::Relaxed);
         let (sender, mut response) = oneshot::channel();
         self.relays.pending_replies.lock().insert(id, sender);
-        let _pending = PendingRelayGuard(&self.relays, id);
+        let _pending = PendingRelayGuard { dispatcher: &self.relays, id };
         let mut frame = Relay { peer_incarnation, id, kind: RelayKind::Request, payload };
         loop {
             link.send(ToRouter::Relay(frame)).await.ok_or(RelayError::NoRouter)?;

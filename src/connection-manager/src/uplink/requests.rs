@@ -28,6 +28,8 @@ const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
 /// How long a login waits for a leader that has been unreachable for a long time. It is not zero, because clients would
 /// retry even faster when no other connection manager can serve them either.
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
+/// The capacity of the queue of requests to open a stream to another server.
+const DIAL_REQUESTS_MAX: usize = 4096;
 
 impl Uplink {
     /// Asks the leader of the account's shard to verify a login attempt. Returns the verdict and, on success, the
@@ -61,6 +63,7 @@ impl Uplink {
         let timeout = if self.is_shard_unreachable(account) { LEADERLESS_TIMEOUT } else { self.request_timeout };
         let is_simple = attempt.agent.is_none() && attempt.upgrades.is_empty();
         let reply = match &attempt.credential {
+            // Use the older `Ask` frame if the attempt needs nothing more, or if a router knows no `Login` frame.
             Credential::Question(question) if is_internal && (is_simple || !self.supports_login_frames()) => {
                 let frame = |request| ToRouter::Ask { request, question: question.clone(), trace };
                 self.request_within(timeout, account, frame).await
@@ -199,6 +202,7 @@ impl Uplink {
         entity: BareJid,
         request: R,
     ) -> Result<R::Response, StanzaError> {
+        // The `Register` frame also carries these requests, because it takes an IQ to a shard without a session.
         let response = self.register(entity, Envelope::iq(IqType::Set, "call", Some(&request.to_iq().1))).await;
         let response = response.and_then(|it| it.to_element().ok()).ok_or(Condition::InternalServerError)?;
         match response.child(ns::CLIENT, "error") {
@@ -234,7 +238,7 @@ impl Uplink {
     /// Returns the routers' requests to open a stream for a peer's queue. Only the receiver from the first call gets
     /// requests.
     pub(crate) fn dial_requests(&self) -> tokio::sync::mpsc::Receiver<BareJid> {
-        let (sender, receiver) = tokio::sync::mpsc::channel(4096);
+        let (sender, receiver) = tokio::sync::mpsc::channel(DIAL_REQUESTS_MAX);
         self.dial_request_sender.get_or_init(|| sender);
         receiver
     }

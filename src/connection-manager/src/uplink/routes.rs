@@ -59,12 +59,14 @@ impl Routes {
 
     /// Applies a leader update. Returns whether it changed the table.
     pub(super) fn update_leader(&mut self, update: Leader) -> bool {
-        let known = self.leaders.entry(update.shard).or_default();
-        let newer = update.term > known.0 || (update.term == known.0 && known.1.is_none() && update.node.is_some());
-        if newer {
-            *known = (update.term, update.node);
+        let (known_term, known_node) = self.leaders.entry(update.shard).or_default();
+        let names_missing_leader = update.term == *known_term && known_node.is_none() && update.node.is_some();
+        let is_newer = update.term > *known_term || names_missing_leader;
+        if is_newer {
+            *known_term = update.term;
+            *known_node = update.node;
         }
-        newer
+        is_newer
     }
 
     /// The newest term known of a shard.
@@ -78,7 +80,8 @@ impl Routes {
 
     /// The link to a shard's leader, if it is known and up.
     pub(super) fn leader_link(&self, shard: ShardId) -> Option<&Arc<RouterLink>> {
-        let pool = self.links.get(&self.leaders.get(&shard)?.1?)?;
+        let (_, leader) = self.leaders.get(&shard)?;
+        let pool = self.links.get(leader.as_ref()?)?;
         pool.get(PoolSlot::of(shard, pool.len() as u32).index as usize)
     }
 
@@ -90,8 +93,9 @@ impl Routes {
     /// Whether any shard has a known and linked leader. A router that is cut off still claims its shards, so a single
     /// link must lead to most of them.
     pub(super) fn reaches_any_leader(&self) -> bool {
-        let weight = if self.links.len() > 1 { 1 } else { 2 };
-        weight * self.leaderless_shards().len() < self.shard_count.unwrap_or(0) as usize
+        let shard_count = self.shard_count.unwrap_or(0) as usize;
+        let leaderless_count = self.leaderless_shards().len();
+        if self.links.len() > 1 { leaderless_count < shard_count } else { 2 * leaderless_count < shard_count }
     }
 
     /// The shards whose leader is not known or not linked.

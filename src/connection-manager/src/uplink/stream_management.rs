@@ -89,24 +89,20 @@ impl StreamManagement {
     /// Continues counting on a resumed stream.
     pub(super) fn with_counters(counters: Counters, resumption: Resumption) -> Self {
         let ack_requested_up_to = counters.acknowledged();
-        let owes_ack = false;
-        let awaits_ack = false;
-        let unacked_queue = VecDeque::new();
-        let restore_up_to = None;
         Self {
             counters,
-            owes_ack,
-            awaits_ack,
+            owes_ack: false,
+            awaits_ack: false,
             ack_requested_up_to,
             bytes_since_ack_request: 0,
             ack_awaited_since_s: None,
             is_unresponsive: false,
-            unacked_queue,
+            unacked_queue: VecDeque::new(),
             unacked_bytes: 0,
             stalled_sweeps: 0,
             is_inline: false,
             resumption,
-            restore_up_to,
+            restore_up_to: None,
             resumable_since_s: 0,
             is_resumption_expected: false,
             was_resumed_elsewhere: false,
@@ -210,15 +206,15 @@ impl StreamManagement {
         let before = self.counters.acknowledged();
         self.counters.acknowledge(handled, sent.0)?;
         let newly_acked = (self.counters.acknowledged() - before) as usize;
-        self.unacked_bytes -= self
-            .unacked_queue
-            .drain(..newly_acked.min(self.unacked_queue.len()))
-            .map(|stanza| stanza.estimated_size())
-            .sum::<usize>();
+        let removed_count = newly_acked.min(self.unacked_queue.len());
+        for stanza in self.unacked_queue.drain(..removed_count) {
+            self.unacked_bytes -= stanza.estimated_size();
+        }
         if newly_acked > 0 {
             self.stalled_sweeps = 0;
         }
         if self.unacked_queue.is_empty() {
+            // Free the buffer, so that an idle session owns none.
             self.unacked_queue = VecDeque::new();
         }
         self.awaits_ack = false;
@@ -269,7 +265,9 @@ impl StreamManagement {
     /// Counts a periodic check that found a backlog of unacked stanzas. A client that never acks is not throttled
     /// forever: its queue at the router overflows instead.
     pub(super) fn count_stalled_sweep(&mut self) {
-        self.stalled_sweeps += u8::from(self.has_backlog());
+        if self.has_backlog() {
+            self.stalled_sweeps += 1;
+        }
     }
 
     /// Schedules copies of the unacked stanzas up to `received` to be sent to a new shard leader. `None` means that the
@@ -287,18 +285,17 @@ impl StreamManagement {
     /// stanzas, oldest first. The newest chunk comes first.
     pub(super) fn next_restore_chunk(&mut self) -> Option<(Sequence, Vec<Arc<Envelope>>)> {
         let last = self.restore_up_to.take()?;
-        let end =
-            usize::try_from(last.0.checked_sub(self.counters.acknowledged())?).ok()?.min(self.unacked_queue.len());
+        let unacked_count = usize::try_from(last.0.checked_sub(self.counters.acknowledged())?).ok()?;
+        let end = unacked_count.min(self.unacked_queue.len());
+        if end == 0 {
+            return None;
+        }
+        let mut begin = end;
         let mut bytes = 0;
-        let begin = (0..end)
-            .rev()
-            .take(RESTORE_CHUNK_STANZAS)
-            .take_while(|at| {
-                let fits = bytes < RESTORE_CHUNK_BYTES;
-                bytes += self.unacked_queue[*at].estimated_size();
-                fits
-            })
-            .last()?;
+        while begin > 0 && end - begin < RESTORE_CHUNK_STANZAS && bytes < RESTORE_CHUNK_BYTES {
+            begin -= 1;
+            bytes += self.unacked_queue[begin].estimated_size();
+        }
         if begin > 0 {
             self.restore_up_to = Some(Sequence(last.0 - (end - begin) as u64));
         }

@@ -138,15 +138,18 @@ impl Window {
         let sent = usize::from(self.sent_to_current_leader);
         let Some(next) = self.events.get(sent) else { return false };
         let in_flight = || self.events.iter().take(sent);
+        // The whole queue's size is known, so the bytes in flight are summed only if the queue exceeds the limit.
+        let is_within_byte_limit = || {
+            (self.buffered_bytes as usize) < WINDOW_BYTES_MAX
+                || (in_flight().map(size_bytes).sum::<u32>() as usize) < WINDOW_BYTES_MAX
+        };
+        let large_request_count = || {
+            let unprocessed = in_flight().skip(self.uncommitted_count.into());
+            unprocessed.filter(|event| may_have_large_response(event)).count()
+        };
         sent < WINDOW_STANZAS_MAX
-            && ((self.buffered_bytes as usize) < WINDOW_BYTES_MAX
-                || (in_flight().map(size_bytes).sum::<u32>() as usize) < WINDOW_BYTES_MAX)
-            && (!may_have_large_response(next)
-                || in_flight()
-                    .skip(self.uncommitted_count.into())
-                    .filter(|event| may_have_large_response(event))
-                    .count()
-                    < REQUESTS_IN_FLIGHT_MAX)
+            && is_within_byte_limit()
+            && (!may_have_large_response(next) || large_request_count() < REQUESTS_IN_FLIGHT_MAX)
     }
 
     /// Records the latency, and ends the traces, of the messages that [`Window::mark_accepted_up_to`] is about to
@@ -185,7 +188,9 @@ impl Window {
         // After a temporary error the client may be an occupant, which a new leader has to record.
         let is_final = |it: &Element| it.attribute("type") != Some("wait");
         if error.to_element().is_ok_and(|it| it.child(ns::CLIENT, "error").is_some_and(is_final)) {
-            self.buffered_bytes -= size_bytes(&std::mem::replace(event, InboundEvent::Rejected(None)));
+            // An empty event takes the place of the presence, so that later events keep their sequence numbers.
+            let presence = std::mem::replace(event, InboundEvent::Rejected(None));
+            self.buffered_bytes -= size_bytes(&presence);
         }
     }
 
@@ -199,7 +204,9 @@ impl Window {
         self.last_accepted_sequence.0 += done as u64;
         let done = u16::try_from(done).unwrap_or(u16::MAX);
         self.uncommitted_count = self.uncommitted_count.saturating_sub(done);
-        self.is_commit_requested &= done == 0;
+        if done > 0 {
+            self.is_commit_requested = false;
+        }
         self.sent_to_current_leader = self.sent_to_current_leader.saturating_sub(done);
         self.sent_to_any_leader = self.sent_to_any_leader.saturating_sub(done);
         if self.events.is_empty() && self.events.capacity() > IDLE_CAPACITY {

@@ -23,11 +23,12 @@ impl Session {
         let Some(management) = &mut state.stream_management else { return false };
         let delay_s = management.ack_delay_s(now_s, is_being_read);
         let is_lost = timeout_s > 0 && delay_s.min(self.idle_seconds(now_s)) >= timeout_s;
+        let is_past_half_of_timeout = (1..=delay_s).contains(&(timeout_s / 2));
         if is_lost {
             management.is_resumption_expected = management.resumption_timeout_s().is_some();
             let error = StreamError::new(StreamCondition::ConnectionTimeout);
             state.end_with(EndReason::Lost, error.with_text("The client did not answer an ack request."));
-        } else if delay_s >= UNRESPONSIVE_AFTER_S || (1..=delay_s).contains(&(timeout_s / 2)) {
+        } else if delay_s >= UNRESPONSIVE_AFTER_S || is_past_half_of_timeout {
             state.set_unresponsive(true);
             state.send_pending(self);
         }
@@ -54,12 +55,13 @@ impl State {
         self.stream_management.as_ref().is_some_and(|management| management.is_unresponsive)
     }
 
-    /// An inactive client's change is reported with its next state, because it gets push notifications anyway.
+    /// Records whether the client leaves an ack request unanswered. For an active client, a change is reported at
+    /// once. For an inactive one it is reported with its next state, because it gets push notifications anyway.
     pub(super) fn set_unresponsive(&mut self, is_unresponsive: bool) {
-        if let Some(management) = &mut self.stream_management
-            && std::mem::replace(&mut management.is_unresponsive, is_unresponsive) != is_unresponsive
-            && self.activity == Activity::Active
-        {
+        let Some(management) = &mut self.stream_management else { return };
+        let has_changed = management.is_unresponsive != is_unresponsive;
+        management.is_unresponsive = is_unresponsive;
+        if has_changed && self.activity == Activity::Active {
             self.activity = Activity::BecameActive;
         }
     }

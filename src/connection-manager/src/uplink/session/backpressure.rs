@@ -36,8 +36,10 @@ impl State {
 
     fn is_throttled(&self) -> bool {
         let has_unwritten = self.outgoing.byte_count() >= BACKLOG_THRESHOLD_BYTES;
-        self.inbound_window.unprocessed_count() > BURST_THRESHOLD_EVENTS
+        let is_burst = self.inbound_window.unprocessed_count() > BURST_THRESHOLD_EVENTS;
+        is_burst
             && match &self.stream_management {
+                // While `<enabled/>` is pending, all output is held back, so the client cannot clear it.
                 Some(management) => !management.is_enabling() && (management.has_backlog() || has_unwritten),
                 None => has_unwritten,
             }

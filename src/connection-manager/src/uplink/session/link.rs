@@ -90,6 +90,7 @@ impl RouterLink {
     /// Records the receipt number of a stanza from the router, and whether the manager took responsibility for it or
     /// refused it.
     pub(crate) fn record_receipt(&self, receipt: u64, is_accepted: bool) {
+        // The router asks for no receipt.
         if receipt == 0 {
             return;
         }

@@ -28,8 +28,8 @@ impl ResumptionConfig {
     /// The resumption timeout in seconds to grant for an `<enable/>` with these attributes. `None` if resumption is not
     /// granted.
     fn granted_timeout_seconds(&self, resume: bool, max: Option<u32>) -> Option<u32> {
-        Some(max.map_or(self.timeout_seconds, |max| max.min(self.timeout_seconds)))
-            .filter(|seconds| resume && *seconds > 0)
+        let seconds = max.map_or(self.timeout_seconds, |max| max.min(self.timeout_seconds));
+        (resume && seconds > 0).then_some(seconds)
     }
 }
 
@@ -54,8 +54,10 @@ impl Session {
         let has_unaccepted = state.inbound_window.len() > 0;
         match (command, &mut state.stream_management) {
             (Command::Enable { resume, max }, None) => {
-                if state.enable_stream_management(self, config.granted_timeout_seconds(*resume, *max), config).is_none()
-                {
+                let timeout_s = config.granted_timeout_seconds(*resume, *max);
+                let resumable = state.enable_stream_management(self, timeout_s, config);
+                // A resumable session gets `<enabled/>` later, from `notify_accepted`.
+                if resumable.is_none() {
                     state.outgoing.push(|out| stream_management::write_enabled(out, None));
                 }
             }
@@ -94,7 +96,9 @@ impl Session {
                 return stream_management::failed_element(Condition::UnexpectedRequest, None);
             }
             let resumable = state.enable_stream_management(self, config.granted_timeout_seconds(resume, max), config);
-            state.stream_management.iter_mut().for_each(|management| management.is_inline = true);
+            if let Some(management) = &mut state.stream_management {
+                management.is_inline = true;
+            }
             resumable
         };
         std::future::poll_fn(|cx| {

@@ -277,13 +277,14 @@ impl Session {
                 return DeliveryOutcome::Overflow { is_kept_for_resumption: false };
             }
         }
-        if is_written && !overflows {
+        let is_queued = is_written && !overflows;
+        if is_queued {
             state.outgoing.push(write);
             state.wake();
         }
         if let Some(management) = &mut state.stream_management {
             management.push_unacked(stanza.clone());
-            if is_written && !overflows && management.should_request_ack_mid_batch(target.sequence) {
+            if is_queued && management.should_request_ack_mid_batch(target.sequence) {
                 state.outgoing.push(stream_management::write_request);
             }
         }
@@ -319,9 +320,9 @@ impl Session {
         state.inbound_window.end_traces(sequence, latency);
         state.mark_accepted_up_to(sequence);
         state.inbound_window.set_uncommitted_count(uncommitted_count);
-        if std::mem::take(&mut state.inbound_window.wakes_on_router_ack)
-            || (was_full && state.inbound_window.has_capacity())
-        {
+        let is_ack_awaited = std::mem::take(&mut state.inbound_window.wakes_on_router_ack);
+        let has_regained_capacity = was_full && state.inbound_window.has_capacity();
+        if is_ack_awaited || has_regained_capacity {
             state.wake();
         }
         if state.inbound_window.has_unsent() || uncommitted_count > 0 {
@@ -348,6 +349,8 @@ impl Session {
             AnnounceOutcome::Continues { last_accepted, needs_restore, .. } => {
                 state.inbound_window.end_traces(last_accepted, latency);
                 state.mark_accepted_up_to(last_accepted);
+                // Send the leader all that it may lack: the unaccepted input, the last delivery, the unacked stanzas,
+                // the client's state and the loss of the connection.
                 state.inbound_window.rewind();
                 state.has_unreported_delivery = state.last_delivered_sequence > Sequence(0);
                 let received = state.last_received_sequence;
@@ -506,7 +509,7 @@ impl Session {
     /// Whether this manager is done with the session: the router has accepted its end, or has resumed it elsewhere.
     pub(crate) fn is_finished(&self) -> bool {
         let state = self.state.lock();
-        state.phase == Phase::Removed || state.phase == Phase::Ended && state.inbound_window.len() == 0
+        state.phase == Phase::Removed || (state.phase == Phase::Ended && state.inbound_window.len() == 0)
     }
 
     /// Asks the connection to end. The first caller's reason and error win.

@@ -19,7 +19,10 @@ impl State {
                 Ok(permit) => permit.send(self.next_frame(session)),
                 Err(ReserveError::Full) => return link.queue_stalled_session(session),
                 // The link's task also detects the loss, and reattaches all its sessions.
-                Err(ReserveError::LinkLost) => return self.attachment = Attachment::Detached,
+                Err(ReserveError::LinkLost) => {
+                    self.attachment = Attachment::Detached;
+                    return;
+                }
             }
         }
     }
@@ -39,6 +42,7 @@ impl State {
         }
     }
 
+    /// Takes the most urgent pending frame. The caller must have checked `has_pending_frame`.
     fn next_frame(&mut self, session: &Session) -> ToRouter {
         if let Attachment::PendingAnnouncement(to) = &self.attachment {
             let term = to.1;
@@ -87,6 +91,7 @@ impl State {
                 is_unresponsive: self.is_unresponsive(),
             };
         }
+        // Nothing else is pending, so the frame is the report of the lost connection.
         self.phase = Phase::Detached { is_reported: true };
         ToRouter::Detached { session: session.id, epoch: session.epoch }
     }
