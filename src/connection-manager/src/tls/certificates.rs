@@ -56,6 +56,7 @@ pub(crate) struct Certificates {
     hosts: RwLock<HashMap<String, Arc<Entry>>>,
 }
 
+/// The certificate of one name, and its sources.
 #[derive(Debug)]
 struct Entry {
     files: HostCertificate,
@@ -104,9 +105,11 @@ impl Entry {
     fn load(provider: &Arc<CryptoProvider>, config: &TlsConfig, host: &str) -> Result<Arc<Self>, TlsError> {
         let configured = config.certificates.iter().find(|configured| configured.host == host).cloned();
         let is_configured = configured.is_some();
-        let (files, in_memory) = match configured
-            .map_or_else(|| self_signed::ensure_certificate(&config.directory, host), Ok)
-        {
+        let stored = match configured {
+            Some(files) => Ok(files),
+            None => self_signed::ensure_certificate(&config.directory, host),
+        };
+        let (files, in_memory) = match stored {
             Ok(files) => (files, None),
             Err(error @ TlsError::File { .. }) => {
                 tracing::warn!(host, %error, "no certificate is configured and none can be stored; using a temporary self-signed one");
@@ -210,8 +213,9 @@ impl Certificates {
     pub(crate) fn reload_changed(&self) {
         for entry in self.entries() {
             let Entry { files, host_tls, last_file_stamps, .. } = &*entry;
-            let now = read_file_stamps(files);
-            if std::mem::replace(&mut *last_file_stamps.lock(), now) == now {
+            let stamps = read_file_stamps(files);
+            let previous_stamps = std::mem::replace(&mut *last_file_stamps.lock(), stamps);
+            if previous_stamps == stamps {
                 continue;
             }
             match load_host_tls(&self.provider, files) {

@@ -29,9 +29,8 @@ impl ClientCa {
     pub fn load(path: &Path) -> Result<Self, TlsError> {
         let pem = std::fs::read(path).map_err(|source| TlsError::File { path: path.into(), source })?;
         let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(
-            CertificateDer::pem_slice_iter(pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&pem)).flatten(),
-        );
+        let without_byte_order_mark = pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&pem);
+        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(without_byte_order_mark).flatten());
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
         verifier
@@ -55,10 +54,10 @@ impl ClientCa {
 
 fn xmpp_address(name: &GeneralName<'_>) -> Option<BareJid> {
     let GeneralName::OtherName(oid, value) = name else { return None };
-    // The string is inside an explicit tag.
     if oid.to_id_string() != XMPP_ADDR_OID {
         return None;
     }
+    // The string is inside an explicit tag.
     let (_, tagged) = Any::from_der(value).ok()?;
     BareJid::parse(Utf8String::from_der(tagged.data).ok()?.1.as_ref()).ok()
 }

@@ -24,6 +24,7 @@ fn public_key(certificate: &[u8]) -> Result<SubjectPublicKeyInfo<'_>, Error> {
     Ok(parsed.tbs_certificate.subject_pki)
 }
 
+/// Implements the signature checks, which the client and server verifiers share.
 macro_rules! check_signatures {
     () => {
         fn verify_tls12_signature(
@@ -36,9 +37,10 @@ macro_rules! check_signatures {
             if ParsedCertificate::try_from(certificate).is_ok() {
                 return verify_tls12_signature(message, certificate, signature, algorithms);
             }
-            // rustls takes a bare key only for TLS 1.3.
+            // rustls verifies with a bare key only for TLS 1.3, so try the signature scheme's algorithms directly.
             let key = public_key(certificate)?.subject_public_key.data;
-            let mut candidates = algorithms.mapping.iter().filter(|it| it.0 == signature.scheme).flat_map(|it| it.1);
+            let matching = algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signature.scheme);
+            let mut candidates = matching.flat_map(|(_, scheme_algorithms)| *scheme_algorithms);
             let is_valid = candidates.any(|it| it.verify_signature(&key, message, signature.signature()).is_ok());
             is_valid.then(HandshakeSignatureValid::assertion).ok_or(CertificateError::BadSignature.into())
         }

@@ -34,7 +34,8 @@ impl TrustStore {
         for path in files {
             let pem = std::fs::read(path).map_err(|source| TlsError::File { path: path.clone(), source })?;
             let pem = pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&pem);
-            if roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).flatten()).0 == 0 {
+            let (added_count, _) = roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).flatten());
+            if added_count == 0 {
                 return Err(TlsError::InvalidContent { path: path.clone(), reason: "holds no PEM certificate".into() });
             }
         }
@@ -58,7 +59,8 @@ impl TrustStore {
     }
 }
 
-/// rustls has no readable text for the certificates that OpenSSL creates by default.
+/// Explains why a certificate is invalid. rustls has no readable text for the certificates that OpenSSL creates by
+/// default.
 fn describe_refusal(error: &Error, leaf: &[u8]) -> Notice {
     let leaf = x509_parser::parse_x509_certificate(leaf).ok().map(|(_, leaf)| leaf);
     let is_self_signed_ca = leaf.as_ref().is_some_and(|it| it.is_ca() && it.subject() == it.issuer());
