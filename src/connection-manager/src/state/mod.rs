@@ -161,7 +161,8 @@ impl ManagerState {
 
     /// The size limit before login, as announced to new streams. It changes with the hosts' login providers.
     pub(crate) fn stanza_bytes_before_auth(&self) -> usize {
-        self.feature_offer.load().stanza_bytes.0
+        let (before_auth, _) = self.feature_offer.load().stanza_bytes;
+        before_auth
     }
 
     pub(crate) fn limits_before_auth(&self) -> scan::Limits {

@@ -14,6 +14,10 @@ use crate::config::peers::PeersConfig;
 
 /// Maximum number of concurrent outgoing connection attempts.
 const CONCURRENT_DIALS_MAX: usize = 512;
+/// How long the streams stay open after the last client session has ended.
+const STOP_DELAY: Duration = Duration::from_millis(200);
+/// How long the streams have to close.
+const STOP_TIMEOUT: Duration = Duration::from_secs(13);
 
 /// The manager's end of a stream with a simulated peer.
 #[cfg(feature = "testing")]
@@ -69,11 +73,11 @@ impl Peers {
     pub(crate) async fn stop(&self) {
         if self.config.load().is_some() {
             // Wait, so that the unavailable presence of the sessions that have just ended is still sent.
-            tokio::time::sleep(Duration::from_millis(200)).await;
+            tokio::time::sleep(STOP_DELAY).await;
         }
         self.stop.cancel();
         self.tasks.close();
-        if timeout(Duration::from_secs(13), self.tasks.wait()).await.is_err() {
+        if timeout(STOP_TIMEOUT, self.tasks.wait()).await.is_err() {
             tracing::warn!(
                 "some streams with other servers did not close in time; their unacknowledged stanzas may be repeated"
             );
