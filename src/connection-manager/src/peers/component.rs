@@ -10,6 +10,7 @@ use super::{PeerContext, parse_domain, tls};
 use crate::admission::limits::AdmittedConnection;
 use crate::random;
 
+/// Runs the handshake, in which the component proves that it knows the secret of its domain.
 pub(super) async fn accept(
     context: &PeerContext,
     xml: &mut XmlStream,

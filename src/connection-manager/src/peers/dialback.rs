@@ -11,6 +11,8 @@ use super::{PeerContext, outgoing, parse_domain, queue_address};
 
 pub(super) const NAMESPACE: &str = "jabber:server:dialback";
 pub(super) const FEATURE_NAMESPACE: &str = "urn:xmpp:features:dialback";
+/// A peer's error text is cut to this length.
+const ERROR_CHARACTERS_MAX: usize = 300;
 
 /// Whether a dialback key is valid, or why it could not be checked.
 pub(super) type Verdict = Result<bool, StanzaError>;
@@ -42,7 +44,8 @@ enum Content<'a> {
 
 /// Answers a request with a dialback error, which concerns only its pair of domains.
 pub(super) fn write_refusal(xml: &mut XmlStream, request: &Element, error: StanzaError) {
-    let [from, to] = ["to", "from"].map(|name| request.attribute(name).unwrap_or_default());
+    let from = request.attribute("to").unwrap_or_default();
+    let to = request.attribute("from").unwrap_or_default();
     write_element(xml, request.name(), (from, to), request.attribute("id"), Content::Verdict(&Err(error)));
 }
 
@@ -59,7 +62,9 @@ pub(super) fn stream_error_for(refusal: StanzaError) -> CloseCause {
 /// Reads the peer's dialback error. Only an unknown domain is permanent.
 fn read_error(answer: &Element) -> CloseCause {
     let error = StanzaError::from_element(answer.children().find(|it| it.name() == "error").unwrap_or(answer));
-    let text = String::from_iter(error.text.unwrap_or_default().chars().filter(|it| !it.is_control()).take(300));
+    let text = String::from_iter(
+        error.text.unwrap_or_default().chars().filter(|it| !it.is_control()).take(ERROR_CHARACTERS_MAX),
+    );
     let cause = format!("the peer has sent <{}/> {text}", error.condition.name()).into();
     if error.condition == Condition::ItemNotFound { CloseCause::NoServer(cause) } else { CloseCause::Lost(cause) }
 }
@@ -163,6 +168,7 @@ impl Request {
     ) -> (Self, Verdict) {
         let check = async {
             match &self.stream_id_to_verify {
+                // A `verify`: compare the key with the one that this server derives for that stream.
                 Some(id) => {
                     let expected = context
                         .fetch_expected_auth_key(&queue_address(&self.local_domain, &self.remote_domain)?, id)
@@ -170,6 +176,7 @@ impl Request {
                     Ok(!expected.is_empty() && Secret::from(expected.as_str()).matches(self.key.as_bytes()))
                 }
                 None if self.has_valid_certificate => Ok(true),
+                // A `result`: ask the domain's own server, on a new connection, whether it has issued the key.
                 None => {
                     let _permit = context.shared.admission.budgets.dialbacks.take(quota_key, 1).await;
                     let mut xml = outgoing::open_encrypted_stream(

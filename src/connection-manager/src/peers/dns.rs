@@ -17,6 +17,7 @@ use super::{Route, limit_unsent_bytes};
 pub use crate::tls::names::domain_to_ascii;
 
 const DNS_RECORDS_MAX: usize = 8;
+const DEFAULT_SERVER_PORT: u16 = 5269;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 /// The delay between attempts at one host's addresses.
 const CONNECT_ATTEMPT_DELAY: Duration = Duration::from_millis(250);
@@ -29,12 +30,14 @@ pub(super) async fn resolve_routes(
     steps: &mut Vec<Notice>,
 ) -> (Vec<Route>, Option<LookupError>) {
     let ascii_domain = domain_to_ascii(domain);
-    let fallback = vec![Route { host: format!("{ascii_domain}."), port: 5269, is_direct_tls: false }];
+    let fallback = vec![Route { host: format!("{ascii_domain}."), port: DEFAULT_SERVER_PORT, is_direct_tls: false }];
     if ascii_domain.parse::<IpAddr>().is_ok() {
         return (fallback, None);
     }
     let ServiceRecords { mut targets, uses_fallback, error } = resolver.service_records("server", &ascii_domain).await;
-    steps.extend(error.clone().map(|error| CloseCause::from(error).to_notice()));
+    if let Some(error) = &error {
+        steps.push(CloseCause::from(error.clone()).to_notice());
+    }
     let count = targets.len();
     steps.push(notice!("peer-records-found", "DNS has {count} usable SRV records for {domain}", count, domain));
     if uses_fallback {
@@ -63,9 +66,11 @@ pub(super) async fn connect(
     addresses.retain(|it| {
         is_public(*it) || allowed.is_none_or(|ranges| ranges.iter().any(|range| range.contains(&it.to_canonical())))
     });
+    // This error remains only if no address is left to try.
     let mut error = CloseCause::NoServer(
         format!("{host} has only private addresses; federation.private_ranges or a route can allow them").into(),
     );
+    // Happy Eyeballs (RFC 8305): alternate between the address families, and start the attempts one delay apart.
     let (v6, v4): (Vec<_>, Vec<_>) = addresses.into_iter().partition(IpAddr::is_ipv6);
     let alternating = (0..DNS_RECORDS_MAX / 2).flat_map(|at| [v6.get(at), v4.get(at)]).flatten();
     let attempt = async |(index, address): (u32, SocketAddr)| {

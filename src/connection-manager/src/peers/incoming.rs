@@ -49,6 +49,7 @@ fn write_features(context: &PeerContext, xml: &mut XmlStream, remote: Option<&st
     xml.write("</stream:features>");
 }
 
+/// Negotiates TLS and SASL EXTERNAL. If the peer skips or fails SASL, the result has no authenticated domain.
 pub(super) async fn accept(
     context: &PeerContext,
     xml: &mut XmlStream,
@@ -56,7 +57,8 @@ pub(super) async fn accept(
 ) -> Result<NegotiatedStream, CloseCause> {
     let mut local_domain = None;
     if !is_direct {
-        local_domain = Some(answer_header(context, xml).await?.0);
+        let (local, _, _) = answer_header(context, xml).await?;
+        local_domain = Some(local);
         xml.write(&format!("<stream:features><starttls xmlns='{}'><required/></starttls></stream:features>", ns::TLS));
         if !xml.read_element().await?.is(ns::TLS, "starttls") {
             return Err(CloseCause::refused(StreamCondition::PolicyViolation, "TLS is required"));
@@ -69,8 +71,12 @@ pub(super) async fn accept(
     let external =
         Element::new(ns::SASL, "mechanisms").with_child(Element::new(ns::SASL, "mechanism").with_text("EXTERNAL"));
     let dialback = Element::new(FEATURE_NAMESPACE, "dialback").with_child(Element::new(FEATURE_NAMESPACE, "errors"));
-    let offered = certificate_domain.as_ref().map(|_| [external, Element::new(BIDI_FEATURE_NAMESPACE, "bidi")]);
-    write_features(context, xml, remote.as_deref(), offered.into_iter().flatten().chain([dialback]).collect());
+    let features = if certificate_domain.is_some() {
+        vec![external, Element::new(BIDI_FEATURE_NAMESPACE, "bidi"), dialback]
+    } else {
+        vec![dialback]
+    };
+    write_features(context, xml, remote.as_deref(), features);
 
     let mut element = xml.read_element().await?;
     let is_bidi = element.is(BIDI_NAMESPACE, "bidi") && certificate_domain.is_some();
@@ -88,6 +94,7 @@ pub(super) async fn accept(
     }
     let identity =
         base64::engine::general_purpose::STANDARD_NO_PAD.decode(element.text().trim().trim_end_matches('=')).ok();
+    // The authorization identity must be empty, or name the certificate's domain.
     let is_own = |remote: &String| {
         identity
             .as_ref()

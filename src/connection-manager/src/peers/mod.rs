@@ -76,6 +76,7 @@ fn parse_domain(text: Option<&str>) -> Option<String> {
     Jid::parse(text?).ok().filter(Jid::is_domain).map(|jid| jid.domain().to_owned())
 }
 
+/// The JID of the routers' queue for the stanzas from `local` to `remote`, which is `local@remote`.
 fn queue_address(local: &str, remote: &str) -> Result<BareJid, CloseCause> {
     let address = Jid::from_parts(Some(local), remote, None).ok().and_then(|jid| jid.as_bare());
     address.ok_or_else(|| vesta_xmpp::stream_error::StreamCondition::HostUnknown.into())

@@ -20,6 +20,7 @@ pub(super) struct EncryptedStream {
     has_valid_certificate: bool,
 }
 
+/// Opens a new stream on the connection. Returns the stream's id and the peer's features.
 async fn exchange_headers(xml: &mut XmlStream, local: &str, remote: &str) -> Result<(String, Element), CloseCause> {
     xml.restart();
     xml.write_header(ns::SERVER, &[("from", Some(local)), ("to", Some(remote))]);
@@ -40,7 +41,8 @@ async fn negotiate_tls(
     steps: &mut Vec<Notice>,
 ) -> Result<EncryptedStream, CloseCause> {
     if !is_direct {
-        if exchange_headers(&mut xml, local, remote).await?.1.child(ns::TLS, "starttls").is_none() {
+        let (_, features) = exchange_headers(&mut xml, local, remote).await?;
+        if features.child(ns::TLS, "starttls").is_none() {
             return Err(CloseCause::Lost(notice!("peer-without-tls", "the peer does not offer TLS")));
         }
         xml.send(&Element::new(ns::TLS, "starttls"));
@@ -70,6 +72,8 @@ async fn negotiate_tls(
     Ok(EncryptedStream { xml, id, features, chain, has_valid_certificate: verification.is_ok() })
 }
 
+/// Connects to the server of `remote` and negotiates TLS. It tries a static route, or else the routes from DNS in
+/// order.
 pub(super) async fn open_encrypted_stream(
     context: &PeerContext,
     local: &str,
@@ -101,7 +105,9 @@ pub(super) async fn open_encrypted_stream(
     while let Some(route) = routes.next() {
         // A silent server must leave time for the other routes. The last one has the rest of the negotiation's time.
         let time_limit = if routes.peek().is_some() { NEGOTIATION_TIMEOUT / 4 } else { NEGOTIATION_TIMEOUT };
-        steps.extend(errors.last().map(|error| format!("trying the next record, because {error}").into()));
+        if let Some(error) = errors.last() {
+            steps.push(format!("trying the next record, because {error}").into());
+        }
         let attempt = async {
             let addresses = match route.host.parse() {
                 Ok(address) => vec![address],
@@ -147,12 +153,14 @@ pub(super) async fn connect(
         xml.send(&Element::new(BIDI_NAMESPACE, "bidi"));
     }
     let mechanisms = features.child(ns::SASL, "mechanisms").into_iter().flat_map(Element::children);
-    let mut is_authenticated = mechanisms.map(Element::text).any(|name| name == "EXTERNAL");
-    if is_authenticated {
+    let offers_external = mechanisms.map(Element::text).any(|name| name == "EXTERNAL");
+    let is_authenticated = if offers_external {
         let identity = base64::engine::general_purpose::STANDARD.encode(local);
         xml.send(&Element::new(ns::SASL, "auth").with("mechanism", "EXTERNAL").with_text(identity));
-        is_authenticated = xml.read_element().await?.is(ns::SASL, "success");
-    }
+        xml.read_element().await?.is(ns::SASL, "success")
+    } else {
+        false
+    };
     if is_authenticated {
         steps.push(notice!("peer-accepted", "the peer has accepted the certificate of {local}", local));
         features = exchange_headers(&mut xml, local, remote).await?.1;
@@ -171,8 +179,10 @@ pub(super) async fn connect(
         NegotiatedStream::new(queue_jid.clone(), if has_valid_certificate { "certificate" } else { "dialback" });
     negotiated.is_sending = true;
     negotiated.peer_stanza_bytes_max = limit.and_then(|it| it.text().trim().parse().ok());
-    negotiated.authenticated_domains.extend(is_bidi.then(|| remote.to_owned()));
-    negotiated.dialback_context = is_bidi.then_some((id, chain));
+    if is_bidi {
+        negotiated.authenticated_domains.push(remote.to_owned());
+        negotiated.dialback_context = Some((id, chain));
+    }
     if features.child(MESSAGE_IDS_NAMESPACE, "ids").is_some() {
         xml.send(&Element::new(MESSAGE_IDS_NAMESPACE, "ids"));
         negotiated.has_message_ids = true;

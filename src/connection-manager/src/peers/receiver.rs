@@ -18,8 +18,10 @@ use super::xml::CloseCause;
 use super::{NEGOTIATION_TIMEOUT, PeerContext};
 
 /// Reading pauses while this many stanzas or bytes await submission to a router (P7).
-const PENDING_STANZAS_AND_BYTES_MAX: (usize, usize) = (512, 1 << 20);
+const PENDING_STANZAS_MAX: usize = 512;
+const PENDING_BYTES_MAX: usize = 1 << 20;
 
+/// Collects a peer's stanzas until they are submitted to a router, and counts them for acks.
 pub(super) struct Receiver {
     stream_id: u64,
     sequence: u64,
@@ -58,8 +60,7 @@ impl Receiver {
     }
 
     pub(super) fn has_capacity(&self) -> bool {
-        self.pending_stanzas.len() < PENDING_STANZAS_AND_BYTES_MAX.0
-            && self.pending_bytes < PENDING_STANZAS_AND_BYTES_MAX.1
+        self.pending_stanzas.len() < PENDING_STANZAS_MAX && self.pending_bytes < PENDING_BYTES_MAX
     }
 
     pub(super) fn receive(
@@ -86,7 +87,8 @@ impl Receiver {
         // The sender's domain is part of the deduplication key, so that no peer can suppress another's messages.
         let next_id = self.next_message_id.take();
         let id = if matches!(stanza.kind, StanzaType::Message(_)) { next_id } else { None };
-        self.push(id.map(|id| digest128(&[from.domain().as_bytes(), id.as_bytes()]) as u64), stanza);
+        let key = id.map(|id| digest128(&[from.domain().as_bytes(), id.as_bytes()]) as u64);
+        self.push(key, stanza);
         Ok(())
     }
 
@@ -140,6 +142,7 @@ impl Receiver {
         let mut refused = Envelope::new(stanza.kind);
         refused.id = stanza.id.clone();
         if matches!(stanza.kind, StanzaType::Iq(IqType::Result | IqType::Error)) {
+            // A response cannot be answered, so rebuild its request and answer that.
             refused.kind = StanzaType::Iq(IqType::Get);
             refused.from = stanza.to.clone();
             refused.to = stanza.from.clone();
@@ -152,13 +155,16 @@ impl Receiver {
         }
     }
 
+    /// Queues a stanza for the router. Its ingress id comes from the deduplication `key`, if there is one, and
+    /// otherwise from its position on this stream.
     pub(super) fn push(&mut self, key: Option<u64>, stanza: Envelope) {
         self.sequence += 1;
         self.pending_bytes += stanza.estimated_size();
-        self.pending_stanzas.push((
-            key.map_or(peer_ingress_id(self.stream_id, self.sequence), |key| peer_ingress_id(key, 1)),
-            Arc::new(stanza),
-        ));
+        let ingress_id = match key {
+            Some(key) => peer_ingress_id(key, 1),
+            None => peer_ingress_id(self.stream_id, self.sequence),
+        };
+        self.pending_stanzas.push((ingress_id, Arc::new(stanza)));
     }
 
     /// Submits the pending stanzas to a router. The future yields the new `stanzas_accepted`, or `None` if no router

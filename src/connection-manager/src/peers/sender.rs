@@ -111,7 +111,8 @@ impl Sender {
         let batch_start = out.len();
         let mut too_large = Vec::new();
         for queued in reply.stanzas {
-            if queued.id.is_some_and(|id| !self.written_ids.insert(id)) {
+            let is_duplicate = queued.id.is_some_and(|id| !self.written_ids.insert(id));
+            if is_duplicate {
                 continue;
             }
             let start = out.len();
@@ -139,6 +140,7 @@ impl Sender {
         if has_stream_management {
             stream_management::write_request(out);
         }
+        // A batch of which nothing was written needs no ack, so it may be complete already.
         self.acknowledge_up_to(self.stanzas_acknowledged);
         too_large
     }
@@ -158,6 +160,7 @@ impl Sender {
 
     /// Applies the peer's `<a/>`. Fails if it acknowledges more stanzas than were sent.
     pub(super) fn acknowledge(&mut self, handled: u32) -> Result<(), StreamCondition> {
+        // The peer's count wraps at 2^32.
         let count = self.stanzas_acknowledged + u64::from(handled.wrapping_sub(self.stanzas_acknowledged as u32));
         if count > self.stanzas_sent {
             return Err(StreamCondition::UndefinedCondition);

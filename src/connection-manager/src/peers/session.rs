@@ -174,19 +174,16 @@ impl Session {
         if !self.negotiated.authenticated_domains.is_empty() {
             self.mark_authenticated();
         }
-        self.negotiated.first_element.take().map_or(Ok(()), |element| self.handle_element(&element))?;
+        if let Some(element) = self.negotiated.first_element.take() {
+            self.handle_element(&element)?;
+        }
         let stop = self.context.shared.peers.stop.clone();
         let mut tick = Instant::now() + TIMEOUT_CHECK_INTERVAL;
         loop {
             self.follow_configuration()?;
             let mut may_read = false;
-            // Do not read a component's stanzas until the reply to its handshake has been written.
-            while !may_read
-                && self.receiver.has_capacity()
-                && self.xml.output.len()
-                    < if self.is_unauthenticated() { PRE_AUTH_OUTPUT_BYTES_MAX } else { OUTPUT_BYTES_MAX }
-                && self.negotiated.greeting_stanzas.is_none()
-            {
+            // The socket is read only once the buffered input is used up.
+            while !may_read && self.may_handle_input() {
                 match self.xml.scan()? {
                     Some(scanned) => self.handle_item(scanned)?,
                     None => may_read = true,
@@ -222,9 +219,20 @@ impl Session {
         }
     }
 
+    /// Whether the queues have room for the effects of more input. A component's input also waits until the reply to
+    /// its handshake has been written.
+    fn may_handle_input(&self) -> bool {
+        let output_bytes_max = if self.is_unauthenticated() { PRE_AUTH_OUTPUT_BYTES_MAX } else { OUTPUT_BYTES_MAX };
+        self.receiver.has_capacity()
+            && self.xml.output.len() < output_bytes_max
+            && self.negotiated.greeting_stanzas.is_none()
+    }
+
     fn mark_authenticated(&mut self) {
         self.xml.set_stanza_limit(self.stanza_limit());
-        self.admission_guard.iter_mut().for_each(|admitted| admitted.mark_logged_in(&self.negotiated.queue_jid));
+        if let Some(admitted) = &mut self.admission_guard {
+            admitted.mark_logged_in(&self.negotiated.queue_jid);
+        }
     }
 
     fn stanza_limit(&self) -> usize {
@@ -255,6 +263,7 @@ impl Session {
         self.negotiated.is_incoming && self.negotiated.authenticated_domains.is_empty()
     }
 
+    /// Submits the received stanzas and polls for stanzas to send, unless those calls are in progress.
     fn start_router_calls(&mut self) {
         if self.pending_submit.is_none() {
             self.pending_submit = self.receiver.submit_to_router(&self.context, &self.negotiated);
@@ -288,12 +297,11 @@ impl Session {
             self.negotiated.is_sending = false;
             // The router does not let this stream send. A bidirectional stream still stays open, because the peer may
             // be sending on it.
-            match self.negotiated.is_component() {
-                true => {
-                    return Err(CloseCause::refused(StreamCondition::Conflict, "the component has too many instances"));
-                }
-                false if self.negotiated.authenticated_domains.is_empty() => self.begin_closing(),
-                false => {}
+            if self.negotiated.is_component() {
+                return Err(CloseCause::refused(StreamCondition::Conflict, "the component has too many instances"));
+            }
+            if self.negotiated.authenticated_domains.is_empty() {
+                self.begin_closing();
             }
             return Ok(());
         }
@@ -309,7 +317,9 @@ impl Session {
         let bytes_max = self.peer_stanza_bytes_max();
         let output = &mut self.xml.output;
         for stanza in self.sender.write(reply, &self.negotiated, bytes_max, self.has_stream_management, output) {
-            size_limit_error(&stanza).into_iter().for_each(|error| self.receiver.push(None, error));
+            if let Some(error) = size_limit_error(&stanza) {
+                self.receiver.push(None, error);
+            }
         }
         Ok(())
     }
@@ -325,7 +335,8 @@ impl Session {
 
     fn handle_item(&mut self, scanned: Scanned) -> Result<(), CloseCause> {
         // Non-stanza elements count only against the byte rate.
-        self.rate_limit(usize::from(!matches!(scanned, Scanned::Item(Item::Element(_)))), 0);
+        let is_stanza = !matches!(scanned, Scanned::Item(Item::Element(_)));
+        self.rate_limit(usize::from(is_stanza), 0);
         let is_authenticated = !self.negotiated.authenticated_domains.is_empty();
         match scanned {
             Scanned::Item(Item::Stanza(stanza)) => self.receiver.receive(&self.context, &self.negotiated, stanza)?,
@@ -368,6 +379,7 @@ impl Session {
                 self.receiver.start_sm_counting();
             }
             (dialback::NAMESPACE, "result" | "verify") if self.closes_at.is_none() => self.handle_dialback(element)?,
+            // After this side's end tag, nothing can be answered, so only acks still matter.
             _ if self.closes_at.is_some() && element.name() != "a" => {}
             _ => match Command::read(element)?.ok_or(StreamCondition::UnsupportedStanzaType)? {
                 // Prosody sends `<enable/>` after its first stanzas.
@@ -475,7 +487,9 @@ impl Session {
             self.negotiated.queue_jid = queue_jid;
             self.negotiated.auth_method = if request.has_valid_certificate { "certificate" } else { "dialback" }.into();
         }
-        self.negotiated.authenticated_domains.extend(is_new.then_some(request.remote_domain));
+        if is_new {
+            self.negotiated.authenticated_domains.push(request.remote_domain);
+        }
         self.mark_authenticated();
         Ok(())
     }
@@ -536,6 +550,7 @@ impl Session {
         self.pending_poll = None;
     }
 
+    /// Tells the router that the stream has ended, submits the last stanzas, and closes the connection.
     async fn finish(mut self, cause: CloseCause) {
         if self.negotiated.is_component() {
             tracing::info!(component = %self.negotiated.queue_jid, %cause, "a component has disconnected")

@@ -42,9 +42,10 @@ pub(super) async fn accept(
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
-    config
-        .alpn_protocols
-        .extend(hello.alpn().into_iter().flatten().find(|protocol| *protocol == ALPN).map(<[u8]>::to_vec));
+    let offers_alpn = hello.alpn().is_some_and(|mut protocols| protocols.any(|protocol| protocol == ALPN));
+    if offers_alpn {
+        config.alpn_protocols.push(ALPN.to_vec());
+    }
     let stream = started.into_stream(Arc::new(config)).await.map_err(handshake_error)?;
     let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
     *xml = XmlStream::new(stream);
@@ -69,7 +70,9 @@ pub(super) async fn connect(
             context.shared.certificates.for_domain(local).certified_key.clone(),
         )));
     config.resumption = Resumption::disabled();
-    config.alpn_protocols.extend(is_direct.then(|| ALPN.to_vec()));
+    if is_direct {
+        config.alpn_protocols.push(ALPN.to_vec());
+    }
     let name = ServerName::try_from(domain_to_ascii(remote))
         .map_err(|_| CloseCause::NoServer(format!("{remote} is not a DNS name").into()))?;
     let stream =

@@ -14,6 +14,11 @@ use vesta_xmpp::{Element, StreamError, escape_into, ns};
 use crate::connection::input::poll_read;
 
 pub(super) const END_TAG: &[u8] = b"</stream:stream>";
+/// A stream error's text is cut to this length for display.
+const ERROR_CHARACTERS_MAX: usize = 300;
+/// The limits on discarding input while the peer closes its side.
+const LINGER_READS_MAX: usize = 32;
+const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) trait Io: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
 
@@ -81,7 +86,13 @@ impl From<vesta_dns::LookupError> for CloseCause {
 impl fmt::Display for CloseCause {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = |error: &StreamError| {
-            error.text.iter().flat_map(|text| text.chars()).filter(|it| !it.is_control()).take(300).collect::<String>()
+            error
+                .text
+                .iter()
+                .flat_map(|text| text.chars())
+                .filter(|it| !it.is_control())
+                .take(ERROR_CHARACTERS_MAX)
+                .collect::<String>()
         };
         match self {
             CloseCause::Closed => formatter.write_str("the peer has closed the stream"),
@@ -100,7 +111,8 @@ pub(super) struct XmlStream {
     /// Whether the peer is authenticated, so that a stanza beyond the limits is skipped.
     may_skip: bool,
     /// Bytes that were read, and how many of them are scanned.
-    input: (Vec<u8>, usize),
+    input: Vec<u8>,
+    scanned_bytes: usize,
     /// Bytes to write, and how many of them are written.
     pub(super) output: Vec<u8>,
     written_bytes: usize,
@@ -114,7 +126,8 @@ impl XmlStream {
             io: Box::new(io),
             scanner,
             may_skip: false,
-            input: Default::default(),
+            input: Vec::new(),
+            scanned_bytes: 0,
             output: Vec::new(),
             written_bytes: 0,
             has_header: false,
@@ -131,7 +144,7 @@ impl XmlStream {
     /// (T6).
     pub(super) async fn take_io(&mut self) -> Result<Box<dyn Io>, CloseCause> {
         self.flush().await?;
-        if !self.input.0[self.input.1..].trim_ascii().is_empty() {
+        if !self.input[self.scanned_bytes..].trim_ascii().is_empty() {
             return Err(CloseCause::Lost("the peer has sent data before the TLS handshake".into()));
         }
         Ok(std::mem::replace(self, Self::new(tokio::io::empty())).io)
@@ -197,21 +210,21 @@ impl XmlStream {
                 return Poll::Pending;
             }
             let bytes = ready!(poll_read(&mut self.io, cx, <[u8]>::to_vec))?;
-            self.input = (bytes, 0);
-            Poll::Ready(
-                Some(self.input.0.len())
-                    .filter(|count| *count > 0)
-                    .ok_or_else(|| CloseCause::Lost("the peer has closed the connection".into())),
-            )
+            self.input = bytes;
+            self.scanned_bytes = 0;
+            if self.input.is_empty() {
+                return Poll::Ready(Err(CloseCause::Lost("the peer has closed the connection".into())));
+            }
+            Poll::Ready(Ok(self.input.len()))
         })
         .await
     }
 
     /// Parses the next item from the buffered input. Call it until it returns `None` before reading more.
     pub(super) fn scan(&mut self) -> Result<Option<Scanned>, CloseCause> {
-        let mut rest = &self.input.0[self.input.1..];
+        let mut rest = &self.input[self.scanned_bytes..];
         let item = self.scanner.next(&mut rest).map_err(|error| CloseCause::Refused(error.into()))?;
-        self.input.1 = self.input.0.len() - rest.len();
+        self.scanned_bytes = self.input.len() - rest.len();
         if !self.may_skip && (self.scanner.is_skipping() || matches!(item, Some(Scanned::Skipped { .. }))) {
             return Err(CloseCause::Refused(ScanError::Limit("a stanza before authentication").into()));
         }
@@ -221,7 +234,8 @@ impl XmlStream {
                 Err(CloseCause::PeerError(StreamError::from_element(&error)))
             }
             None => {
-                self.input = Default::default();
+                self.input = Vec::new();
+                self.scanned_bytes = 0;
                 Ok(None)
             }
             item => Ok(item),
@@ -277,12 +291,12 @@ impl XmlStream {
         let linger = async {
             self.flush().await?;
             self.io.shutdown().await?;
-            for _ in 0..32 {
+            for _ in 0..LINGER_READS_MAX {
                 self.flush_and_read(true).await?;
             }
             Ok::<_, CloseCause>(())
         };
         // The result is irrelevant, because the connection is closed either way.
-        let _ = tokio::time::timeout(Duration::from_secs(2), linger).await;
+        let _ = tokio::time::timeout(LINGER_TIMEOUT, linger).await;
     }
 }
