@@ -192,7 +192,8 @@ impl Metrics {
         self.closed_streams.get_or_create(&StreamEndLabel { reason }).inc();
     }
 
-    /// Takes only the time that the client has waited for the server, so that a stalling client cannot raise an alert.
+    /// Records a login that the client has given up. Only its waits for the server count, so that a stalling client
+    /// cannot raise an alert.
     pub(crate) fn record_abandoned_login(&self, server_time: std::time::Duration) {
         self.login_duration.get_or_create(&SessionStartLabel { outcome: "abandoned" }).observe(server_time);
     }
