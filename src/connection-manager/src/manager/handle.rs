@@ -115,7 +115,7 @@ pub(crate) fn certificate_names(config: &Config) -> Vec<String> {
 }
 
 fn bind_listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
-    let all = [
+    let by_protocol = [
         (Protocol::Starttls, &config.starttls_addresses[..]),
         (Protocol::DirectTls, &config.direct_tls_addresses),
         (Protocol::Bytestreams, &config.bytestream_addresses),
@@ -123,11 +123,13 @@ fn bind_listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
         (Protocol::Web(Scheme::Https), &config.web.https_addresses),
         (Protocol::Web(Scheme::AcmeOnly), config.acme.as_ref().map_or(&[], |acme| &acme.challenge_addresses)),
     ];
-    let all = all.into_iter().flat_map(|(protocol, addresses)| addresses.iter().map(move |it| (protocol, *it)));
-    let all = all
-        .chain(config.peers.iter().flat_map(|peers| &peers.listeners).map(|(kind, it)| (Protocol::Peer(*kind), *it)));
+    let others = by_protocol
+        .into_iter()
+        .flat_map(|(protocol, addresses)| addresses.iter().map(move |address| (protocol, *address)));
+    let peers =
+        config.peers.iter().flat_map(|peers| &peers.listeners).map(|(kind, address)| (Protocol::Peer(*kind), *address));
     let mut listeners = Vec::new();
-    for (protocol, address) in all {
+    for (protocol, address) in others.chain(peers) {
         match Listener::bind(address, protocol, config.listen_backlog, config.liveness.tcp_user_timeout) {
             Ok(listener) => listeners.push(listener),
             // Skip `[::]` on a machine without IPv6, because a wildcard address asks only for the addresses that exist.

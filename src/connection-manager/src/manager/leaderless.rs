@@ -49,6 +49,7 @@ pub(crate) async fn run(shared: Arc<ManagerState>, time_limit: Duration, stop: C
         let mut disconnected = 0;
         for (shard, leaderless) in leaderless.iter_mut().filter(|(_, leaderless)| is_overdue(leaderless)) {
             disconnected += drain::disconnect_idlest(&shared, *shard, leaderless.waves_left);
+            // The last wave repeats for as long as the shard has no leader.
             leaderless.waves_left = leaderless.waves_left.saturating_sub(1).max(1);
         }
         if disconnected > 0 {

@@ -72,6 +72,7 @@ impl Listener {
         }
     }
 
+    /// Serves a connection. If it comes from a trusted proxy, a task first reads the client's address from it.
     fn admit(&self, web: &Arc<WebServer>, stream: TcpStream, peer: SocketAddr) {
         let shared = &web.shared;
         let peer = peer.ip().to_canonical();

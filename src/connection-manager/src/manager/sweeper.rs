@@ -37,7 +37,8 @@ fn sweep(shared: &ManagerState, config: &LivenessConfig, now_s: u32) {
         total.unaccepted_stanzas += sizes.unaccepted_stanzas;
         total.outgoing_bytes += sizes.outgoing_bytes;
         total.detached_sessions += sizes.detached_sessions;
-        if sizes.detached_sessions > 0 {
+        let is_detached = sizes.detached_sessions > 0;
+        if is_detached {
             // Drop a session that expired long ago without any router ending it.
             if session.is_past_expiry_grace(now_s) {
                 shared.uplink.remove_expired(session);
@@ -45,8 +46,9 @@ fn sweep(shared: &ManagerState, config: &LivenessConfig, now_s: u32) {
             return;
         }
         session.sweep_acks();
-        if session.check_responsiveness(now_s, to_seconds(config.ack_timeout)) || check_liveness(session, config, now_s)
-        {
+        let has_timed_out = session.check_responsiveness(now_s, to_seconds(config.ack_timeout))
+            || check_liveness(session, config, now_s);
+        if has_timed_out {
             shared.metrics.record_limit(LimitLabel::Idle);
         }
     });

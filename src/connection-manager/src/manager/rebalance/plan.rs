@@ -29,6 +29,10 @@ const INITIAL_WINDOW: u64 = 4;
 /// Progress is checked once a fair load balancer would have sent this many clients to the managers below the mean. One
 /// of them must arrive.
 const ARRIVALS_PER_CHECK: u64 = 4;
+/// Fewer clients that have not resumed never end an attempt.
+const NOT_RESUMED_MIN: u64 = 3;
+/// An attempt is ineffective once this many clients have returned for each one that has moved.
+const RETURNS_PER_MOVE_MAX: u64 = 8;
 /// The pauses after attempts without effect. They outlast a cloud load balancer's registration of a target. Then the
 /// planner gives up.
 const INEFFECTIVE_PAUSES: &[u32] = &[30, 60, 120, 240, 900];
@@ -189,6 +193,7 @@ impl Planner {
         self.other_manager_count = cluster.others.len();
     }
 
+    /// Why no client may be moved now: a pause, or a recent disturbance.
     fn obstacle(&self, now: u32) -> Option<State> {
         // Without this minimum, clients that were just moved could seem older than the new manager.
         let delay = self.config.delay_seconds.max(2 * STEP_SECONDS);
@@ -205,6 +210,7 @@ impl Planner {
         by_rate.min(by_share).min(by_window)
     }
 
+    /// Pauses for the next duration in `pauses`. After the last one, the pause lasts until the next scale-up.
     fn back_off(&mut self, now: u32, reason: State, pauses: &[u32]) -> Decision {
         let earlier_failures = self.failures.iter().filter(|it| **it == reason).count();
         let until = pauses.get(earlier_failures).map_or(u32::MAX, |seconds| now + seconds);
@@ -231,15 +237,16 @@ enum Verdict {
 }
 
 impl Attempt {
+    /// Decides from the outcomes so far whether moving more clients is worthwhile.
     fn judge(&mut self, now: u32, cluster: &Cluster) -> Verdict {
         let resumed = self.moved + self.returned;
         // More than a third of the clients have failed.
-        if self.not_resumed >= 3 && 2 * self.not_resumed > resumed {
+        if self.not_resumed >= NOT_RESUMED_MIN && 2 * self.not_resumed > resumed {
             return Verdict::NotResuming;
         }
-        // A fair load balancer returns half of the clients at most. New logins elsewhere would hide a sticky one from
-        // the check below.
-        if self.returned >= 8 * (self.moved + 1) {
+        // A fair load balancer returns at most half of the clients to this manager. A sticky one needs this check of
+        // its own, because new logins at the other managers would pass the progress check below.
+        if self.returned >= RETURNS_PER_MOVE_MAX * (self.moved + 1) {
             return Verdict::Ineffective;
         }
         let check = self.check.get_or_insert_with(|| ProgressCheck::new(cluster, resumed));

@@ -69,7 +69,8 @@ impl Rebalancer {
         let routers = self.shared.uplink.router_links();
         let own = self.load();
         let Some(planner) = &mut self.planner else { return };
-        let has_new_leader = std::mem::replace(&mut self.term_sum, routers.term_sum) != routers.term_sum;
+        let has_new_leader = self.term_sum != routers.term_sum;
+        self.term_sum = routers.term_sum;
         if has_new_leader || !routers.are_complete || answers.iter().any(RouterAnswer::shows_disturbance) {
             planner.record_disturbance(now_s);
         }
@@ -101,6 +102,7 @@ impl Rebalancer {
         })
     }
 
+    /// Reports the finished reconnections to the planner, and forgets them.
     fn collect_outcomes(&mut self) {
         let Some(planner) = &mut self.planner else { return };
         self.reconnections.retain(|reconnection| {
@@ -128,9 +130,10 @@ impl Rebalancer {
 
     fn set_state(&mut self, state: State) {
         self.shared.metrics.rebalance.set_state(state);
-        if std::mem::replace(&mut self.state, state) == state {
+        if self.state == state {
             return;
         }
+        self.state = state;
         let sessions = self.shared.metrics.sessions.get();
         match state {
             State::Moving => tracing::info!(sessions, "rebalancing: moving clients to emptier connection managers"),
