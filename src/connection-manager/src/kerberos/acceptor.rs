@@ -77,8 +77,14 @@ impl Acceptor {
     /// The file is not writable.
     pub fn prepare_replay_cache(&self) -> Result<(), String> {
         let path = &self.replay_cache;
-        let open = |()| OpenOptions::new().append(true).create(true).mode(0o600).open(path).map(drop);
-        path.parent().map_or(Ok(()), fs::create_dir_all).and_then(open).map_err(|error| {
+        let create = || -> std::io::Result<()> {
+            if let Some(directory) = path.parent() {
+                fs::create_dir_all(directory)?;
+            }
+            OpenOptions::new().append(true).create(true).mode(0o600).open(path)?;
+            Ok(())
+        };
+        create().map_err(|error| {
             format!("cannot write the replay cache {}: {error}; name a writable directory with --data", path.display())
         })
     }
@@ -91,8 +97,9 @@ impl Acceptor {
         Ok(vec![realm])
     }
 
-    /// A credential without a principal makes the library try every key, which tolerates aliases and misnumbered key
-    /// versions. It would also accept tickets for the keytab's other services, which RFC 4752 §3.2 forbids.
+    /// The credentials with which to try a ticket. A credential without a principal makes the library try every key,
+    /// which tolerates aliases and misnumbered key versions. It would also accept tickets for other services, which RFC
+    /// 4752 §3.2 forbids. So a keytab with other services gets one credential per XMPP principal.
     fn credentials(&self, keytab: &Keytab) -> Result<Vec<Credential>, String> {
         let acquire = |principal| Credential::acquire(principal, &self.keytab_file, &self.replay_cache);
         if keytab.has_other_services() {
@@ -110,6 +117,7 @@ impl Acceptor {
                 Err(error) => errors.push(error),
             }
         }
+        // If the replay cache is not writable, blame the server instead of the client.
         self.prepare_replay_cache().map_err(Refusal::unavailable)?;
         Err(Refusal::not_authorized(format!("{}; the keytab has {}", errors.join("; "), keytab.summary())))
     }

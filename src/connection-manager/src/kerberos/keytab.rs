@@ -72,6 +72,7 @@ impl Keytab {
     }
 }
 
+/// Returns the principal and the key version of one entry.
 fn parse_entry(mut entry: &[u8]) -> Option<(String, u32)> {
     let component_count = entry.try_get_u16().ok()?;
     let mut text = || take_field(&mut entry).map(String::from_utf8_lossy);
@@ -81,10 +82,12 @@ fn parse_entry(mut entry: &[u8]) -> Option<(String, u32)> {
     let short_version = entry.try_get_u8().ok()?;
     let _key_type = entry.try_get_u16().ok()?;
     let _key = take_field(&mut entry)?;
+    // An optional 32-bit key version replaces the 8-bit one, unless it is zero.
     let version = entry.try_get_u32().ok().filter(|version| *version != 0).unwrap_or(short_version.into());
     Some((format!("{}@{realm}", components.join("/")), version))
 }
 
+/// Reads a field that is preceded by its 16-bit length.
 fn take_field<'a>(entry: &mut &'a [u8]) -> Option<&'a [u8]> {
     let length = entry.try_get_u16().ok()?;
     entry.split_off(..usize::from(length))
