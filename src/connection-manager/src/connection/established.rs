@@ -88,7 +88,7 @@ impl EstablishedConnection {
         drop(self.input);
         let session = self.handle.session();
         match &end {
-            // A program that sends and exits never shows this error to its user.
+            // Log this at info level, because a program that sends and exits never shows the error to its user.
             StreamEnd::Failed(CloseCause { error, .. }) if is_caused_by_client(error) => {
                 let condition = error.condition.name();
                 tracing::info!(jid = %session.jid, condition, text = error.text, "closed a client's stream");

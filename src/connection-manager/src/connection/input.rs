@@ -107,6 +107,7 @@ impl Input {
             }
         }
         let end = ready!(self.poll_socket(cx, transport, session, shared));
+        // If the stream ends, first submit the input that still waits for the login budget.
         Poll::Ready(end.map(|end| self.flush_throttled(session, shared).unwrap_or(end)))
     }
 
@@ -169,9 +170,16 @@ impl Input {
     /// Handles all input that waits for the login budget.
     fn flush_throttled(&mut self, session: &Arc<Session>, shared: &ManagerState) -> Option<StreamEnd> {
         let mut queue = self.login_throttle.stop_waiting(session);
-        std::iter::from_fn(|| queue.pop()).find_map(|item| handle_item(item, None, session, shared))
+        while let Some(item) = queue.pop() {
+            if let Some(end) = handle_item(item, None, session, shared) {
+                return Some(end);
+            }
+        }
+        None
     }
 
+    /// Queues an item behind the throttled request. An item that must not wait ends the wait, and is handled after the
+    /// queue.
     fn handle_while_waiting(&mut self, item: Item, session: &Arc<Session>, shared: &ManagerState) -> Option<StreamEnd> {
         let urgent = self.login_throttle.offer(item)?;
         self.flush_throttled(session, shared).or_else(|| handle_item(urgent, None, session, shared))
@@ -222,6 +230,7 @@ impl Input {
     }
 }
 
+/// Handles one item from the client. Returns `Some` if it ends the stream.
 fn handle_item(
     item: Item,
     login_throttle: Option<&mut LoginThrottle>,

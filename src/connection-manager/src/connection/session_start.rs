@@ -70,8 +70,8 @@ struct RequestInFlight {
 
 impl LoginThrottle {
     pub(super) fn new(session: &Session, shared: &ManagerState) -> Self {
-        let login_phase_end_s =
-            if session.epoch > Epoch(1) { 0 } else { shared.clock.now_seconds() + LOGIN_PHASE_SECONDS };
+        let is_resumed = session.epoch > Epoch(1);
+        let login_phase_end_s = if is_resumed { 0 } else { shared.clock.now_seconds() + LOGIN_PHASE_SECONDS };
         Self { login_phase_end_s, has_sent_presence: false, throttled_query_count: 0, requests: None }
     }
 
@@ -83,14 +83,17 @@ impl LoginThrottle {
         };
         let requests = self.requests.get_or_insert_with(|| Box::new(ThrottledRequests::new(shared)));
         // Pipelined queries share one permit.
-        if let Some(last) = requests.in_flight.back_mut().filter(|last| [last.kind, kind] == [StartRequest::Queries; 2])
+        if kind == StartRequest::Queries
+            && let Some(last) = requests.in_flight.back_mut()
+            && last.kind == StartRequest::Queries
         {
             last.sequence = session.submit(event);
             last.stanza_count += 1;
             return;
         }
         let budget = &shared.login_budget;
-        match requests.may_send(kind, shared).then(|| budget.try_admit_request(kind)).flatten() {
+        let permit = if requests.may_send(kind, shared) { budget.try_admit_request(kind) } else { None };
+        match permit {
             Some(permit) => requests.send(event, kind, Some(permit), session, shared),
             None => requests.awaiting_permit = Some((event, kind, Box::pin(budget.clone().admit_request(kind)))),
         }
@@ -149,7 +152,9 @@ impl LoginThrottle {
                 requests.release_finished(cx, session, shared);
             }
         }
-        self.requests.take_if(|requests| requests.in_flight.is_empty() && requests.read_ahead.is_empty());
+        if requests.in_flight.is_empty() && requests.read_ahead.is_empty() {
+            self.requests = None;
+        }
         Poll::Ready(())
     }
 
@@ -181,17 +186,14 @@ impl LoginThrottle {
 
 impl ThrottledRequests {
     fn new(shared: &ManagerState) -> Self {
-        let (awaiting_permit, in_flight, cost_counted_up_to, stall_check_count, sequence_at_last_stall_check) =
-            Default::default();
-        let stall_check_timer = Box::pin(sleep(shared.login_budget.stall_timeout()));
         Self {
-            awaiting_permit,
+            awaiting_permit: None,
             read_ahead: ReadAheadQueue::default(),
-            in_flight,
-            cost_counted_up_to,
-            stall_check_timer,
-            stall_check_count,
-            sequence_at_last_stall_check,
+            in_flight: VecDeque::new(),
+            cost_counted_up_to: Sequence::default(),
+            stall_check_timer: Box::pin(sleep(shared.login_budget.stall_timeout())),
+            stall_check_count: 0,
+            sequence_at_last_stall_check: Sequence::default(),
         }
     }
 
@@ -216,6 +218,7 @@ impl ThrottledRequests {
         self.in_flight.push_back(RequestInFlight { kind, sequence: session.submit(event), stanza_count: 1, permit });
     }
 
+    /// Releases the permits of the requests that are processed or stalled, and records their cost.
     fn release_finished(&mut self, cx: &mut Context<'_>, session: &Session, shared: &ManagerState) {
         while let Some(oldest) = self.in_flight.front() {
             let progress = session.watch_progress();
@@ -229,7 +232,8 @@ impl ThrottledRequests {
             if is_processed || is_stalled {
                 // The router acknowledges requests in order. So if the oldest is stalled, release the permits of all
                 // later ones too.
-                for request in self.in_flight.drain(..if is_processed { 1 } else { self.in_flight.len() }) {
+                let finished_count = if is_processed { 1 } else { self.in_flight.len() };
+                for request in self.in_flight.drain(..finished_count) {
                     let stanzas = progress.last_received_sequence.0.saturating_sub(self.cost_counted_up_to.0);
                     match request.kind {
                         StartRequest::Queries => shared.login_budget.record_query_count(request.stanza_count),

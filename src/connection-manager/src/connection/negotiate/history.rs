@@ -17,8 +17,8 @@ pub(super) struct PendingAttempt {
     pub(super) was_delayed: bool,
 }
 
-/// The meaning of `not-authorized` for a credential. That condition also hides a lock, which the router that stores the
-/// attempt detects.
+/// The outcome to record if a credential is refused with `not-authorized`. A locked account gets that condition too.
+/// The router that stores the attempt detects this case.
 pub(super) fn outcome_if_rejected(credential: &Credential) -> LoginOutcome {
     match credential {
         Credential::Question(_) => LoginOutcome::WrongPassword,

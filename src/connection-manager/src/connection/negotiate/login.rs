@@ -83,12 +83,10 @@ impl Negotiation {
         let mut missing = Vec::new();
         for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
             let question = Credential::Question(CredentialQuery::Salt { account: account.clone(), hash });
-            let verdict = self.shared.uplink.verify_credentials(
-                Box::new(Attempt::new(account.clone(), question)),
-                true,
-                false,
-                self.login.trace,
-            );
+            let attempt = Box::new(Attempt::new(account.clone(), question));
+            let is_internal = true;
+            let is_kerberos = false;
+            let verdict = self.shared.uplink.verify_credentials(attempt, is_internal, is_kerberos, self.login.trace);
             match self.shared.admit_authentication(verdict).await {
                 Ok((Verdict::Denied(SaslCondition::InvalidMechanism), _)) => missing.push(hash),
                 Ok((Verdict::Salt { .. }, _)) => {}
@@ -157,7 +155,8 @@ impl Negotiation {
             Verdict::Denied(SaslCondition::TemporaryAuthFailure) | Verdict::Redirect(_) => ResultLabel::Unavailable,
             Verdict::Denied(_) => {
                 // A ticket cannot be guessed, and a stale keytab must not get a whole office banned.
-                if account.local().is_some() || self.state_machine.mechanism() != gssapi::NAME {
+                let is_invalid_ticket = account.local().is_none() && self.state_machine.mechanism() == gssapi::NAME;
+                if !is_invalid_ticket {
                     self.admission_guard.record_login_failure(account).await;
                 }
                 ResultLabel::Failure
@@ -166,6 +165,7 @@ impl Negotiation {
         self.shared.metrics.record_authentication(result);
     }
 
+    /// Asks a router for a new session. The inner error refuses only this bind, whereas the outer one ends the stream.
     pub(super) async fn bind(
         &mut self,
         account: BareJid,
@@ -180,12 +180,20 @@ impl Negotiation {
         let bound = shared.uplink.bind(account, resource, stream_id, details, trace);
         let bound = self.abort_on_disconnect(shared.admit_session(SessionRequest::Bind, bound)).await?;
         let bound = bound.map_err(|Overloaded| AbortReason::Failed(overload_error()))?;
-        match bound.inspect_err(|error| self.record_bind_error(error)) {
+        if let Err(error) = &bound {
+            self.record_bind_error(error);
+        }
+        match bound {
             Err(error) if error.condition == Condition::NotAuthorized => {
                 let reason = error.text.unwrap_or_default();
                 Err(AbortReason::Failed(StreamError::new(StreamCondition::NotAuthorized).with_text(reason)))
             }
-            bound => Ok(bound.map(|handle| self.bound_session.insert(handle).session().jid.clone())),
+            Err(error) => Ok(Err(error)),
+            Ok(handle) => {
+                let jid = handle.session().jid.clone();
+                self.bound_session = Some(handle);
+                Ok(Ok(jid))
+            }
         }
     }
 

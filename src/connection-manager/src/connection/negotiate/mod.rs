@@ -198,11 +198,11 @@ impl Negotiation {
             let start = Instant::now();
             self.login.step_started_at = Some(start);
             if let Item::Open(header) = &item {
-                let unusable = match self.state_machine.claimed_account(header) {
+                let unusable_hashes = match self.state_machine.claimed_account(header) {
                     Some(account) => Box::pin(self.missing_verifiers(account)).await,
                     None => Vec::new(),
                 };
-                self.state_machine.exclude_scram_hashes(unusable);
+                self.state_machine.exclude_scram_hashes(unusable_hashes);
                 if let (None, Some(to)) = (self.state_machine.host(), &header.to) {
                     self.remember_requested_domain(to);
                 }
@@ -212,6 +212,7 @@ impl Negotiation {
             }
             self.login.step_started_at = None;
             self.login.server_time += start.elapsed();
+            // The time that the server has taken does not count against the client.
             self.extend_deadline(start.elapsed());
         }
     }
@@ -221,7 +222,8 @@ impl Negotiation {
         self.deadline.as_mut().reset(later);
     }
 
-    /// Why the stream's domain cannot accept this client. A stream header has named the domain before any request.
+    /// Why the stream's domain cannot accept this client. `None` if it can, or if no stream header has
+    /// named the domain yet.
     fn refusal_by_domain(&self) -> Option<&'static str> {
         let host = self.state_machine.host()?;
         let networks = self.shared.client_networks.load();
@@ -420,7 +422,8 @@ impl Negotiation {
 
     /// Asks the login queue to admit this connection. This happens once, before the first expensive step.
     async fn admit_login(&mut self, first: LoginStep) -> Result<(), Overloaded> {
-        if !std::mem::replace(&mut self.has_requested_admission, true) {
+        if !self.has_requested_admission {
+            self.has_requested_admission = true;
             self.shared.login_queue.admit(first).await?;
         }
         Ok(())

@@ -24,6 +24,8 @@ pub(super) struct Registration {
 }
 
 impl Negotiation {
+    /// Passes a registration IQ to a router and returns the answer. The IQ asks for the form, presents an invitation,
+    /// or creates the account.
     pub(super) async fn register(&mut self, mut stanza: Envelope) -> Result<Envelope, AbortReason> {
         self.flush().await?;
         // The state machine has checked that any `to` names the stream's host.
@@ -33,8 +35,9 @@ impl Negotiation {
         let preauth = stanza.payload_element().ok().flatten().filter(|payload| payload.is(ns::PREAUTH, "preauth"));
         let is_set = stanza.kind == StanzaType::Iq(IqType::Set) && preauth.is_none();
         let asks_for_form = stanza.kind == StanzaType::Iq(IqType::Get) && preauth.is_none();
-        if let (true, Some(invitation), Ok(Some(query))) =
-            (is_set, &self.registration.invitation, stanza.payload_element())
+        if is_set
+            && let Some(invitation) = &self.registration.invitation
+            && let Ok(Some(query)) = stanza.payload_element()
         {
             stanza.content = query.with_child(Element::clone(invitation)).to_bytes(ns::CLIENT);
         }

@@ -51,6 +51,7 @@ impl Codec {
         Self { message_bytes_max, ..Self::default() }
     }
 
+    /// Decodes the complete frames in the received bytes, and keeps the rest for the next call.
     pub(super) fn receive(&mut self, bytes: &mut [u8]) {
         let mut partial = std::mem::take(&mut self.partial_frame);
         let is_continued = !partial.is_empty();
@@ -64,8 +65,15 @@ impl Codec {
         while self.close_code.is_none() {
             match self.decode_frame(&mut input[at..]) {
                 Ok(Some(length)) => at += length,
-                Ok(None) if is_continued && at == 0 => return self.partial_frame = partial,
-                Ok(None) => return self.partial_frame = input[at..].to_vec(),
+                // The buffered frame is still incomplete, so keep its buffer instead of copying it.
+                Ok(None) if is_continued && at == 0 => {
+                    self.partial_frame = partial;
+                    return;
+                }
+                Ok(None) => {
+                    self.partial_frame = input[at..].to_vec();
+                    return;
+                }
                 Err((code, error)) => {
                     self.close_code = Some(code);
                     self.error = Some(error);
@@ -117,10 +125,12 @@ impl Codec {
             OpCode::Data(Data::Binary) => {
                 return Err(violation(CloseCode::Unsupported, StreamCondition::BadFormat, "XMPP needs text frames"));
             }
+            // A continuation frame is required exactly while a fragmented message is incomplete.
             OpCode::Data(data) => (data == Data::Continue) == self.fragments.is_some(),
             OpCode::Control(_) => header.is_final && length <= CONTROL_PAYLOAD_BYTES_MAX,
         };
-        let mask = if is_valid && !(header.rsv1 || header.rsv2 || header.rsv3) { header.mask } else { None };
+        let has_reserved_bits = header.rsv1 || header.rsv2 || header.rsv3;
+        let mask = if is_valid && !has_reserved_bits { header.mask } else { None };
         let buffered = self.fragments.as_ref().map_or(0, Vec::len);
         if matches!(header.opcode, OpCode::Data(_)) && length > self.message_bytes_max.saturating_sub(buffered) as u64 {
             let text = format!("the message is larger than {} bytes", self.message_bytes_max);

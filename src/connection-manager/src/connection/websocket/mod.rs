@@ -69,7 +69,8 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for WebSocket<T> {
                 return Poll::Ready(Err(io::Error::other(error)));
             }
             match codec.close_code {
-                // Unread input would make the kernel reset the connection before the client has our error.
+                // After a framing error, pass the raw input on for the caller to discard. Unread input would make the
+                // kernel reset the connection before the client has read our error.
                 Some(code) if code != CloseCode::Normal => return Pin::new(&mut this.inner).poll_read(cx, buffer),
                 Some(_) => return Poll::Ready(Ok(())),
                 None => {}
