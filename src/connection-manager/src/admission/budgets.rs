@@ -48,9 +48,12 @@ pub(crate) struct Budgets {
 impl Budgets {
     pub(crate) fn new(limits: &LimitsConfig) -> Self {
         let memory = memory::effective_limit_bytes(limits.memory_bytes_max);
+        // A fraction of the memory limit, within bounds. Without a limit, the upper bound applies.
         let part_of_memory = |divisor: u64, min, max| memory.map_or(max, |bytes| (bytes / divisor).clamp(min, max));
+        // A budget of which one party may use at most the fraction 1/`parties`.
         let shared_by = |parties: u64, capacity: u64| Budget { capacity, per_party_max: capacity / parties };
         let connection_bytes = BYTES_PER_CONNECTION + limits.stanza_bytes_before_auth as u64;
+        // The pool for large BOSH requests holds at least 32 stanzas of the largest size.
         let large_bytes = 32 * limits.stanza_bytes_after_auth.max(256 << 10) as u64;
         let downloads = part_of_memory(8, 512 * BYTES_PER_DOWNLOAD, 8_192 * BYTES_PER_DOWNLOAD) / BYTES_PER_DOWNLOAD;
         let stream_window = part_of_memory(4_096, 64 << 10, 256 << 10);

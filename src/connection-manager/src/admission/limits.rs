@@ -100,7 +100,9 @@ impl AdmissionControl {
         };
         let permit =
             self.budgets.anonymous_connections.as_ref().map(|pool| pool.try_take((!is_exempt).then_some(source), 1));
-        let admitted = if matches!(permit, Some(None)) {
+        // The outer `None` means that there is no memory limit, and therefore no pool.
+        let is_pool_exhausted = matches!(permit, Some(None));
+        let admitted = if is_pool_exhausted {
             Err(LimitLabel::Memory)
         } else if is_exempt {
             self.table.lock().take_slot(&self.limits)
@@ -148,7 +150,11 @@ impl AdmissionControl {
     /// Counts a connection whose client address is not known yet. `None` if the process is at its connection limit.
     pub(crate) fn reserve_connection_slot(self: &Arc<Self>) -> Option<ConnectionSlot> {
         let taken = self.table.lock().take_slot(&self.limits);
-        taken.inspect_err(|limit| self.metrics.record_limit(*limit)).ok().map(|()| ConnectionSlot(self.clone()))
+        if let Err(limit) = taken {
+            self.metrics.record_limit(limit);
+            return None;
+        }
+        Some(ConnectionSlot(self.clone()))
     }
 }
 
@@ -254,7 +260,8 @@ impl AdmittedConnection {
     pub(crate) async fn login_delay(&self, account: &BareJid) -> Duration {
         let failures = self.admission.reputation.failures(self.network, account).await;
         // Password guessing at one account is slowed even from an exempt address.
-        if self.is_exempt { LoginFailureCounts { per_address: 0, ..failures } } else { failures }.delay()
+        let counted = if self.is_exempt { LoginFailureCounts { per_address: 0, ..failures } } else { failures };
+        counted.delay()
     }
 
     /// How long to delay a client's login that names only its `host`, as one with a token may. All such users behind an

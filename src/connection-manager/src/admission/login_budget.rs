@@ -167,6 +167,7 @@ impl LoginBudget {
         Some(self.time_queries(request, permit))
     }
 
+    /// Makes a permit for queries report its lifetime to the login window when it is dropped.
     fn time_queries(&self, request: StartRequest, mut permit: Permit) -> Permit {
         permit.timing = (request == StartRequest::Queries).then(|| (Instant::now(), self.window.clone()));
         permit
@@ -193,7 +194,10 @@ impl LoginBudget {
         let started = Instant::now();
         let outcome = hold_at_most(permit, self.stall_timeout(), work).await;
         let probe = if request == SessionRequest::Bind { Probe::Bind } else { Probe::Resume };
-        Some(outcome.inspect(|_| self.window.lock().record(probe, started.elapsed(), Instant::now())))
+        if outcome.is_ok() {
+            self.window.lock().record(probe, started.elapsed(), Instant::now());
+        }
+        Some(outcome)
     }
 
     async fn wait_for_step<T>(&self, permit: impl Future<Output = T>) -> Option<T> {

@@ -27,6 +27,7 @@ use crate::metrics::{LimitLabel, Metrics};
 
 /// A login step, such as a TLS handshake, may hold its concurrency slot for at least this long.
 const SLOT_HOLD_TIME_MIN: Duration = Duration::from_secs(1);
+/// How long a step may hold its slot if the client's address has too many steps in progress.
 const OVER_QUOTA_SLOT_HOLD_TIME: Duration = Duration::from_millis(50);
 /// How long a login step may hold its concurrency slot, as a multiple of the step's recent average duration. Under load
 /// all steps take longer and must keep their slots, or concurrency would be unbounded.
@@ -169,9 +170,11 @@ impl LoginQueue {
         let slot_time = Duration::from_secs_f64(average_duration_s * SLOT_HOLD_TIME_MULTIPLIER)
             .min(self.limits.login_wait_max)
             .max(SLOT_HOLD_TIME_MIN);
-        let done = match timeout(if is_over_quota { OVER_QUOTA_SLOT_HOLD_TIME } else { slot_time }, &mut work).await {
+        let hold_time = if is_over_quota { OVER_QUOTA_SLOT_HOLD_TIME } else { slot_time };
+        let done = match timeout(hold_time, &mut work).await {
             Ok(done) => done,
             Err(_) => {
+                // The step has stalled, so it continues without its slot.
                 drop((slot, permit));
                 work.await
             }

@@ -9,6 +9,8 @@ use tokio::time::Instant;
 
 /// How long a measurement is cached.
 const CACHE_TTL: Duration = Duration::from_millis(100);
+/// A limit of this size or more means that there is none.
+const UNLIMITED_BYTES_MIN: u64 = 1 << 60;
 
 /// A cached check of memory use against the limit.
 #[derive(Debug)]
@@ -44,7 +46,7 @@ impl MemoryMonitor {
 
 /// The configured limit in bytes, or else the container's. cgroup v1 reports a huge number when there is no limit.
 pub(crate) fn effective_limit_bytes(configured: Option<u64>) -> Option<u64> {
-    configured.or_else(cgroup_limit).filter(|bytes| *bytes < 1 << 60)
+    configured.or_else(cgroup_limit).filter(|bytes| *bytes < UNLIMITED_BYTES_MIN)
 }
 
 /// Reads the memory limit of the process's cgroup, trying version 2 and then version 1. Processes outside a container

@@ -69,13 +69,14 @@ impl ReputationTracker {
         let report = timeout(STORE_SYNC_TIMEOUT, shared.sync_connection_counts(&local_connections)).await;
         let report =
             report.unwrap_or_else(|_| Err(StoreUnavailable(format!("no answer within {STORE_SYNC_TIMEOUT:?}"))));
-        let before = self.is_shared_store_available.lock().replace(report.is_ok());
+        let was_available = self.is_shared_store_available.lock().replace(report.is_ok());
         self.metrics.shared_limits_available.set(report.is_ok().into());
         match report {
             Ok(report) => {
                 *self.remote_connections.lock() = report.connection_counts;
-                if before == Some(true) {
-                    return self.local.replace_bans(&report.bans);
+                if was_available == Some(true) {
+                    self.local.replace_bans(&report.bans);
+                    return;
                 }
                 tracing::info!("limits are shared with the other connection managers");
                 // The shared store may have lost its data, so publish the bans again.
@@ -85,7 +86,7 @@ impl ReputationTracker {
             }
             Err(reason) => {
                 self.remote_connections.lock().clear();
-                if before != Some(false) {
+                if was_available != Some(false) {
                     tracing::warn!(%reason, "Redis is unavailable; limits apply per connection manager until it is back");
                 }
             }
