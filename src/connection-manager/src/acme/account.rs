@@ -31,6 +31,7 @@ pub(super) async fn synchronize_contact(config: &AcmeConfig, state: SharedState<
     }
 }
 
+/// Provides the ACME account from the shared state, and registers one if there is none.
 pub(super) struct AccountSource<'a> {
     pub(super) config: &'a AcmeConfig,
     pub(super) state: SharedState<'a>,
@@ -40,6 +41,7 @@ pub(super) struct AccountSource<'a> {
 }
 
 impl AccountSource<'_> {
+    /// Returns the stored account. Without one, registers it, or waits for the manager that is doing so.
     pub(super) async fn get(&self) -> Result<Account, Error> {
         let requires_binding = self.server.directory().await?["meta"]["externalAccountRequired"] == true;
         let lease = self.config.shared_state_key("account lease", "");
@@ -50,7 +52,8 @@ impl AccountSource<'_> {
             if requires_binding && self.config.external_account.is_none() {
                 return Err(Error::BindingRequired);
             }
-            // CAs limit registrations, and some accept a binding key only once.
+            // Only the holder of the lease registers, because CAs limit registrations, and some accept a binding key
+            // only once.
             if let Some(outcome) = self.state.with_lease(&lease, Box::pin(self.load_or_register())).await? {
                 return outcome;
             }
@@ -58,7 +61,8 @@ impl AccountSource<'_> {
         }
     }
 
-    /// An account cannot be bound again, so each binding has its own.
+    /// The shared-state key for `kind`. It includes the external account's key id, because an ACME account cannot be
+    /// bound to a second external account.
     fn storage_key(&self, kind: &str) -> String {
         self.config.shared_state_key(kind, self.config.external_account.as_ref().map_or("", |it| &it.key_id))
     }

@@ -31,6 +31,7 @@ impl From<instant_acme::Error> for Error {
         match error {
             instant_acme::Error::Api(problem) => Self::Problem(problem),
             instant_acme::Error::Other(error) => {
+                // `Server` passes its own errors through `instant_acme` in this variant.
                 error.downcast::<Self>().map_or_else(|it| Self::Other(it.to_string()), |it| *it)
             }
             error => Self::Other(error.to_string()),

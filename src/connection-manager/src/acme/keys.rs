@@ -37,6 +37,7 @@ pub(super) fn challenge_key(token: &str) -> String {
     format!("acme challenge {token}")
 }
 
+/// The first 128 bits of the text's SHA-256 hash, in hexadecimal.
 pub(super) fn digest(text: &str) -> String {
     crate::random::encode_hex(&Hash::Sha256.compute_digest(text.as_bytes())[..16])
 }

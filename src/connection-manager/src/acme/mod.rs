@@ -100,6 +100,7 @@ impl Acme {
         loop {
             let names = changes.borrow_and_update().clone();
             let mut added = Vec::new();
+            // Dropping a handle ends the renewer of a name that was removed.
             self.renewers.lock().retain(|name, _| names.contains(name));
             for name in names {
                 if !self.renewers.lock().contains_key(&name) {

@@ -28,6 +28,7 @@ const POLL_INTERVAL_MAX: Duration = Duration::from_secs(8);
 const POLL_RETRY_AFTER_MAX: Duration = Duration::from_secs(120);
 const TRANSIENT_ERRORS_MAX: u32 = 20;
 
+/// The state of one attempt to obtain a certificate.
 struct Attempt<'a> {
     name: &'a str,
     config: &'a AcmeConfig,
@@ -96,6 +97,8 @@ impl Attempt<'_> {
         server_name(self.name).trim_matches(['[', ']']).to_owned()
     }
 
+    /// Creates the order. It is repeated after a bad nonce, with a new account if the CA has dropped the old one, and
+    /// without `replaces` if the CA refuses that.
     async fn place_order(&self, mut replaces: Option<CertificateIdentifier<'static>>) -> Result<Order, Error> {
         let identifiers = [self.subject().parse().map_or_else(|_| Identifier::Dns(self.subject()), Identifier::Ip)];
         let mut accounts =
@@ -121,7 +124,7 @@ impl Attempt<'_> {
                     tracing::warn!(%error, "the CA no longer accepts the ACME account; registering another");
                     accounts.rejected_key = Some(account.key_thumbprint().into());
                 }
-                Err(error) if error.is("rateLimited") || self.server.retry_after().is_some() && error.is_outage() => {
+                Err(error) if error.is("rateLimited") || (self.server.retry_after().is_some() && error.is_outage()) => {
                     return Err(error);
                 }
                 // CAs refuse `replaces` with various errors: unsupported, already replaced, another account's, or

@@ -21,7 +21,7 @@ use crate::state::shared_state::SharedState;
 
 /// How often the shared state is read for other managers' changes.
 const IDLE_INTERVAL: Duration = Duration::from_secs(60);
-/// The same while another manager holds the lease, or the database is unavailable.
+/// How often the shared state is read while another manager holds the lease, or the database is unavailable.
 const BUSY_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The progress of ACME for one name. Times are in seconds since 1970.
@@ -61,6 +61,7 @@ impl RenewerHandle {
     }
 }
 
+/// The task that keeps one name's certificate current.
 pub(super) struct Renewer {
     name: String,
     config: Arc<AcmeConfig>,
@@ -118,7 +119,9 @@ impl Renewer {
             });
             match tokio::time::timeout(pause, self.requests.changed()).await {
                 Ok(Ok(())) => self.pending_request = Some(*self.requests.borrow_and_update()),
+                // The handle was dropped.
                 Ok(Err(_)) => return,
+                // The pause is over.
                 Err(_) => {}
             }
         }
@@ -147,9 +150,15 @@ impl Renewer {
         let shared = self.shared.clone();
         let lease = self.key("lease");
         let outcome = SharedState::new(&shared).with_lease(&lease, Box::pin(self.contact_ca())).await?;
-        Ok(outcome.transpose()?.map_or(BUSY_INTERVAL, |()| Duration::ZERO))
+        match outcome.transpose()? {
+            Some(()) => Ok(Duration::ZERO),
+            // Another manager holds the lease.
+            None => Ok(BUSY_INTERVAL),
+        }
     }
 
+    /// Reads the certificate and the schedule from the shared state, installs a new certificate, and publishes the
+    /// status.
     async fn reload(&mut self) -> Result<(), Error> {
         let state = SharedState::new(&self.shared);
         let stored = state.get(&self.key("certificate")).await?.unwrap_or_default();
@@ -166,7 +175,8 @@ impl Renewer {
             }
         }
         self.schedule = serde_json::from_str(state.get(&self.key("schedule")).await?.as_deref().unwrap_or("{}"))?;
-        if self.schedule.renewal.as_ref().map(|it| &it.serial) != serial {
+        let is_for_other_certificate = self.schedule.renewal.as_ref().map(|it| &it.serial) != serial;
+        if is_for_other_certificate {
             self.schedule = self
                 .certificate
                 .as_ref()
@@ -186,14 +196,17 @@ impl Renewer {
         Ok(SharedState::new(&self.shared).put(&self.key("schedule"), &serde_json::to_string(&self.schedule)?).await?)
     }
 
-    /// Requires the name's lease.
+    /// Refreshes the renewal information and orders a certificate, if they are due. The caller must hold the name's
+    /// lease.
     async fn contact_ca(&mut self) -> Result<(), Error> {
         // The lease's previous holder may have done the work.
         self.reload().await?;
         if let Some(request) = self.pending_request.filter(|request| request.failed_at == self.failed_at()) {
             tracing::debug!(name = self.name, ?request, "contacting the CA ahead of schedule");
             self.schedule.end_backoff();
-            self.schedule.renewal.iter_mut().for_each(|renewal| renewal.window_check_at = 0);
+            if let Some(renewal) = &mut self.schedule.renewal {
+                renewal.window_check_at = 0;
+            }
         }
         if self.next_window_check() <= now() {
             Box::pin(self.check_renewal_window()).await;

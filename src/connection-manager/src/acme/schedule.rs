@@ -79,7 +79,8 @@ impl Schedule {
     }
 
     pub(super) fn next_order_at(&self) -> i64 {
-        self.renewal.as_ref().map_or(0, |it| it.due_at).max(self.backoff_ends_at).max(self.rate_limited_until())
+        let due_at = self.renewal.as_ref().map_or(0, |it| it.due_at);
+        due_at.max(self.backoff_ends_at).max(self.rate_limited_until())
     }
 
     /// No order is placed before this time, even at an operator's request.
@@ -103,6 +104,7 @@ impl Schedule {
 
     pub(super) fn record_failure(&mut self, failure: Failure, now: i64, random: f64) {
         let mut pause = if failure.is_outage {
+            // The CA has not counted this attempt, so it does not count against the hourly limit.
             self.attempts.pop();
             self.outages += 1;
             backoff(OUTAGE_BACKOFF, self.outages)
@@ -115,7 +117,8 @@ impl Schedule {
         if let Some(renewal) = self.renewal.as_ref().filter(|it| it.expires_at > now) {
             pause = pause.min(((renewal.expires_at - now) / 4).max(MINUTE));
         }
-        self.backoff_ends_at = now + pause + (pause as f64 * random / 10.0) as i64;
+        let jitter = (pause as f64 * random / 10.0) as i64;
+        self.backoff_ends_at = now + pause + jitter;
         self.retry_after_ends_at = failure.retry_after.map_or(0, |it| now + seconds(it));
         // A retry request names a failure by its time, so no two may have the same.
         let failed_at = self.last_failure.as_ref().map_or(now, |(previous, _)| now.max(previous + 1));
@@ -135,7 +138,8 @@ impl Renewal {
     fn new(serial: &str, validity: &Range<i64>, obtained_at: i64) -> Self {
         // CAs backdate certificates, which must not make a short-lived one due at once.
         let lifetime = validity.end - obtained_at;
-        let due_at = validity.end - lifetime / if lifetime < SHORT_LIFETIME { 2 } else { 3 };
+        let margin = if lifetime < SHORT_LIFETIME { lifetime / 2 } else { lifetime / 3 };
+        let due_at = validity.end - margin;
         Self { serial: serial.into(), due_at, obtained_at, expires_at: validity.end, ..Self::default() }
     }
 
@@ -158,7 +162,8 @@ impl Renewal {
         // A CA that calls every new certificate due must not cause a loop of orders.
         let earliest = self.obtained_at + backoff(FAILURE_BACKOFF, self.early_renewals).min(lifetime / 2);
         let picked = window.start + ((window.end - window.start) as f64 * random) as i64;
-        self.due_at = picked.max(earliest).min(self.expires_at - (lifetime / 4).min(DAY));
+        let latest = self.expires_at - (lifetime / 4).min(DAY);
+        self.due_at = picked.max(earliest).min(latest);
         self.window = Some(window);
     }
 }
