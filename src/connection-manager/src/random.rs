@@ -20,6 +20,7 @@ pub(crate) fn encode_hex(bytes: &[u8]) -> String {
 
 /// A random number between 0 and 1.
 pub(crate) fn next_fraction() -> f64 {
+    // An `f64` has 53 significant bits.
     (next_u64() >> 11) as f64 / (1u64 << 53) as f64
 }
 
