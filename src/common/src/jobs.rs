@@ -55,7 +55,12 @@ impl Schedule {
 
     /// Ends the previous run, and waits for the next.
     pub async fn wait(&self, pause: Duration) -> Trigger {
-        self.0.send_modify(|it| it.runs += u64::from(std::mem::take(&mut it.is_running)));
+        self.0.send_modify(|status| {
+            if status.is_running {
+                status.is_running = false;
+                status.runs += 1;
+            }
+        });
         let due = Instant::now() + pause;
         let mut changes = self.0.subscribe();
         let trigger = loop {
@@ -63,13 +68,18 @@ impl Schedule {
             if is_requested {
                 break Trigger::Request;
             }
-            if timeout_at(postponed_until.unwrap_or(due).max(due), changes.changed()).await.is_err() {
+            let start_at = postponed_until.unwrap_or(due).max(due);
+            let has_timer_expired = timeout_at(start_at, changes.changed()).await.is_err();
+            if has_timer_expired {
                 break Trigger::Timer;
             }
         };
-        self.0.send_modify(|it| {
-            it.is_running = true;
-            it.is_requested &= trigger == Trigger::Timer;
+        self.0.send_modify(|status| {
+            status.is_running = true;
+            // A request that has arrived just after the timer stays pending, and causes another run.
+            if trigger == Trigger::Request {
+                status.is_requested = false;
+            }
         });
         trigger
     }

@@ -129,7 +129,9 @@ impl State {
         if self.logins.len() >= BATCH_MAX {
             return now;
         }
-        let refilled_at = *self.refilled_at.insert(self.refilled_at.unwrap_or(now).max(now) + BATCH_INTERVAL);
+        // Each partial batch postpones the refill by one interval. It waits once the refill is more than a burst away.
+        let refilled_at = self.refilled_at.unwrap_or(now).max(now) + BATCH_INTERVAL;
+        self.refilled_at = Some(refilled_at);
         now + (refilled_at - now).saturating_sub(BATCH_INTERVAL * BATCH_BURST)
     }
 
@@ -137,7 +139,9 @@ impl State {
         let mut all = std::mem::take(&mut self.logins).into_iter();
         let logins = all.by_ref().take(BATCH_MAX).collect();
         self.logins = all.collect();
-        self.has_failure &= !self.logins.is_empty();
+        if self.logins.is_empty() {
+            self.has_failure = false;
+        }
         LoginBatch { logins, dropped: std::mem::take(&mut self.dropped) }
     }
 }

@@ -110,6 +110,7 @@ impl<P: Eq + Hash> Drop for Permit<P> {
         }
         let mut usage = self.pool.usage.lock();
         usage.total -= self.amount;
+        // A party keeps its entry only while it holds something.
         if let Some((party, own)) = self.party.as_ref().and_then(|party| usage.by_party.remove_entry(party))
             && own > self.amount
         {

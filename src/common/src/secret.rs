@@ -45,5 +45,9 @@ pub fn read(path: &Path) -> Result<String, String> {
 /// # Errors
 /// See [`read`].
 pub fn resolve(value: Option<&Hidden>, file: Option<&Path>) -> Result<Option<String>, String> {
-    Ok(file.map(read).transpose()?.or_else(|| value.map(|value| value.0.clone())).filter(|secret| !secret.is_empty()))
+    let secret = match file {
+        Some(file) => Some(read(file)?),
+        None => value.map(|Hidden(text)| text.clone()),
+    };
+    Ok(secret.filter(|secret| !secret.is_empty()))
 }

@@ -7,6 +7,8 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
 
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
 /// Reads the operating system's CA certificates, without those that rustls cannot use.
 pub fn system_certificates() -> Vec<CertificateDer<'static>> {
     let found = rustls_native_certs::load_native_certs();
@@ -53,10 +55,9 @@ pub fn with_remedy(error: impl std::fmt::Display) -> String {
 fn load_roots(path: &Path) -> Result<Arc<RootCertStore>, String> {
     let bytes = std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(
-        CertificateDer::pem_slice_iter(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes)).flatten(),
-    );
-    // Windows exports a CA as DER.
+    let pem = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&bytes);
+    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).flatten());
+    // A file without PEM may be in DER, which is how Windows exports a CA.
     if roots.is_empty() && roots.add(CertificateDer::from(bytes)).is_err() {
         return Err(format!("{}: the file holds no certificate", path.display()));
     }
