@@ -38,6 +38,7 @@ const REQUEST_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// The wait before an empty request, so that a reply to the last response can take its place.
 const POLL_DELAY: Duration = Duration::from_millis(10);
 
+/// The client's end of a pipe. The task at the other end turns the bytes into HTTP requests.
 struct Bosh {
     pipe: DuplexStream,
     task: JoinSet<Result<(), Error>>,
@@ -66,7 +67,8 @@ struct BoshEndpoint {
 }
 
 impl BoshEndpoint {
-    /// `sent_at` is when the current attempt began to write, or `None` before that.
+    /// Posts a request, on the `idle` connection if there is one, and retries once on a new connection. `sent_at`
+    /// receives the time at which the current attempt began to write, or `None` before that.
     async fn post(
         &self,
         idle: Option<Connection>,
@@ -106,6 +108,7 @@ struct Session {
 }
 
 impl Session {
+    /// Relays between the pipe and the server. `output` buffers the client's bytes, and `input` the server's.
     async fn run(mut self, target: &BoshEndpoint, first: Connection, pipe: DuplexStream) -> Result<(), Error> {
         let (mut from_client, mut to_client) = tokio::io::split(pipe);
         let mut requests = FuturesOrdered::new();
@@ -117,6 +120,7 @@ impl Session {
         let mut poll_at = Instant::now();
         loop {
             let now = Instant::now();
+            // At most two requests are open. The second needs a session id, and must not overtake the first.
             let send_at = match requests.len() {
                 0 => Some(now),
                 1 if has_last_arrived => Some(now),
@@ -186,16 +190,18 @@ impl Session {
             }
         }
         output.drain(..output.len() - rest.len());
-        if self.is_ending || (content.is_empty() && attributes.is_empty() && !(may_poll && self.sid.is_some())) {
+        let is_empty = content.is_empty() && attributes.is_empty();
+        let may_be_empty = may_poll && self.sid.is_some();
+        if self.is_ending || (is_empty && !may_be_empty) {
             return None;
         }
         self.rid += 1;
         self.is_ending = attributes.iter().any(|(name, _)| *name == "type");
-        attributes.extend(
-            [("xmlns", ns::HTTP_BIND.into()), ("rid", self.rid.to_string())]
-                .into_iter()
-                .chain(self.sid.clone().map(|sid| ("sid", sid))),
-        );
+        attributes.push(("xmlns", ns::HTTP_BIND.into()));
+        attributes.push(("rid", self.rid.to_string()));
+        if let Some(sid) = &self.sid {
+            attributes.push(("sid", sid.clone()));
+        }
         let mut request = b"<body".to_vec();
         attributes.iter().for_each(|(name, value)| framing::write_attribute(name, value, &mut request));
         Some([&request[..], b">", &content, b"</body>"].concat().into())
@@ -206,8 +212,8 @@ impl Session {
         let body = framing::without_declaration(body.trim_ascii());
         let malformed = || connect_error(url, "the response is not BOSH");
         let (tag, rest) = body.split_at(framing::tag_length(body).ok_or_else(malformed)?);
-        let header = Element::parse(&if tag.ends_with(b"/>") { tag.to_vec() } else { [tag, b"</body>"].concat() })
-            .map_err(|_| malformed())?;
+        let empty_body = if tag.ends_with(b"/>") { tag.to_vec() } else { [tag, b"</body>"].concat() };
+        let header = Element::parse(&empty_body).map_err(|_| malformed())?;
         input.extend_from_slice(rest.strip_suffix(b"</body>").unwrap_or_default());
         if header.attribute("type") == Some("terminate") {
             if let Some(condition) =
@@ -231,6 +237,7 @@ impl AsyncRead for Bosh {
     ) -> Poll<std::io::Result<()>> {
         let before = buffer.filled().len();
         std::task::ready!(Pin::new(&mut self.pipe).poll_read(context, buffer))?;
+        // At the end of the pipe, report the error that has ended the task, if any.
         if buffer.filled().len() == before
             && let Some(Ok(Err(error))) = std::task::ready!(self.task.poll_join_next(context))
         {

@@ -15,6 +15,8 @@ use url::{Position, Url};
 use super::Connector;
 use crate::{Error, TlsInfo, Transport};
 
+const REDIRECTS_MAX: usize = 5;
+
 pub(crate) type Body = UnsyncBoxBody<Bytes, std::io::Error>;
 
 pub(crate) fn body_from_bytes(bytes: impl Into<Bytes>) -> Body {
@@ -77,7 +79,7 @@ impl Connector {
 
     /// Sends a GET request and follows up to five redirects. Keep the returned connection alive while reading the body.
     pub(crate) async fn get(&self, mut url: Url) -> Result<(Connection, Response<Incoming>), Error> {
-        for _ in 0..=5 {
+        for _ in 0..=REDIRECTS_MAX {
             let (mut connection, _) = self.connect_http(&url).await?;
             let response =
                 tokio::time::timeout(3 * self.timeout, connection.send(Method::GET, &url, &[], body_from_bytes("")))

@@ -42,6 +42,7 @@ pub(crate) struct Connector {
     timeout: Duration,
     #[cfg(feature = "proxy")]
     proxy: Option<std::sync::Arc<proxy::Proxy>>,
+    /// The cache of TLS configurations, the certificates to trust, and whether TLS is required.
     #[cfg(any(feature = "websocket", feature = "bosh", feature = "files"))]
     tls_settings: (crate::LoginCache, crate::Trust, bool),
 }

@@ -12,6 +12,8 @@ use crate::discovery::ascii_domain;
 use crate::{Config, Endpoint, Error, Security, TlsInfo, Transport};
 
 const HOST_META_BYTES_MAX: usize = 64 * 1024;
+const DISCOVERED_URLS_MAX: usize = 8;
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// The host-meta link relations in order of preference, each with whether this build supports the transport.
 const HOST_META_RELATIONS: [(&str, bool); 2] = [
     ("urn:xmpp:alt-connections:websocket", cfg!(feature = "websocket")),
@@ -70,6 +72,7 @@ pub(super) async fn read_body(
         .to_bytes())
 }
 
+/// Returns the secure URLs in the domain's host-meta. The JSON form is read if the XML form is unusable.
 async fn discover_urls(config: &Config) -> Result<Vec<String>, Error> {
     let domain = ascii_domain(config.account.domain())?;
     let network = Connector::from_config(config);
@@ -81,10 +84,8 @@ async fn discover_urls(config: &Config) -> Result<Vec<String>, Error> {
             .map_err(|_| Error::TimedOut("host-meta"))?
     };
     let from_xml = |bytes: bytes::Bytes| {
-        let document = Element::parse(framing::without_declaration(
-            bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes).trim_ascii(),
-        ))
-        .ok()?;
+        let xml = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&bytes).trim_ascii();
+        let document = Element::parse(framing::without_declaration(xml)).ok()?;
         Some(Vec::from_iter(
             document
                 .children()
@@ -104,8 +105,8 @@ async fn discover_urls(config: &Config) -> Result<Vec<String>, Error> {
     let wanted = HOST_META_RELATIONS.iter().filter(|(_, is_supported)| *is_supported);
     let urls: Vec<_> = wanted
         .flat_map(|(wanted, _)| links.iter().filter(move |(rel, url)| rel == wanted && is_secure(url)))
-        .map(|it| it.1.clone())
-        .take(8)
+        .map(|(_, url)| url.clone())
+        .take(DISCOVERED_URLS_MAX)
         .collect();
     if urls.is_empty() {
         Err(Error::Lookup { domain, reason: "its host-meta has no secure WebSocket or BOSH URL".into() })
@@ -125,15 +126,11 @@ pub(crate) async fn connect(config: &Config, url: &str) -> Result<(Box<dyn Trans
                 config.timeouts.negotiate,
                 super::websocket::connect(url.as_str(), transport, config.stanza_bytes_max),
             );
-            Ok((
-                Box::new(
-                    upgrade
-                        .await
-                        .map_err(|_| Error::TimedOut("the WebSocket handshake"))?
-                        .map_err(|error| connect_error(&url, error))?,
-                ),
-                tls,
-            ))
+            let websocket = upgrade
+                .await
+                .map_err(|_| Error::TimedOut("the WebSocket handshake"))?
+                .map_err(|error| connect_error(&url, error))?;
+            Ok((Box::new(websocket), tls))
         }
         #[cfg(feature = "bosh")]
         "http" | "https" => super::bosh::connect(network, url, config).await,
