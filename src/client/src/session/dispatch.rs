@@ -46,7 +46,9 @@ impl Session<'_> {
     }
 
     pub(super) fn emit_room_events(&mut self, events: impl IntoIterator<Item = AddressedEvent>) {
-        events.into_iter().for_each(|(room, event)| self.emit(Event::Room { room, event }));
+        for (room, event) in events {
+            self.emit(Event::Room { room, event });
+        }
     }
 
     pub(super) fn emit(&mut self, event: Event) {
@@ -64,6 +66,7 @@ impl Session<'_> {
             {
                 self.send(answer)
             }
+            // Each request reserves a place for its answer, which limits the number of unanswered requests.
             _ => match self.connection.answers_tx.clone().try_reserve_owned() {
                 Ok(permit) => {
                     if let Some(request) = self.connection.registry.dispatch_request(IqRequest::new(request, permit)) {
@@ -92,6 +95,7 @@ impl Session<'_> {
             return Ok(());
         }
         let roster = push.payload_element().ok().flatten().and_then(|query| Roster::parse(&query).ok());
+        // A valid push has exactly one item.
         match roster.map(|roster| (roster.version, <[_; 1]>::try_from(roster.items))) {
             Some((version, Ok([item]))) => {
                 self.emit(Event::RosterPush { version, item });

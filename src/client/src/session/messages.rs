@@ -18,7 +18,7 @@ impl Session<'_> {
         let is_error = message.kind == StanzaType::Message(MessageType::Error);
         // A message without a relevant extension element is reported unchanged. So is an error, whose children only
         // echo the sent message.
-        let element = (!is_error && may_have_session_payload(&message)).then(|| message.to_element().ok()).flatten();
+        let element = if !is_error && may_have_session_payload(&message) { message.to_element().ok() } else { None };
         let Some(element) = element else {
             self.emit(Event::Message(message));
             return Ok(());
@@ -71,7 +71,7 @@ impl Session<'_> {
         let wants_receipt = self.connection.config.answer_receipts
             && element.child(ns::RECEIPTS, "request").is_some()
             && matches!(message.kind, StanzaType::Message(MessageType::Normal | MessageType::Chat));
-        let answer = wants_receipt.then(|| stanza::receipt(&message)).flatten();
+        let answer = if wants_receipt { stanza::receipt(&message) } else { None };
         let is_receipt_alone = receipt.is_some() && !message.flags.has(Flags::BODY);
         if let Some((id, from)) = receipt {
             self.emit(Event::Delivered { id: id.to_owned(), from });

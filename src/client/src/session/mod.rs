@@ -164,11 +164,13 @@ impl<'a> Session<'a> {
     fn may_read(&mut self) -> bool {
         let events = self.connection.buffered_events.len();
         let items = self.connection.registry.max_unread_count();
-        (events < QUEUED_EVENTS_MAX && items < UNREAD_ITEMS_MAX)
-            || (events < EVENTS_WHILE_AWAITING_SERVER_MAX
-                && items < UNREAD_WHILE_AWAITING_IQ_MAX
-                && (self.connection.pending_requests.has_waiters()
-                    || !self.connection.stream_management.has_capacity()))
+        if events < QUEUED_EVENTS_MAX && items < UNREAD_ITEMS_MAX {
+            return true;
+        }
+        // Higher limits apply while a caller waits for a response or an ack, which only further reading can bring.
+        let is_below_higher_limits = events < EVENTS_WHILE_AWAITING_SERVER_MAX && items < UNREAD_WHILE_AWAITING_IQ_MAX;
+        is_below_higher_limits
+            && (self.connection.pending_requests.has_waiters() || !self.connection.stream_management.has_capacity())
     }
 
     fn handle_command(&mut self, command: Command) -> Result<(), Error> {
@@ -218,7 +220,9 @@ impl<'a> Session<'a> {
                 Output::NewSession { .. } if is_first => self.connection.is_first_session = false,
                 Output::NewSession { unacknowledged, resent } => {
                     self.emit(Event::NewSession { jid: self.own_jid.clone(), unacknowledged, resent: resent.clone() });
-                    self.connection.presence.clone().map_or(Ok(()), |presence| self.send(*presence))?;
+                    if let Some(presence) = self.connection.presence.clone() {
+                        self.send(*presence)?;
+                    }
                     self.rejoin_rooms()?;
                     resent.into_iter().try_for_each(|stanza| self.send(stanza))?;
                 }
