@@ -56,8 +56,9 @@ impl Room {
     }
 
     async fn list_admin_items(&self, filter: Item) -> Result<Vec<Item>, Error> {
-        Ok(admin::Query::parse(&self.get_required_payload(&admin::Query { items: vec![filter] }.to_element()).await?)?
-            .items)
+        let query = admin::Query { items: vec![filter] };
+        let answer = self.get_required_payload(&query.to_element()).await?;
+        Ok(admin::Query::parse(&answer)?.items)
     }
 
     /// Retracts any occupant's message (XEP-0425). `reference` is the stanza id that the room gave the message.
