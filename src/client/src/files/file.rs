@@ -29,6 +29,7 @@ pub struct FileInfo {
 impl FileInfo {
     /// The name as a single component of a path, which is neither hidden nor special on any common system.
     pub fn safe_name(&self) -> String {
+        // The Unicode characters change the text direction, which could disguise the extension.
         let is_unsafe = |it: char| {
             it.is_control()
                 || "<>:\"|?*".contains(it)
@@ -47,6 +48,7 @@ impl FileInfo {
             .to_ascii_uppercase();
         match name {
             "" => "file".into(),
+            // Windows reserves these names for devices.
             _ if ["CON", "PRN", "AUX", "NUL", "COM", "LPT"].contains(&stem.as_str()) => format!("_{name}"),
             _ => name.into(),
         }
@@ -170,7 +172,7 @@ impl<'a> FileSink<'a> {
             options,
             size: file.size,
             received_bytes: 0,
-            hasher: expected_hash.as_ref().and_then(|it| Hasher::new(&it.0)),
+            hasher: expected_hash.as_ref().and_then(|(algorithm, _)| Hasher::new(algorithm)),
             expected_hash,
         }
     }
@@ -180,10 +182,14 @@ impl<'a> FileSink<'a> {
     }
 
     pub(super) async fn write(&mut self, bytes: &[u8]) -> Result<()> {
-        self.received_bytes = Some(self.received_bytes + bytes.len() as u64)
-            .filter(|it| *it <= self.size)
-            .ok_or(TransferError::Corrupt("size"))?;
-        self.hasher.iter_mut().for_each(|hasher| hasher.update(bytes));
+        let received_bytes = self.received_bytes + bytes.len() as u64;
+        if received_bytes > self.size {
+            return Err(TransferError::Corrupt("size"));
+        }
+        self.received_bytes = received_bytes;
+        if let Some(hasher) = &mut self.hasher {
+            hasher.update(bytes);
+        }
         self.writer.write_all(bytes).await?;
         self.options.report_progress(self.received_bytes);
         Ok(())
@@ -203,10 +209,9 @@ impl<'a> FileSink<'a> {
         if !self.is_complete() {
             return Err(TransferError::Corrupt("size"));
         }
-        if self
-            .hasher
-            .zip(self.expected_hash)
-            .is_some_and(|(hasher, (_, expected_hash))| hasher.finish() != expected_hash)
+        if let Some(hasher) = self.hasher
+            && let Some((_, expected_digest)) = self.expected_hash
+            && hasher.finish() != expected_digest
         {
             return Err(TransferError::Corrupt("hash"));
         }

@@ -54,6 +54,7 @@ impl InBandStream {
         Element::new(NAMESPACE, name).with("sid", &self.sid)
     }
 
+    /// Opens the stream, sends the file one acknowledged block at a time, and closes the stream.
     pub(super) async fn send(&mut self, file: &mut OutgoingFile, block_bytes: usize, options: &Options) -> Result<()> {
         let client = self.client.clone();
         let peer = Some(self.peer.clone());

@@ -20,6 +20,9 @@ pub(super) const FILE_TRANSFER_NS: &str = "urn:xmpp:jingle:apps:file-transfer:5"
 const SOCKS5_TRANSPORT_NS: &str = "urn:xmpp:jingle:transports:s5b:1";
 const IN_BAND_TRANSPORT_NS: &str = "urn:xmpp:jingle:transports:ibb:1";
 const HASHES_NS: &str = "urn:xmpp:hashes:2";
+/// The number of checksums that are kept from one Jingle action, and from the whole session.
+const CHECKSUMS_PER_ACTION_MAX: usize = 8;
+const CHECKSUMS_MAX: usize = 32;
 pub(super) const FEATURES: [&str; 6] = [
     JINGLE_NS,
     FILE_TRANSFER_NS,
@@ -91,9 +94,9 @@ impl Transfer {
                 .into_iter()
                 .flat_map(Element::children)
                 .flat_map(parse_hashes)
-                .take(8),
+                .take(CHECKSUMS_PER_ACTION_MAX),
         );
-        self.checksums.truncate(32);
+        self.checksums.truncate(CHECKSUMS_MAX);
         if action_of(&jingle) == "session-terminate" {
             Err(TransferError::Ended(reason_of(&jingle)))
         } else {
@@ -116,6 +119,7 @@ impl Transfer {
         tokio::select! {
             biased;
             outcome = &mut work => outcome,
+            // No action matches the empty list, so this waits until the session ends.
             ended = self.wait_for_action(&[]) => match ended {
                 // The `session-terminate` can arrive before the last data.
                 Err(TransferError::Ended(reason)) if reason == "success" => work.await,
@@ -163,7 +167,7 @@ impl Transfer {
         self.send_transport_info(
             sid,
             if connected.is_some() { "candidate-used" } else { "candidate-error" },
-            connected.as_ref().map(|it| &it.0),
+            connected.as_ref().map(|(host, _)| host),
         )
         .await?;
         let report = self.next_transport_info().await?;
@@ -177,7 +181,9 @@ impl Transfer {
             (Some((host, stream)), used)
                 if used.as_ref().is_none_or(|used| (host.priority, is_initiator) > (used.priority, !is_initiator)) =>
             {
-                Ok((!host.is_proxy || self.next_transport_info().await?.name() == "activated").then_some(stream))
+                // The peer has offered this host, so the peer must activate it if it is a proxy.
+                let is_usable = !host.is_proxy || self.next_transport_info().await?.name() == "activated";
+                Ok(is_usable.then_some(stream))
             }
             (_, Some(host)) if host.is_proxy => {
                 let stream = own_hosts
@@ -210,6 +216,7 @@ impl Transfer {
     }
 }
 
+/// Offers the file, negotiates a transport, sends the data, and ends the session.
 pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, options: &Options) -> Result<()> {
     let mut transfer = Transfer {
         session: Session::new(client, to.clone(), &random::id()),
@@ -228,7 +235,8 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
             .chain(info.media_type.as_ref().map(|it| text("media-type", it)));
         let description = Element::new(FILE_TRANSFER_NS, "description")
             .with_child(Element::new(FILE_TRANSFER_NS, "file").with_children(fields.chain(hash)));
-        let own_hosts = OfferedHosts::gather(client, &to, &sid, options, true).await?;
+        let wants_proxies = true;
+        let own_hosts = OfferedHosts::gather(client, &to, &sid, options, wants_proxies).await?;
         let transport = if options.in_band_only {
             in_band_transport(&sid, BLOCK_BYTES)
         } else {
@@ -241,7 +249,8 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
         let stream = if options.in_band_only {
             None
         } else {
-            transfer.negotiate_socks5(&sid, own_hosts, transport_of(&accepted), true).await?
+            let is_initiator = true;
+            transfer.negotiate_socks5(&sid, own_hosts, transport_of(&accepted), is_initiator).await?
         };
         if stream.is_none() && !options.in_band_only {
             transfer.send("transport-replace", [in_band_transport(&sid, BLOCK_BYTES)]).await?;
@@ -263,7 +272,8 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
                     .await?
             }
         }
-        // The recipient checks the hash, and then confirms or ends the session.
+        // The recipient checks the hash, and then confirms or ends the session. The session has a drop reason
+        // until it ends.
         while transfer.session.drop_reason.is_some() {
             match with_stall_timeout(transfer.next_action()).await? {
                 Ok(info) if info.child(FILE_TRANSFER_NS, "received").is_none() => {}
@@ -319,23 +329,20 @@ impl JingleOffer {
         let peer = transfer.session.peer.clone();
         let outcome = async {
             let sid_of = |it: &Element| it.attribute("sid").unwrap_or_default().to_owned();
+            // The `session-accept` takes the description, so `None` means that the session is accepted.
             let mut description = Some(description);
             let mut stream = None;
             if transport.namespace() == SOCKS5_TRANSPORT_NS {
                 let sid = sid_of(&transport);
-                let own_hosts = OfferedHosts::gather(
-                    &client,
-                    &peer,
-                    &sid_of(&transport),
-                    options,
-                    transport.children().next().is_none(),
-                )
-                .await?;
+                // Offer our own proxies only if the sender has offered no candidate.
+                let wants_proxies = transport.children().next().is_none();
+                let own_hosts = OfferedHosts::gather(&client, &peer, &sid, options, wants_proxies).await?;
                 transfer
                     .send("session-accept", description.take().into_iter().chain([socks5_transport(&sid, &own_hosts)]))
                     .await?;
                 let offered = if options.in_band_only { None } else { Some(&transport) };
-                stream = transfer.negotiate_socks5(&sid, own_hosts, offered, false).await?;
+                let is_initiator = false;
+                stream = transfer.negotiate_socks5(&sid, own_hosts, offered, is_initiator).await?;
                 if stream.is_none() {
                     let replacement = with_stall_timeout(transfer.wait_for_action(&["transport-replace"])).await??;
                     transport = transport_of(&replacement)
@@ -359,10 +366,11 @@ impl JingleOffer {
                     .await?;
                 transfer.run_until_terminated(in_band.receive(None, &mut sink)).await?;
             }
+            // An empty digest means that the sender announces the checksum after the data, so wait for it.
             while sink.is_complete()
-                && let Some((algorithm, digest)) = sink.expected_hash.as_mut().filter(|it| it.1.is_empty())
+                && let Some((algorithm, digest)) = sink.expected_hash.as_mut().filter(|(_, digest)| digest.is_empty())
             {
-                match transfer.checksums.iter().find(|it| it.0 == *algorithm && !it.1.is_empty()) {
+                match transfer.checksums.iter().find(|(name, checksum)| *name == *algorithm && !checksum.is_empty()) {
                     Some((_, checksum)) => digest.clone_from(checksum),
                     None => drop(with_stall_timeout(transfer.next_action()).await??),
                 }

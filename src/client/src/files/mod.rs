@@ -109,7 +109,9 @@ impl Options {
     }
 
     fn report_progress(&self, bytes: u64) {
-        self.progress.iter().for_each(|progress| progress(bytes));
+        if let Some(progress) = &self.progress {
+            progress(bytes);
+        }
     }
 }
 

@@ -17,6 +17,10 @@ use crate::{Client, Error, random};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const STREAM_HOSTS_MAX: usize = 8;
+const DEFAULT_PORT: u16 = 1080;
+/// Candidate priorities: the type preferences of XEP-0260, times 2^16.
+const DIRECT_PRIORITY: u32 = 126 << 16;
+const PROXY_PRIORITY: u32 = 10 << 16;
 
 /// A SOCKS5 stream host: a proxy, or a client that accepts direct connections.
 #[derive(Clone)]
@@ -36,7 +40,7 @@ impl StreamHost {
         Some(Self {
             jid: Jid::parse(element.attribute("jid")?).ok()?,
             host: element.attribute("host")?.trim_matches(['[', ']']).into(),
-            port: element.attribute("port").map_or(Some(1080), |it| it.parse().ok())?,
+            port: element.attribute("port").map_or(Some(DEFAULT_PORT), |it| it.parse().ok())?,
             is_proxy: element.attribute("type") == Some("proxy"),
             id: element.attribute("cid").map_or_else(random::id, Into::into),
             priority: element.attribute("priority").and_then(|it| it.parse().ok()).unwrap_or(0),
@@ -118,7 +122,7 @@ impl OfferedHosts {
                 port: socket.local_addr()?.port(),
                 is_proxy: false,
                 id: random::id(),
-                priority: 126 << 16,
+                priority: DIRECT_PRIORITY,
             });
             // Accept both SOCKS5 addresses, because Jingle implementations disagree on the order of the two JIDs in the
             // hash.
@@ -135,7 +139,7 @@ impl OfferedHosts {
                 Ok(answer) => hosts.extend(
                     answer.iter().flat_map(Element::children).filter_map(StreamHost::parse).map(|it| StreamHost {
                         is_proxy: true,
-                        priority: 10 << 16,
+                        priority: PROXY_PRIORITY,
                         ..it
                     }),
                 ),
@@ -180,6 +184,7 @@ async fn accept_direct_connection(
         let mut greeting = [0; 2];
         let mut request = [0; bytestreams::REQUEST_BYTES];
         stream.read_exact(&mut greeting).await.ok()?;
+        // Skip the client's authentication methods, whose number is the greeting's second byte.
         stream.read_exact(&mut vec![0; greeting[1].into()]).await.ok()?;
         stream.write_all(&bytestreams::METHOD_REPLY).await.ok()?;
         stream.read_exact(&mut request).await.ok()?;
@@ -189,8 +194,16 @@ async fn accept_direct_connection(
     let mut handshakes = FuturesUnordered::new();
     loop {
         tokio::select! {
-            Ok((stream, _)) = socket.accept(), if handshakes.len() < STREAM_HOSTS_MAX => handshakes.push(tokio::time::timeout(CONNECT_TIMEOUT, handshake(stream))),
-            Some(outcome) = handshakes.next() => if let Ok(Some(stream)) = outcome { return drop(direct_connection.send(stream)) },
+            Ok((stream, _)) = socket.accept(), if handshakes.len() < STREAM_HOSTS_MAX => {
+                handshakes.push(tokio::time::timeout(CONNECT_TIMEOUT, handshake(stream)));
+            }
+            Some(outcome) = handshakes.next() => {
+                if let Ok(Some(stream)) = outcome {
+                    // The transfer may have ended already.
+                    let _ = direct_connection.send(stream);
+                    return;
+                }
+            }
             else => return,
         }
     }

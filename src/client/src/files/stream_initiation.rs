@@ -16,6 +16,7 @@ const SI_NS: &str = "http://jabber.org/protocol/si";
 const FILE_PROFILE_NS: &str = "http://jabber.org/protocol/si/profile/file-transfer";
 const FEATURE_NEGOTIATION_NS: &str = "http://jabber.org/protocol/feature-neg";
 const STREAM_METHOD_FIELD: &str = "stream-method";
+const MD5_HEX_DIGITS: usize = 32;
 pub(super) const FEATURES: [&str; 2] = [SI_NS, FILE_PROFILE_NS];
 
 /// The stream methods that an `<si/>` element offers or selects.
@@ -35,7 +36,8 @@ fn feature_negotiation(kind: FormKind, field: Field) -> Element {
 pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, options: &Options) -> Result<()> {
     let sid = random::id();
     let info = &file.info;
-    let mut own_hosts = OfferedHosts::gather(client, &to, &sid, options, true).await?;
+    let wants_proxies = true;
+    let mut own_hosts = OfferedHosts::gather(client, &to, &sid, options, wants_proxies).await?;
     let offered =
         (!own_hosts.hosts.is_empty()).then_some(bytestreams::NAMESPACE).into_iter().chain([in_band::NAMESPACE]);
     let field = Field {
@@ -54,11 +56,11 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
     let si = si.with_children([description, feature_negotiation(FormKind::Form, field)]);
     let answer =
         client.request(Envelope::iq(IqType::Set, &random::id(), Some(&si)).with_to(to.clone()), OFFER_TIMEOUT).await?;
-    if answer
+    let has_chosen_socks5 = answer
         .payload_element()
         .map_err(Error::from)?
-        .is_some_and(|it| stream_methods(&it).iter().any(|it| it == bytestreams::NAMESPACE))
-    {
+        .is_some_and(|si| stream_methods(&si).iter().any(|method| method == bytestreams::NAMESPACE));
+    if has_chosen_socks5 {
         let hosts = own_hosts.hosts.iter().map(|it| it.to_element(bytestreams::NAMESPACE, "streamhost"));
         let query =
             Element::new(bytestreams::NAMESPACE, "query").with("sid", &sid).with("mode", "tcp").with_children(hosts);
@@ -81,6 +83,7 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
     InBandStream::new(client, &to, &sid).send(&mut file, in_band::BLOCK_BYTES, options).await
 }
 
+/// An incoming offer. Dropping it declines the file, unless `request` has been answered.
 pub(super) struct SiOffer {
     client: Client,
     request: Option<IqRequest>,
@@ -94,7 +97,10 @@ pub(super) fn parse_offer(client: &Client, request: IqRequest) -> Option<Offer> 
     let from = request.stanza().from.clone()?;
     let description = si.child(FILE_PROFILE_NS, "file")?;
     let decode = |hex: &str| {
-        (0..32).step_by(2).map(|at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok()).collect::<Option<Vec<_>>>()
+        (0..MD5_HEX_DIGITS)
+            .step_by(2)
+            .map(|at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok())
+            .collect::<Option<Vec<_>>>()
     };
     let file = FileInfo {
         name: description.attribute("name").unwrap_or_default().into(),
@@ -102,7 +108,7 @@ pub(super) fn parse_offer(client: &Client, request: IqRequest) -> Option<Offer> 
         media_type: si.attribute("mime-type").map(Into::into),
         hashes: description
             .attribute("hash")
-            .filter(|it| it.len() == 32)
+            .filter(|it| it.len() == MD5_HEX_DIGITS)
             .and_then(decode)
             .map(|digest| ("md5".into(), digest))
             .into_iter()
@@ -120,7 +126,9 @@ pub(super) fn parse_offer(client: &Client, request: IqRequest) -> Option<Offer> 
 
 impl Drop for SiOffer {
     fn drop(&mut self) {
-        self.request.take().into_iter().for_each(|request| request.refuse(&Condition::Forbidden.into()));
+        if let Some(request) = self.request.take() {
+            request.refuse(&Condition::Forbidden.into());
+        }
     }
 }
 
@@ -134,7 +142,10 @@ impl SiOffer {
         let mut queries = in_band::subscribe_to_requests(&self.client, bytestreams::NAMESPACE, &self.from, &self.sid);
         let choice = Element::new(SI_NS, "si")
             .with_child(feature_negotiation(FormKind::Submit, Field::new(STREAM_METHOD_FIELD, [method])));
-        self.request.take().into_iter().for_each(|request| request.answer(Some(&choice)));
+        if let Some(request) = self.request.take() {
+            request.answer(Some(&choice));
+        }
+        // Listen for both methods, because the sender falls back to an in-band stream if SOCKS5 fails.
         loop {
             let query = tokio::select! {
                 Some(query) = queries.next(), if !options.in_band_only => query,

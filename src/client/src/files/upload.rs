@@ -51,6 +51,7 @@ impl Client {
             .map(|(name, value)| (*name, value.as_str()))
             .chain([("content-length", &*size), ("content-type", &*media_type)])
             .collect();
+        // Each chunk signals progress, so that the upload times out only when it stalls.
         let (progress, mut progress_rx) = watch::channel(());
         let chunks = futures_util::stream::try_unfold(
             (file, options.clone(), progress.clone()),
@@ -63,9 +64,16 @@ impl Client {
             },
         );
         let (mut connection, _) = Box::pin(self.network.connect_http(&put)).await?;
+        let wait_for_stall = async {
+            loop {
+                if let Err(stalled) = with_stall_timeout(progress_rx.changed()).await {
+                    break stalled;
+                }
+            }
+        };
         let response = tokio::select! {
             response = connection.send(Method::PUT, &put, &headers, StreamBody::new(chunks).boxed_unsync()) => response?,
-            stalled = async { loop { if let Err(stalled) = with_stall_timeout(progress_rx.changed()).await { break stalled } } } => return Err(stalled),
+            stalled = wait_for_stall => return Err(stalled),
         };
         if !response.status().is_success() {
             return Err(connect_error(&put, format!("HTTP {}", response.status())).into());
@@ -91,9 +99,10 @@ impl Client {
         let (_connection, mut response) = Box::pin(self.network.get(url.clone())).await?;
         while let Some(frame) = with_stall_timeout(response.frame()).await? {
             let chunk = frame.map_err(|error| connect_error(&url, error))?.into_data().unwrap_or_default();
-            size = Some(size + chunk.len() as u64)
-                .filter(|it| *it <= bytes_max)
-                .ok_or_else(|| connect_error(&url, format!("the file is larger than {bytes_max} bytes")))?;
+            size += chunk.len() as u64;
+            if size > bytes_max {
+                return Err(connect_error(&url, format!("the file is larger than {bytes_max} bytes")).into());
+            }
             writer.write_all(&chunk).await?;
             options.report_progress(size);
         }
