@@ -54,6 +54,8 @@ pub(super) async fn connect(config: &Config) -> Result<Stream, Error> {
     Ok(stream)
 }
 
+/// Dispatches incoming stanzas and sends queued ones until the connection fails. Messages and presence wait in `queued`
+/// for the one `running` handler. The handlers of IQ requests run concurrently in `requests`.
 pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<Infallible, Error> {
     let (mut reader, mut writer) = stream.split();
     let mut pending = PendingRequests::default();
@@ -81,9 +83,18 @@ pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<I
                     StanzaType::Iq(IqType::Result | IqType::Error) => pending.resolve(stanza, &own_jid),
                     StanzaType::Iq(_) if requests.len() < CONCURRENT_REQUESTS_MAX => {
                         let response = answer_request(component, &stanza);
-                        requests.push(async move { response.await.map_or_else(|error| stanza.error(&error), |it| Some(stanza.result(it.as_ref()))) });
+                        requests.push(async move {
+                            match response.await {
+                                Ok(payload) => Some(stanza.result(payload.as_ref())),
+                                Err(error) => stanza.error(&error),
+                            }
+                        });
                     }
-                    StanzaType::Iq(_) => stanza.error(&Condition::ResourceConstraint.into()).iter().for_each(|it| writer.push_stanza(it)),
+                    StanzaType::Iq(_) => {
+                        if let Some(refusal) = stanza.error(&Condition::ResourceConstraint.into()) {
+                            writer.push_stanza(&refusal);
+                        }
+                    }
                     _ => queued.push_back(stanza),
                 }
             }
@@ -91,7 +102,11 @@ pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<I
                 running = None;
                 log_failure(component, outcome);
             }
-            Some(response) = requests.next() => response.iter().for_each(|it| writer.push_stanza(it)),
+            Some(response) = requests.next() => {
+                if let Some(response) = response {
+                    writer.push_stanza(&response);
+                }
+            }
             1.. = component.commands.recv_many(&mut commands, QUEUED_COMMANDS_MAX), if writer.has_capacity() => {
                 for (stanza, reply) in commands.drain(..) {
                     if reply.is_none_or(|reply| pending.add(&stanza, 0, reply)) {

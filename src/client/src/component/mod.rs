@@ -138,7 +138,8 @@ impl Link {
         self.queue(iq, Some(reply)).await?;
         let answer = tokio::time::timeout(self.timeout, answer);
         Ok(async move {
-            let iq = answer.await.map_err(|_| Error::TimedOut("the request"))?.map_err(|_| Error::NotConnected)??.iq;
+            let received = answer.await.map_err(|_| Error::TimedOut("the request"))?;
+            let iq = received.map_err(|_| Error::NotConnected)??.iq;
             match stanza::error(&iq) {
                 Some(error) if iq.kind.is_error() => Err(error.into()),
                 _ => Ok(iq.payload_element()?),
@@ -295,7 +296,9 @@ impl Component {
                 }
                 Err(error) => error,
             };
-            self.handlers.disconnect.iter().for_each(|handler| handler(&error));
+            if let Some(handler) = &self.handlers.disconnect {
+                handler(&error);
+            }
             let backoff = if error.is_transient() { self.config.reconnect.as_ref() } else { None };
             let Some(pause) = backoff.and_then(|backoff| backoff.delay_for_attempt(attempt, random::next_u64())) else {
                 return Err(error);
