@@ -109,11 +109,17 @@ impl Proposal {
 }
 
 /// A guard that retracts the call proposal when it is dropped.
-struct RetractGuard<'a>(&'a Client, Option<Envelope>);
+struct RetractGuard<'a> {
+    client: &'a Client,
+    /// `None` once the callee has answered.
+    retraction: Option<Envelope>,
+}
 
 impl Drop for RetractGuard<'_> {
     fn drop(&mut self) {
-        self.1.take().into_iter().for_each(|retraction| self.0.try_send(retraction));
+        if let Some(retraction) = self.retraction.take() {
+            self.client.try_send(retraction);
+        }
     }
 }
 
@@ -175,7 +181,9 @@ impl Client {
                     && it.attribute("id") == Some(&call_id)
                     && ["proceed", "reject"].contains(&it.name())
             };
-            parse_call_message(stanza).filter(is_answer).into_iter().for_each(|it| subscription.push(it));
+            if let Some(answer) = parse_call_message(stanza).filter(is_answer) {
+                subscription.push(answer);
+            }
         });
         let media = local_description.iter().filter_map(|it| it.child(sdp::RTP_NS, "description")?.attribute("media"));
         self.send(call_message(
@@ -185,9 +193,10 @@ impl Client {
             media.map(|it| Element::new(sdp::RTP_NS, "description").with("media", it)),
         ))
         .await?;
-        let mut retract_guard = RetractGuard(self, Some(call_message(callee.clone().into(), "retract", &id, None)));
+        let mut retract_guard =
+            RetractGuard { client: self, retraction: Some(call_message(callee.clone().into(), "retract", &id, None)) };
         let (device, answer) = answers.next().await.ok_or(Error::Closed)?;
-        retract_guard.1 = None;
+        retract_guard.retraction = None;
         if answer.name() == "reject" { Ok(None) } else { self.initiate(device, &id, local_description).await.map(Some) }
     }
 

@@ -55,6 +55,7 @@ fn feedback_to_jingle(value: &str) -> Element {
         .with_optional("subtype", Some(subtype).filter(|it| !it.is_empty()))
 }
 
+/// Converts the codecs, header extensions and sources of a media section to a `<description/>`.
 fn description_to_jingle(media: &Section<'_>) -> Result<Element, Error> {
     let mut words = media.0[0].trim_start_matches("m=").split(' ');
     let kind = words
@@ -62,12 +63,13 @@ fn description_to_jingle(media: &Section<'_>) -> Result<Element, Error> {
         .filter(|it| ["audio", "video"].contains(it))
         .ok_or_else(|| invalid_sdp_error("has media other than audio and video"))?;
     let mut description = Element::new(RTP_NS, "description").with("media", kind);
+    // The `m=` line lists the payload types after the port and the protocol.
     for id in words.skip(2) {
         let mut payload = Element::new(RTP_NS, "payload-type").with("id", id);
-        ["name", "clockrate", "channels"]
-            .into_iter()
-            .zip(media.attribute_values_with_prefix("rtpmap", id).flat_map(|it| it.split('/')))
-            .for_each(|(name, value)| payload.set(name, value));
+        let codec = media.attribute_values_with_prefix("rtpmap", id).flat_map(|it| it.split('/'));
+        for (name, value) in ["name", "clockrate", "channels"].into_iter().zip(codec) {
+            payload.set(name, value);
+        }
         for parameter in media
             .attribute_values_with_prefix("fmtp", id)
             .flat_map(|it| it.split(';'))
@@ -145,6 +147,7 @@ pub(super) fn to_jingle(sdp: &str, is_initiator: bool) -> Result<Vec<Element>, E
     let session = sections.next().ok_or_else(|| invalid_sdp_error("is empty"))?;
     let mut children = Vec::new();
     for (number, media) in sections.enumerate() {
+        // An attribute of the media section overrides the same attribute of the session section.
         let value = |name| media.attribute_values(name).chain(session.attribute_values(name)).next();
         let (hash, digest) =
             value("fingerprint").map(split_first_word).ok_or_else(|| invalid_sdp_error("has no DTLS fingerprint"))?;
@@ -206,6 +209,7 @@ pub(super) fn candidate_to_sdp(candidate: &Element) -> Option<String> {
     Some(format!("candidate:{} typ {}{}", words.join(" "), word("type")?, optional.concat()))
 }
 
+/// Converts a `<description/>` to the attributes of an SDP media section, without their `a=` prefix.
 fn media_attributes(description: &Element) -> Vec<String> {
     let feedback =
         |id: &str, parent| {
@@ -226,16 +230,17 @@ fn media_attributes(description: &Element) -> Vec<String> {
             "payload-type" => {
                 let channels =
                     child.attribute("channels").filter(|it| *it != "1").map(|it| format!("/{it}")).unwrap_or_default();
-                lines.extend(child.attribute("name").map(|name| {
-                    format!("rtpmap:{id} {name}/{}{channels}", child.attribute("clockrate").unwrap_or("8000"))
-                }));
+                if let Some(name) = child.attribute("name") {
+                    lines.push(format!(
+                        "rtpmap:{id} {name}/{}{channels}",
+                        child.attribute("clockrate").unwrap_or("8000")
+                    ));
+                }
                 let parameters = Vec::from_iter(children_named(child, "parameter").map(|it| pair(it, "=")));
-                lines.extend(
-                    (!parameters.is_empty())
-                        .then(|| format!("fmtp:{id} {}", parameters.join(";")))
-                        .into_iter()
-                        .chain(feedback(id, child)),
-                );
+                if !parameters.is_empty() {
+                    lines.push(format!("fmtp:{id} {}", parameters.join(";")));
+                }
+                lines.extend(feedback(id, child));
             }
             "rtp-hdrext" => lines.push(format!("extmap:{id} {}", attribute_or_empty(child, "uri"))),
             "ssrc-group" => lines.push(format!(
@@ -254,7 +259,9 @@ fn media_attributes(description: &Element) -> Vec<String> {
     let msid = children_named(description, "source")
         .flat_map(Element::children)
         .find(|it| attribute_or_empty(it, "name") == "msid");
-    lines.extend(msid.map(|it| format!("msid:{}", attribute_or_empty(it, "value"))));
+    if let Some(msid) = msid {
+        lines.push(format!("msid:{}", attribute_or_empty(msid, "value")));
+    }
     lines
 }
 
