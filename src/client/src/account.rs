@@ -27,7 +27,10 @@ async fn open_stream(config: &Config) -> Result<Stream, Error> {
     framing::write_stream_start([("to", config.account.domain()), ("version", "1.0")], &mut header);
     loop {
         stream.send_raw(&header).await?;
-        let offers_tls = matches!(next_item(&mut stream).await?, Item::Element(features) if features.child(ns::TLS, "starttls").is_some());
+        let offers_tls = match next_item(&mut stream).await? {
+            Item::Element(features) => features.child(ns::TLS, "starttls").is_some(),
+            _ => false,
+        };
         match (stream.tls(), offers_tls) {
             (None, true) => {
                 stream.send_element(&Element::new(ns::TLS, "starttls")).await?;

@@ -33,16 +33,18 @@ impl Client {
     pub fn block_list_changes(&self) -> Subscription<Change> {
         let own_jid = self.jid();
         Subscription::with_interceptor(self, move |request, subscription| {
-            let is_own = request
+            let is_from_own_account = request
                 .stanza()
                 .from
                 .as_ref()
                 .is_none_or(|from| own_jid.as_ref().is_some_and(|own_jid| own_jid.bare_str() == from.as_str()));
-            let change = if request.has_payload(NAMESPACE, "block") { Change::Blocked } else { Change::Unblocked };
-            if !is_own || !(request.has_payload(NAMESPACE, "block") || request.has_payload(NAMESPACE, "unblock")) {
+            let is_block = request.has_payload(NAMESPACE, "block");
+            let is_push = is_from_own_account && (is_block || request.has_payload(NAMESPACE, "unblock"));
+            if !is_push {
                 return Some(request);
             }
-            subscription.push(change(parse_item_jids(&request.payload()?)));
+            let jids = parse_item_jids(&request.payload()?);
+            subscription.push(if is_block { Change::Blocked(jids) } else { Change::Unblocked(jids) });
             request.answer(None);
             None
         })

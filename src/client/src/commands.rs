@@ -17,20 +17,15 @@ pub fn fill_form(form: &Form, answers: &[(&str, &str)]) -> Result<Form, Error> {
         return Err(Error::Malformed(format!("the form has no field {name:?}")));
     }
     let mut submission = Form::new(FormKind::Submit);
-    for (name, field) in form
-        .fields
-        .iter()
-        .filter(|it| it.kind != Some(FieldKind::Fixed))
-        .filter_map(|it| Some((it.name.as_deref()?, it)))
-    {
+    for field in form.fields.iter().filter(|it| it.kind != Some(FieldKind::Fixed)) {
+        let Some(name) = field.name.as_deref() else { continue };
         let given: Vec<_> =
             answers.iter().filter(|(other, _)| *other == name).map(|(_, value)| value.to_string()).collect();
-        match if given.is_empty() { field.values.clone() } else { given } {
-            values if !values.is_empty() => {
-                submission.fields.push(Field { kind: field.kind, ..Field::new(name, values) })
-            }
-            _ if field.required => return Err(Error::Malformed(format!("the form's field {name:?} is required"))),
-            _ => {}
+        let values = if given.is_empty() { field.values.clone() } else { given };
+        if !values.is_empty() {
+            submission.fields.push(Field { kind: field.kind, ..Field::new(name, values) });
+        } else if field.required {
+            return Err(Error::Malformed(format!("the form's field {name:?} is required")));
         }
     }
     Ok(submission)

@@ -24,9 +24,11 @@ pub(crate) struct State {
 }
 
 impl State {
+    /// Answers a disco info request. Returns `None` if the application must answer it, as for a node of its own.
     pub(crate) fn answer_info_request(&self, request: &Envelope) -> Option<Envelope> {
         let (info, hash) = self.own_info.as_ref()?;
         match request.payload_element().ok()??.attribute("node") {
+            // The request names an outdated capabilities hash.
             Some(node) if node.starts_with(CAPS_NODE) && !node.ends_with(hash) => {
                 request.error(&Condition::ItemNotFound.into())
             }
@@ -46,10 +48,10 @@ impl State {
 
     fn update_own_info(&mut self, change: impl FnOnce(&mut Info)) {
         let features = [ns::DISCO_INFO, ns::CAPS, ns::PING].map(str::to_owned).into();
-        let mut info = self.own_info.take().map_or_else(
-            || Info { identities: vec![Identity::new("client", "bot")], features, ..Info::default() },
-            |it| it.0,
-        );
+        let mut info = match self.own_info.take() {
+            Some((info, _)) => info,
+            None => Info { identities: vec![Identity::new("client", "bot")], features, ..Info::default() },
+        };
         change(&mut info);
         info.features.sort();
         info.features.dedup();
@@ -111,14 +113,9 @@ impl Client {
     /// # Errors
     /// As [`Client::get`].
     pub async fn info(&self, entity: impl Into<Jid>, node: Option<&str>) -> Result<Info, Error> {
-        Ok(Info::parse(
-            &self
-                .get_required_payload(
-                    Some(entity.into()),
-                    &Element::new(ns::DISCO_INFO, "query").with_optional("node", node),
-                )
-                .await?,
-        )?)
+        let query = Element::new(ns::DISCO_INFO, "query").with_optional("node", node);
+        let answer = self.get_required_payload(Some(entity.into()), &query).await?;
+        Ok(Info::parse(&answer)?)
     }
 
     /// An entity's items.
@@ -126,15 +123,9 @@ impl Client {
     /// # Errors
     /// As [`Client::get`].
     pub async fn items(&self, entity: impl Into<Jid>, node: Option<&str>) -> Result<Vec<Item>, Error> {
-        Ok(Items::parse(
-            &self
-                .get_required_payload(
-                    Some(entity.into()),
-                    &Element::new(ns::DISCO_ITEMS, "query").with_optional("node", node),
-                )
-                .await?,
-        )?
-        .items)
+        let query = Element::new(ns::DISCO_ITEMS, "query").with_optional("node", node);
+        let answer = self.get_required_payload(Some(entity.into()), &query).await?;
+        Ok(Items::parse(&answer)?.items)
     }
 
     /// Finds the entities that support `feature`, among the account's server and its services.

@@ -111,7 +111,7 @@ impl Registry {
         if !state.has_ended {
             Arc::make_mut(state.callbacks.get_or_insert_default()).push((id, callback));
         }
-        Registration(self.clone(), id)
+        Registration { registry: self.clone(), callback_id: id }
     }
 
     pub(crate) fn notify_observers(&self, stanza: &Envelope, is_own: bool) {
@@ -141,24 +141,34 @@ impl Registry {
 
     /// Ends all subscriptions.
     pub(crate) fn end_subscriptions(&self) {
+        // As in `Registration::drop`, the callbacks are dropped only after the lock is released.
         let ended = std::mem::replace(&mut *lock(&self.state), State { has_ended: true, ..State::default() });
         drop(ended);
     }
 }
 
 /// Removes a callback when it is dropped.
-struct Registration(Arc<Registry>, u64);
+struct Registration {
+    registry: Arc<Registry>,
+    callback_id: u64,
+}
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        let mut state = lock(&self.0.state);
-        let kept = state.callbacks.iter().flat_map(|all| all.iter()).filter(|(id, _)| *id != self.1).cloned().collect();
+        let mut state = lock(&self.registry.state);
+        let kept = state
+            .callbacks
+            .iter()
+            .flat_map(|all| all.iter())
+            .filter(|(id, _)| *id != self.callback_id)
+            .cloned()
+            .collect();
         let before = state.callbacks.replace(Arc::new(kept));
         // A callback may own a `Registration`, whose destructor takes this lock, so drop the callback only after
         // releasing the lock.
         drop(state);
         drop(before);
-        self.0.subscription_drained.notify_one();
+        self.registry.subscription_drained.notify_one();
     }
 }
 
@@ -175,12 +185,15 @@ pub struct Subscription<T> {
 }
 
 /// The sending end of a [`Subscription`].
-pub(crate) struct SubscriptionSender<T>(mpsc::Sender<T>, Arc<AtomicU64>);
+pub(crate) struct SubscriptionSender<T> {
+    items: mpsc::Sender<T>,
+    missed_count: Arc<AtomicU64>,
+}
 
 impl<T> SubscriptionSender<T> {
     pub(crate) fn push(&self, item: T) {
-        if self.0.try_send(item).is_err() {
-            self.1.fetch_add(1, Ordering::Relaxed);
+        if self.items.try_send(item).is_err() {
+            self.missed_count.fetch_add(1, Ordering::Relaxed);
         }
     }
 }
@@ -210,11 +223,13 @@ impl<T: Send + 'static> Subscription<T> {
         // The channel has spare capacity, because one stanza can yield several items.
         let (sender, items) = mpsc::channel(2 * UNREAD_WHILE_AWAITING_IQ_MAX);
         let missed_count = Arc::<AtomicU64>::default();
-        let [first, second] = [(); 2].map(|()| SubscriptionSender(sender.clone(), missed_count.clone()));
-        let observe =
-            observe.map(|observe| Callback::Observe(Arc::new(move |stanza, is_own| observe(stanza, is_own, &first))));
-        let intercept =
-            intercept.map(|intercept| Callback::Intercept(Arc::new(move |request| intercept(request, &second))));
+        let observer_sender = SubscriptionSender { items: sender.clone(), missed_count: missed_count.clone() };
+        let interceptor_sender = SubscriptionSender { items: sender.clone(), missed_count: missed_count.clone() };
+        let observe = observe.map(|observe| {
+            Callback::Observe(Arc::new(move |stanza, is_own| observe(stanza, is_own, &observer_sender)))
+        });
+        let intercept = intercept
+            .map(|intercept| Callback::Intercept(Arc::new(move |request| intercept(request, &interceptor_sender))));
         let unread = Callback::CountUnread(Arc::new(move || sender.max_capacity() - sender.capacity()));
         let callbacks = observe.into_iter().chain(intercept).chain([unread]);
         Self {
@@ -248,7 +263,8 @@ impl<T> Subscription<T> {
 
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Option<T>> {
         let item = self.items.poll_recv(context);
-        if self.items.len() + 1 >= UNREAD_ITEMS_MAX {
+        let was_full = self.items.len() + 1 >= UNREAD_ITEMS_MAX;
+        if was_full {
             self.registry.subscription_drained.notify_one();
         }
         item
@@ -283,7 +299,9 @@ impl Client {
         Subscription::with_observer(self, |stanza, subscription| {
             let element = parse_message_with_namespace(stanza, P::NAMESPACE);
             let payload = element.as_ref().and_then(|it| P::parse(it.child(P::NAMESPACE, P::NAME)?).ok());
-            stanza.from.clone().zip(payload).into_iter().for_each(|it| subscription.push(it));
+            if let Some(item) = stanza.from.clone().zip(payload) {
+                subscription.push(item);
+            }
         })
     }
 
@@ -351,9 +369,10 @@ impl Client {
 pub(crate) fn parse_message_with_namespace(stanza: &Envelope, namespace: &str) -> Option<Element> {
     let is_candidate =
         matches!(stanza.kind, StanzaType::Message(_)) && !stanza.kind.is_error() && stanza.payload.is_some();
-    is_candidate
-        .then(|| stanza.to_element().ok())?
-        .filter(|it| it.children().any(|child| child.namespace() == namespace))
+    if !is_candidate {
+        return None;
+    }
+    stanza.to_element().ok().filter(|it| it.children().any(|child| child.namespace() == namespace))
 }
 
 /// Turns `item-not-found` into `None`.

@@ -38,7 +38,10 @@ pub(crate) fn contents(jingle: &Element) -> impl Iterator<Item = &Element> {
 /// Returns the request's `<jingle/>` element if it is a `session-initiate` whose first content has the namespace
 /// `application`.
 pub(crate) fn parse_session_initiate(request: &IqRequest, application: &str) -> Option<Element> {
-    let jingle = request.has_payload(JINGLE_NS, "jingle").then(|| request.payload())??;
+    if !request.has_payload(JINGLE_NS, "jingle") {
+        return None;
+    }
+    let jingle = request.payload()?;
     let is_wanted = action_of(&jingle) == "session-initiate"
         && contents(&jingle).next()?.child(application, "description").is_some();
     is_wanted.then_some(jingle)
@@ -52,9 +55,10 @@ impl Session {
         let actions = Subscription::with_interceptor(client, move |request, subscription| {
             let is_candidate =
                 request.has_payload(JINGLE_NS, "jingle") && request.stanza().from.as_ref() == Some(&from);
-            let Some(jingle) =
-                is_candidate.then(|| request.payload()).flatten().filter(|it| it.attribute("sid") == Some(&id))
-            else {
+            if !is_candidate {
+                return Some(request);
+            }
+            let Some(jingle) = request.payload().filter(|it| it.attribute("sid") == Some(&id)) else {
                 return Some(request);
             };
             request.answer(None);
@@ -73,11 +77,17 @@ impl Session {
     }
 
     fn action_element(&self, action: &str, children: impl IntoIterator<Item = Element>) -> Element {
-        let role =
-            [("session-initiate", "initiator"), ("session-accept", "responder")].into_iter().find(|it| it.0 == action);
+        let role = match action {
+            "session-initiate" => Some("initiator"),
+            "session-accept" => Some("responder"),
+            _ => None,
+        };
         let jingle =
             Element::new(JINGLE_NS, "jingle").with("action", action).with("sid", &self.sid).with_children(children);
-        role.zip(self.client.jid()).into_iter().fold(jingle, |jingle, ((_, role), own)| jingle.with(role, own.as_str()))
+        match role.zip(self.client.jid()) {
+            Some((role, own_jid)) => jingle.with(role, own_jid.as_str()),
+            None => jingle,
+        }
     }
 
     pub(crate) async fn send(

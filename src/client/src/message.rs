@@ -101,10 +101,13 @@ fn build_message(
     body: Option<&str>,
     children: impl IntoIterator<Item = Element>,
 ) -> Envelope {
-    let empty =
-        || Envelope { id: Some(random::id().into()), ..Envelope::new(StanzaType::Message(kind)).with_to(to.clone()) };
-    let mut message = body.map_or_else(empty, |body| stanza::message(kind, to.clone(), body));
-    children.into_iter().for_each(|child| message.append(&child));
+    let mut message = match body {
+        Some(body) => stanza::message(kind, to, body),
+        None => Envelope { id: Some(random::id().into()), ..Envelope::new(StanzaType::Message(kind)).with_to(to) },
+    };
+    for child in children {
+        message.append(&child);
+    }
     message
 }
 
@@ -159,11 +162,13 @@ impl Message {
         let id_of = |namespace, name| element.child(namespace, name)?.attribute("id").map(str::to_owned);
         let id = stanza.id.as_deref().map(str::to_owned);
         let retracts = id_of(ns::RETRACTION, "retract");
+        // A reply marks the range of characters in its body that quote the original message (XEP-0428).
         let quotation = element
             .children()
             .find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));
         let offset = |name| quotation?.child(FALLBACK_NAMESPACE, "body")?.attribute(name)?.parse::<usize>().ok();
         let quoted = offset("start").unwrap_or(0)..offset("end").unwrap_or(0);
+        // The body of a retraction is only fallback text.
         let body = if retracts.is_none() { element.child(ns::CLIENT, "body") } else { None };
         let reactions = element.child(ns::REACTIONS, "reactions").map(|it| it.children().map(Element::text).collect());
         Some(Self {
@@ -180,7 +185,7 @@ impl Message {
             state: CHAT_STATE_NAMES
                 .iter()
                 .find(|(_, name)| element.child(ns::CHAT_STATES, name).is_some())
-                .map(|it| it.0),
+                .map(|(state, _)| *state),
             displayed: id_of(ns::MARKERS, "displayed"),
             corrects: id_of(ns::CORRECTION, "replace"),
             replies_to: id_of(REPLY_NAMESPACE, "reply"),
@@ -236,8 +241,8 @@ impl Message {
     }
 }
 
-/// A room stamps its history with its own address (XEP-0045 §7.2.14). A server stamps a new message that has waited
-/// with its domain.
+/// Whether a message is part of a room's history. The `<delay/>` of history names the room (XEP-0045 §7.2.14), whereas
+/// that of a new message that has waited on a server names the server's domain.
 fn is_room_history(stanza: &Envelope) -> bool {
     let is_from_room = |delay: Delay| !delay.from.is_some_and(|from| from.is_domain());
     let has_room_stamp = |message: Element| message.children().filter_map(|it| Delay::parse(it).ok()).any(is_from_room);
@@ -252,11 +257,11 @@ impl Client {
     /// messages count as new.
     pub fn new_messages(&self) -> Subscription<Message> {
         let observe = |stanza: &Envelope, is_own: bool, subscriber: &SubscriptionSender<Message>| {
-            if !is_own
+            let is_new = !is_own
                 && !is_room_history(stanza)
-                && parse_message_with_namespace(stanza, AUTOMATIC_REPLY_NAMESPACE).is_none()
-            {
-                Message::parse(stanza).into_iter().for_each(|it| subscriber.push(it));
+                && parse_message_with_namespace(stanza, AUTOMATIC_REPLY_NAMESPACE).is_none();
+            if is_new && let Some(message) = Message::parse(stanza) {
+                subscriber.push(message);
             }
         };
         Subscription::with_echo_flag(
@@ -270,7 +275,9 @@ impl Client {
     /// use [`Client::new_messages`].
     pub fn messages(&self) -> Subscription<Message> {
         Subscription::with_observer(self, |stanza, subscriber| {
-            Message::parse(stanza).into_iter().for_each(|it| subscriber.push(it))
+            if let Some(message) = Message::parse(stanza) {
+                subscriber.push(message);
+            }
         })
     }
 }

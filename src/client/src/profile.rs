@@ -50,6 +50,7 @@ impl Client {
     pub async fn avatar(&self, account: &BareJid) -> Result<Option<Avatar>, Error> {
         let metadata = not_found_as_none(self.node(account.clone(), AVATAR_NODE).items(Some(1)).await)?
             .and_then(|mut items| items.pop()?.payload);
+        // An `<info/>` with a URL describes an image on a web server, which is not in the data node.
         let Some(info) =
             metadata.iter().flat_map(Element::children).find(|it| it.name() == "info" && it.attribute("url").is_none())
         else {

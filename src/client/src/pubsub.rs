@@ -125,11 +125,8 @@ impl Node {
     ) -> Result<Option<Element>, Error> {
         let request =
             Element::new(operation_element.namespace(), "pubsub").with_child(operation_element).with_children(extra);
-        Ok(self
-            .client
-            .send_iq(kind, self.service.clone(), &request)
-            .await?
-            .and_then(|it| it.children().find(|it| it.namespace() != ns::RSM).cloned()))
+        let result = self.client.send_iq(kind, self.service.clone(), &request).await?;
+        Ok(result.and_then(|it| it.children().find(|it| it.namespace() != ns::RSM).cloned()))
     }
 
     async fn send_set(&self, operation_element: Element) -> Result<(), Error> {
@@ -146,12 +143,11 @@ impl Node {
     /// The node's configuration form.
     pub async fn configuration(&self) -> Result<Form, Error> {
         let configure = self.send_iq(IqType::Get, self.build_operation(ns::PUBSUB_OWNER, "configure"), None).await?;
-        Ok(Form::parse(
-            configure
-                .as_ref()
-                .and_then(|it| it.child(ns::DATA_FORMS, "x"))
-                .ok_or_else(|| Error::Malformed("no form".into()))?,
-        )?)
+        let form = configure
+            .as_ref()
+            .and_then(|it| it.child(ns::DATA_FORMS, "x"))
+            .ok_or_else(|| Error::Malformed("no form".into()))?;
+        Ok(Form::parse(form)?)
     }
 
     /// Changes options of the node's configuration.
@@ -180,7 +176,8 @@ impl Node {
         let options = (!options.is_empty())
             .then(|| Element::new(ns::PUBSUB, "publish-options").with_child(options_form("publish-options", options)));
         let published = self.send_iq(IqType::Set, publish, options).await?;
-        Ok(published.as_ref().and_then(|it| it.children().next()?.attribute("id")).or(id).unwrap_or_default().into())
+        let assigned_id = published.as_ref().and_then(|it| it.children().next()?.attribute("id"));
+        Ok(assigned_id.or(id).unwrap_or_default().into())
     }
 
     async fn fetch_items(&self, items: Element) -> Result<Vec<Item>, Error> {
@@ -197,12 +194,9 @@ impl Node {
 
     /// Fetches the item with this id.
     pub async fn item(&self, id: &str) -> Result<Option<Item>, Error> {
-        Ok(self
-            .fetch_items(
-                self.build_operation(ns::PUBSUB, "items").with_child(Element::new(ns::PUBSUB, "item").with("id", id)),
-            )
-            .await?
-            .pop())
+        let item = Element::new(ns::PUBSUB, "item").with("id", id);
+        let request = self.build_operation(ns::PUBSUB, "items").with_child(item);
+        Ok(self.fetch_items(request).await?.pop())
     }
 
     /// Removes an item, and notifies the subscribers.
@@ -218,13 +212,8 @@ impl Node {
     /// Subscribes the account to the node. Returns `false` if an owner must approve first. Items arrive through
     /// [`Client::notifications`].
     pub async fn subscribe(&self) -> Result<bool, Error> {
-        let answer = self
-            .send_iq(
-                IqType::Set,
-                self.build_operation(ns::PUBSUB, "subscribe").with("jid", self.client.own_jid()?.bare_str()),
-                None,
-            )
-            .await?;
+        let request = self.build_operation(ns::PUBSUB, "subscribe").with("jid", self.client.own_jid()?.bare_str());
+        let answer = self.send_iq(IqType::Set, request, None).await?;
         Ok(answer.is_none_or(|it| it.attribute("subscription") != Some("pending")))
     }
 

@@ -18,12 +18,8 @@ impl Client {
     /// # Errors
     /// As [`Client::get`].
     pub async fn search_form(&self, service: &Jid) -> Result<Option<Form>, Error> {
-        Ok(self
-            .get_required_payload(Some(service.clone()), &Element::new(NAMESPACE, "query"))
-            .await?
-            .child(ns::DATA_FORMS, "x")
-            .map(Form::parse)
-            .transpose()?)
+        let query = self.get_required_payload(Some(service.clone()), &Element::new(NAMESPACE, "query")).await?;
+        Ok(query.child(ns::DATA_FORMS, "x").map(Form::parse).transpose()?)
     }
 
     /// Searches by the fields of the service's form. Each result maps field names, including `jid`, to values.
@@ -55,6 +51,7 @@ impl Client {
                 .map(|row| row.into_iter().filter_map(|it| Some((it.name?, it.values.join("\n")))).collect())
                 .collect(),
             None => {
+                // Without a data form, each result has its fields as children and its JID as an attribute.
                 let fields =
                     |item: &Element| Vec::from_iter(item.children().map(|it| (it.name().to_owned(), it.text())));
                 result

@@ -132,7 +132,9 @@ impl StreamManagement {
             Input::NotResumed(failed) => self.on_resume_failed(&failed),
             Input::Send(stanza) => self.send(stanza),
             Input::StanzaReceived => {
-                self.received_count += u64::from(self.is_managed());
+                if self.is_managed() {
+                    self.received_count += 1;
+                }
                 Vec::new()
             }
             Input::ServerNotice(notice) => self.on_notice(notice),
