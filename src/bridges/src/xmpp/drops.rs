@@ -16,6 +16,7 @@ const NOTICE_WINDOW_MS: u64 = 60_000;
 const NOTICES_PER_SENDER_MAX: u32 = 5;
 const NOTICES_PER_BRIDGE_MAX: u32 = 60;
 
+/// A rate limit that counts the notices to each sender in a fixed time window.
 #[derive(Default)]
 pub(super) struct NoticeLimit {
     window_start_ms: u64,
@@ -105,6 +106,7 @@ impl XmppHandle {
             Sender::Remote(user) if admit(user) => {
                 self.emit(Event::Notice { link: origin.link, user: user.clone(), text })
             }
+            // There is no sender to notify, or the rate limit is reached.
             _ => {}
         }
     }

@@ -11,6 +11,12 @@ use crate::link::{DropReason, LinkId};
 use crate::names;
 use crate::status::Part;
 
+/// The status code of an occupant's own presence (XEP-0045).
+const SELF_PRESENCE: &str = "110";
+/// The status code of a join that has created the room (XEP-0045).
+const ROOM_CREATED: &str = "201";
+
+/// An event from XMPP, for the other network's side of the bridge.
 #[derive(Debug)]
 pub(crate) enum Event {
     /// The component has connected or reconnected, so no remote user is in any room.
@@ -52,6 +58,7 @@ impl XmppHandle {
         let room = from.to_bare();
         let nick = from.resource().unwrap_or_default().to_owned();
         let event = match (kind, state.rooms.get(&room), body) {
+            // If the bounced message awaits confirmation, record the error for the outbox.
             (MessageType::Error, ..) => {
                 *state.bounces.get_mut(stanza.id.as_deref()?)? = stanza::error(&stanza);
                 return None;
@@ -67,6 +74,7 @@ impl XmppHandle {
                 let is_stale = linked_room.is_none_or(|it| !it.is_joined_or_joining(&to));
                 return is_stale.then(|| stanza::presence(PresenceType::Unavailable, Some(from)).with_from(to));
             }
+            // A private message from an occupant of a linked room. Notices from bridges are ignored.
             (_, Some(_), Some(body))
                 if !nick.is_empty() && stanza.to_element().ok()?.child(NAMESPACE, "notice").is_none() =>
             {
@@ -78,6 +86,7 @@ impl XmppHandle {
                 event
             }
             (_, Some(_), _) => return None,
+            // The sender is not a linked room, so this is a pubsub notification or a chat message.
             (_, None, body) => match (stanza.to_element().ok()?.child(ns::PUBSUB_EVENT, "event"), body) {
                 (Some(event), _) => {
                     self.on_notification(&mut state, &from, event.children().next()?);
@@ -104,14 +113,15 @@ impl XmppHandle {
                 .then_some(RoomEvent::Subject(subject));
         }
         if self.has_bridge_marker(message) {
+            // The room has echoed one of the bridge's own messages. Record the id that the room has given it.
             if state.stanza_id_by_own_id.get(&post.id).is_none() {
                 state.stanza_id_by_own_id.insert(post.id.clone(), post.stanza_id.clone());
                 state.own_id_by_stanza_id.insert(post.stanza_id, post.id);
             }
             return None;
         }
-        // A room also repeats live messages after a failure. Only its own id tells those from a user who writes the
-        // same again.
+        // A room repeats messages in its history, and also live messages after a failure. Without a stanza id from the
+        // room, a repeated live message looks like a user who writes the same text again, so it is relayed.
         let may_be_copy = message.child(ns::DELAY, "delay").is_some() || post.stanza_id != post.id;
         let is_new = !post.is_empty()
             && (room.record_message(message.attribute("from").unwrap_or_default(), &post) || !may_be_copy);
@@ -147,12 +157,17 @@ impl XmppHandle {
             element.child(ns::MUC_USER, "x").is_some_and(|x| x.children().any(|it| it.attribute("code") == Some(code)))
         };
         let event = match kind {
-            PresenceType::Error => return room.complete_join(to, Err(stanza::error(stanza)?)).and(None),
-            PresenceType::Available if has_status("110") => {
-                return room.complete_join(to, Ok((nick.into(), has_status("201")))).and(None);
+            PresenceType::Error => {
+                room.complete_join(to, Err(stanza::error(stanza)?));
+                return None;
             }
-            PresenceType::Unavailable if has_status("110") => {
-                if room.bridged_occupants.remove(to).is_some() && *to == self.own_jid {
+            PresenceType::Available if has_status(SELF_PRESENCE) => {
+                room.complete_join(to, Ok((nick.into(), has_status(ROOM_CREATED))));
+                return None;
+            }
+            PresenceType::Unavailable if has_status(SELF_PRESENCE) => {
+                let was_in_room = room.bridged_occupants.remove(to).is_some();
+                if was_in_room && *to == self.own_jid {
                     room.occupants.clear();
                     for link in self.links_of_room(&from.to_bare()) {
                         self.status.set_problem(Some(link), Part::Xmpp, Some("removed from the room".into()));
@@ -160,6 +175,7 @@ impl XmppHandle {
                 }
                 return None;
             }
+            // Only the bridge's own occupant tracks the room, and it ignores the occupants that represent remote users.
             _ if *to != self.own_jid || self.has_bridge_marker(&element) => return None,
             // The room lists existing occupants before the bridge's own presence, so those do not count as joins.
             PresenceType::Available

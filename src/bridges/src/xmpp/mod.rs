@@ -136,8 +136,8 @@ pub(crate) fn build_component(
         .ok_or("set component.secret or component.secret_file")?;
     let own_jid = Jid::from_parts(Some(names::BRIDGE_LOCALPART), &config.domain, Some(names::BRIDGE_LOCALPART))
         .map_err(|error| format!("component.domain: {error}"))?;
-    let host =
-        config.host.as_deref().or(own_jid.domain().split_once('.').map(|it| it.1)).and_then(|it| Jid::parse(it).ok());
+    let parent_domain = own_jid.domain().split_once('.').map(|(_, parent)| parent);
+    let host = config.host.as_deref().or(parent_domain).and_then(|it| Jid::parse(it).ok());
     let mut component =
         Component::new(own_jid.domain(), &secret, &server.host, server.port).map_err(|error| error.to_string())?;
     if let Some(tls) = server.tls {
@@ -243,11 +243,17 @@ impl XmppHandle {
         element.children().any(|it| it.is(NAMESPACE, "bridged") && it.attribute("by") == Some(self.own_jid.domain()))
     }
 
+    /// Resets the state of the previous connection. `error` is `None` after a connect, and the cause after a
+    /// disconnect.
     fn set_connection_state(&self, error: Option<&Error>) {
         self.state.lock().rooms.values_mut().for_each(rooms::Room::reset);
         self.state.lock().subscribed_links.clear();
-        self.connection_generation
-            .send_modify(|count| *count += if (*count % 2 == 1) == error.is_some() { 1 } else { 2 });
+        self.connection_generation.send_modify(|generation| {
+            let was_connected = *generation % 2 == 1;
+            let is_connected = error.is_none();
+            // The generation must increase, and must be odd exactly while the component is connected.
+            *generation += if was_connected == is_connected { 2 } else { 1 };
+        });
         self.status.metrics.xmpp_connected.set(error.is_none().into());
         self.status.set_problem(None, Part::Xmpp, error.map(ToString::to_string));
         if error.is_none() {

@@ -14,10 +14,13 @@ const INTERVALS_PER_CHECK: u64 = 10;
 
 impl XmppHandle {
     pub(super) fn links_of_node(&self, service: &Jid, node: &str) -> impl Iterator<Item = LinkId> {
-        (0..self.links.len())
-            .filter(move |link| self.links[*link].node.as_ref().is_some_and(|it| it.0 == *service && it.1 == node))
+        (0..self.links.len()).filter(move |link| {
+            let linked = self.links[*link].node.as_ref();
+            linked.is_some_and(|(linked_service, linked_node)| *linked_service == *service && *linked_node == node)
+        })
     }
 
+    /// Subscribes to the link's node, if it has one, and subscribes again whenever the subscription is lost.
     pub(super) async fn stay_subscribed(&self, link: LinkId) {
         let Some((service, node)) = &self.links[link].node else { return };
         let subscribe = Element::new(ns::PUBSUB, "subscribe").with("node", node).with("jid", self.own_jid.as_str());
@@ -37,7 +40,9 @@ impl XmppHandle {
                     }
                     outcome => outcome.err().map(|error| format!("cannot subscribe: {error}")),
                 };
-                self.state.lock().subscribed_links.extend(problem.is_none().then_some(link));
+                if problem.is_none() {
+                    self.state.lock().subscribed_links.insert(link);
+                }
                 self.status.set_problem(Some(link), Part::Xmpp, problem);
             }
             tokio::time::sleep(RESUBSCRIBE_INTERVAL).await;
@@ -56,12 +61,17 @@ impl XmppHandle {
     /// Handles the child of a pubsub `<event/>`.
     pub(super) fn on_notification(&self, state: &mut State, service: &Jid, change: &Element) {
         let node = change.attribute("node").unwrap_or_default();
-        if change.is(ns::PUBSUB_EVENT, "delete") || change.attribute("subscription") == Some("none") {
-            self.links_of_node(service, node).for_each(|link| _ = state.subscribed_links.remove(&link));
+        let ends_subscription =
+            change.is(ns::PUBSUB_EVENT, "delete") || change.attribute("subscription") == Some("none");
+        if ends_subscription {
+            for link in self.links_of_node(service, node) {
+                state.subscribed_links.remove(&link);
+            }
         }
         let Some(link) = self.links_of_node(service, node).next() else { return };
         for item in change.children().filter(|it| it.is(ns::PUBSUB_EVENT, "item")) {
             match item.children().next() {
+                // The bridge has published this item itself, so relaying it would cause a loop.
                 Some(payload) if payload.attribute("by") == Some(self.own_jid.domain()) => {}
                 Some(payload) => {
                     self.emit(Event::Item { service: service.clone(), node: node.into(), payload: payload.clone() })

@@ -60,6 +60,7 @@ enum Confirmation {
 }
 
 impl XmppHandle {
+    /// Sends one queue's actions in batches. A batch is retried until each of its actions is confirmed or dropped.
     pub(super) async fn run_outbox(&self, link: Option<LinkId>, mut actions: mpsc::Receiver<Action>) {
         let mut batch = Vec::new();
         let mut failures = Failures::default();
@@ -84,7 +85,8 @@ impl XmppHandle {
     ) -> Option<String> {
         let connection = self.wait_until_connected().await;
         let mut changes = self.connection_generation.subscribe();
-        if failures.connections.insert(connection) && failures.connections.len() > LOST_CONNECTIONS_MAX {
+        let is_new_connection = failures.connections.insert(connection);
+        if is_new_connection && failures.connections.len() > LOST_CONNECTIONS_MAX {
             self.drop_largest_stanza(batch);
         }
         let outcomes = tokio::select! {
@@ -92,16 +94,21 @@ impl XmppHandle {
             _ = changes.wait_for(|current| *current != connection) => return Some("the connection is lost".into()),
             outcomes = self.send_batch(batch) => outcomes,
         };
-        if outcomes.iter().all(|it| matches!(it, Ok(()) | Err(Error::Refused(_)))) {
+        let is_fully_answered = outcomes.iter().all(|it| matches!(it, Ok(()) | Err(Error::Refused(_))));
+        if is_fully_answered {
             failures.connections.clear();
         }
         let is_outage = batch
             .iter()
             .zip(&outcomes)
             .any(|(action, outcome)| outcome.as_ref().is_err_and(|it| self.is_local_outage(action, it)));
-        failures.of_batch += u32::from(!is_outage);
+        if !is_outage {
+            failures.of_batch += 1;
+        }
         // A room's rate limit lets a few messages pass in each attempt, and the others keep waiting.
-        if batch.iter().zip(&outcomes).any(|(action, outcome)| action.origin.is_some() && outcome.is_ok()) {
+        let has_relayed_message =
+            batch.iter().zip(&outcomes).any(|(action, outcome)| action.origin.is_some() && outcome.is_ok());
+        if has_relayed_message {
             failures.of_batch = 0;
             failures.of_link = 0;
         }
@@ -109,7 +116,11 @@ impl XmppHandle {
         for (action, outcome) in std::mem::take(batch).into_iter().zip(outcomes) {
             self.forget_bounce(&action);
             match outcome {
-                Ok(()) => action.origin.iter().for_each(|origin| self.status.count_delivered(origin)),
+                Ok(()) => {
+                    if let Some(origin) = &action.origin {
+                        self.status.count_delivered(origin);
+                    }
+                }
                 Err(error) if self.should_retry(&action, &error, failures) => {
                     problem = Some(error);
                     batch.push(action);
@@ -117,7 +128,9 @@ impl XmppHandle {
                 Err(error) => self.give_up(link, &action, &error),
             }
         }
-        failures.of_link += u32::from(problem.as_ref().is_some_and(|it| !is_temporary(it)));
+        if problem.as_ref().is_some_and(|it| !is_temporary(it)) {
+            failures.of_link += 1;
+        }
         problem.map(|it| it.to_string())
     }
 
@@ -128,7 +141,9 @@ impl XmppHandle {
         self.forget_bounce(&action);
         let cause =
             format!("the XMPP server disconnects on a stanza of {bytes} bytes; raise its limit (federation.stanza)");
-        action.origin.iter().for_each(|origin| self.drop_message(origin, DropReason::TooLarge, &cause));
+        if let Some(origin) = &action.origin {
+            self.drop_message(origin, DropReason::TooLarge, &cause);
+        }
     }
 
     fn forget_bounce(&self, action: &Action) {
@@ -151,13 +166,16 @@ impl XmppHandle {
         is_outage && !origin.is_incidental && host == self.host.as_ref().map(|it| it.domain())
     }
 
+    /// Whether to send a failed action again. A permanent error is retried only if it concerns the whole link.
     fn should_retry(&self, action: &Action, error: &Error, failures: &Failures) -> bool {
         let is_link_unusable = match (error, &action.kind) {
-            // The sender is not in the room any more.
+            // The sender is not in the room any more. Forget the occupant, so that the retry joins first.
             (Error::Refused(error), ActionKind::RoomMessage(room, _, message))
                 if error.condition == Condition::NotAcceptable =>
             {
-                message.from.iter().for_each(|from| drop(self.forget_occupant(room, from)));
+                if let Some(from) = &message.from {
+                    self.forget_occupant(room, from);
+                }
                 return failures.of_batch <= BRIEF_RETRIES_MAX;
             }
             _ if is_temporary(error) => {
@@ -199,6 +217,7 @@ impl XmppHandle {
         }
     }
 
+    /// Sends all actions, then one ping per pair of sender and recipient. Returns the outcome of each action.
     async fn send_batch(&self, batch: &mut [Action]) -> Vec<Result<(), Error>> {
         let mut confirmations = Vec::new();
         let mut pings = HashMap::new();
@@ -206,13 +225,12 @@ impl XmppHandle {
         for action in batch {
             confirmations.push(self.start_action(&mut action.kind).await);
         }
-        let pairs = Vec::from_iter(confirmations.iter().filter_map(|it| {
-            if let Ok(Confirmation::Ping { sender_and_recipient, .. }) = it {
-                Some(sender_and_recipient.clone())
-            } else {
-                None
+        let mut pairs = Vec::new();
+        for confirmation in &confirmations {
+            if let Ok(Confirmation::Ping { sender_and_recipient, .. }) = confirmation {
+                pairs.push(sender_and_recipient.clone());
             }
-        }));
+        }
         for sender_and_recipient in pairs {
             if let std::collections::hash_map::Entry::Vacant(entry) = pings.entry(sender_and_recipient) {
                 let ping = Envelope::iq(IqType::Get, &new_id(), Some(&Element::new(ns::PING, "ping")));
@@ -237,7 +255,8 @@ impl XmppHandle {
                     Err(Error::TimedOut("the confirmation"))
                 }
                 Ok(Confirmation::Ping { id, .. }) => {
-                    self.state.lock().bounces.remove(&id).flatten().map_or(Ok(()), |error| Err(error.into()))
+                    let bounce = self.state.lock().bounces.remove(&id).flatten();
+                    bounce.map_or(Ok(()), |error| Err(error.into()))
                 }
             });
         }
@@ -247,14 +266,16 @@ impl XmppHandle {
     async fn start_action(&self, kind: &mut ActionKind) -> Result<Confirmation, Error> {
         let mut stanza = match kind {
             ActionKind::Join(room, remote_user) => {
-                return self.ensure_joined(room, Some(remote_user), false).await.map(|_| Confirmation::NotNeeded);
+                let is_sending = false;
+                return self.ensure_joined(room, Some(remote_user), is_sending).await.map(|_| Confirmation::NotNeeded);
             }
             ActionKind::Leave(room, id) => match self.address_of(id) {
                 Some(address) => return self.leave(room, &address).await.map(|()| Confirmation::NotNeeded),
                 None => return Ok(Confirmation::NotNeeded),
             },
             ActionKind::RoomMessage(room, remote_user, message) => {
-                message.from = Some(self.ensure_joined(room, remote_user.as_ref(), true).await?);
+                let is_sending = true;
+                message.from = Some(self.ensure_joined(room, remote_user.as_ref(), is_sending).await?);
                 message.clone()
             }
             ActionKind::Send(stanza) => stanza.clone(),

@@ -5,6 +5,8 @@ use vesta_xmpp::{BareJid, Element, ns};
 pub(crate) const REPLY_NAMESPACE: &str = "urn:xmpp:reply:0";
 pub(crate) const OOB_NAMESPACE: &str = "jabber:x:oob";
 const FALLBACK_NAMESPACE: &str = "urn:xmpp:fallback:0";
+/// A message's reactions beyond this number are ignored.
+const REACTIONS_MAX: usize = 20;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupchatMessage {
@@ -38,13 +40,15 @@ impl GroupchatMessage {
         let id = message.attribute("id").unwrap_or_default();
         let body =
             message.child(ns::CLIENT, "body").map(Element::text).or_else(|| file_url.clone()).unwrap_or_default();
+        // A reply marks the range of characters in its body that quote the original message (XEP-0428).
         let quotation = message
             .children()
             .find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));
         let bound = |name| quotation?.child(FALLBACK_NAMESPACE, "body")?.attribute(name)?.parse::<usize>().ok();
         let quoted = bound("start").unwrap_or(0)..bound("end").unwrap_or(0);
-        let reactions =
-            message.child(ns::REACTIONS, "reactions").map(|it| it.children().take(20).map(Element::text).collect());
+        let reactions = message
+            .child(ns::REACTIONS, "reactions")
+            .map(|it| it.children().take(REACTIONS_MAX).map(Element::text).collect());
         Self {
             id: id.into(),
             stanza_id: stanza_id_element.and_then(|it| it.attribute("id")).unwrap_or(id).into(),

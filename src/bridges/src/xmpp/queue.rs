@@ -145,8 +145,10 @@ impl XmppHandle {
             if let Some(origin) = &action.origin {
                 self.drop_message(origin, DropReason::QueueFull, "too many messages wait for the XMPP server");
             }
+            // Queued actions are numbered from 1, so this ticket counts as finished at once.
             return Ticket { queue, number: 0 };
         };
+        // The lock is held during the send, so that the ticket numbers follow the order of the queue.
         let mut counts = self.queues.queued_counts.lock();
         permit.send(action);
         counts[queue] += 1;

@@ -184,8 +184,9 @@ impl XmppHandle {
     async fn has_lost_room(&self, room: &BareJid) -> bool {
         let Some(occupant) = self.own_nick(room).and_then(|nick| room.with_resource(&nick).ok()) else { return false };
         let answer = self.request(IqType::Get, occupant.into(), &Element::new(ns::PING, "ping")).await;
-        let error = answer.err().filter(|it| !is_temporary(it));
-        matches!(error, Some(Error::Refused(error)) if !matches!(error.condition, Condition::ServiceUnavailable | Condition::FeatureNotImplemented))
+        let Some(Error::Refused(error)) = answer.err().filter(|it| !is_temporary(it)) else { return false };
+        // These two errors mean that the ping has reached the occupant, which is therefore still in the room.
+        !matches!(error.condition, Condition::ServiceUnavailable | Condition::FeatureNotImplemented)
     }
 
     /// Joins a remote user to a room if needed, and returns the user's JID. `None` means the bridge itself. If the room
@@ -199,10 +200,8 @@ impl XmppHandle {
         let Some(remote_user) = remote_user else {
             let not_joined_error =
                 StanzaError::new(Condition::RecipientUnavailable).with_text("The bridge is not in the room.");
-            return self
-                .with_room(room, |it| it.bridged_occupants.contains_key(&self.own_jid))?
-                .then(|| self.own_jid.clone())
-                .ok_or_else(|| not_joined_error.into());
+            let is_joined = self.with_room(room, |it| it.bridged_occupants.contains_key(&self.own_jid))?;
+            return if is_joined { Ok(self.own_jid.clone()) } else { Err(not_joined_error.into()) };
         };
         if self.with_room(room, |it| it.is_unreachable)? {
             return Err(Error::TimedOut("the join"));
@@ -210,9 +209,10 @@ impl XmppHandle {
         let address = self.address_of(&remote_user.id).ok_or(StanzaError::new(Condition::JidMalformed))?;
         let is_full =
             |it: &Room| it.bridged_occupants.len() > BRIDGED_OCCUPANTS_MAX && !it.is_joined_or_joining(&address);
-        match self.with_room(room, |it| {
+        let occupant_to_evict = self.with_room(room, |it| {
             it.bridged_occupants.keys().find(|other| is_full(it) && **other != self.own_jid).cloned()
-        })? {
+        })?;
+        match occupant_to_evict {
             Some(_) if !is_sending => return Ok(address),
             Some(other) => self.leave(room, &other).await?,
             None => {}
@@ -220,6 +220,7 @@ impl XmppHandle {
         self.join(room, &address, &remote_user.name).await.map(|()| address)
     }
 
+    /// Joins unless `address` is already in the room. If the room refuses the nickname, tries it with suffixes.
     async fn join(&self, room: &BareJid, address: &Jid, name: &str) -> Result<(), Error> {
         if self.with_room(room, |it| it.bridged_occupants.contains_key(address))? {
             return Ok(());
@@ -229,8 +230,11 @@ impl XmppHandle {
         let mut outcome = Ok(());
         for suffix in [String::new(), format!("|{}", self.status.protocol), format!("|{}", &new_id()[..6])] {
             outcome = self.try_join(room, address, &format!("{name}{suffix}")).await;
-            if !matches!(&outcome, Err(Error::Refused(error)) if matches!(error.condition, Condition::Conflict | Condition::JidMalformed))
-            {
+            let is_nick_refused = match &outcome {
+                Err(Error::Refused(error)) => matches!(error.condition, Condition::Conflict | Condition::JidMalformed),
+                _ => false,
+            };
+            if !is_nick_refused {
                 break;
             }
         }
@@ -256,6 +260,7 @@ impl XmppHandle {
             self.with_room(room, |it| it.history_since_ms = it.history_since_ms.or(Some(started)))?;
         }
         if is_created {
+            // A new room stays locked until its owner submits a configuration (XEP-0045 §10.1.2).
             let defaults = Element::new(ns::MUC_OWNER, "query")
                 .with_child(Element::new(ns::DATA_FORMS, "x").with("type", "submit"));
             let unlock =
