@@ -16,19 +16,21 @@ type Counts = HashMap<(String, Vec<u8>), u32>;
 
 #[derive(Default)]
 pub(super) struct Echoes {
-    /// The expected echoes of the previous and the current timer tick.
-    expected: [Counts; 2],
+    /// The echoes that are expected for the messages of the previous timer tick.
+    previous: Counts,
+    /// The same for the current tick.
+    current: Counts,
     /// The hash of the bridge's last retained payload for each topic.
     retained: BoundedMap<String, Vec<u8>>,
 }
 
 impl Echoes {
     pub(super) fn on_publish(&mut self, message: &Message, expects_echo: bool) {
-        if self.expected[1].len() >= EXPECTED_ECHOES_MAX {
+        if self.current.len() >= EXPECTED_ECHOES_MAX {
             self.expire();
         }
         if expects_echo {
-            *self.expected[1].entry((message.topic.clone(), fingerprint(&message.payload))).or_default() += 1;
+            *self.current.entry((message.topic.clone(), fingerprint(&message.payload))).or_default() += 1;
         }
         if message.retain {
             self.retained.insert(message.topic.clone(), fingerprint(&message.payload));
@@ -37,17 +39,19 @@ impl Echoes {
 
     /// Forgets the older entries. An echo that never comes would otherwise hide another client's equal message.
     pub(super) fn expire(&mut self) {
-        self.expected[0] = std::mem::take(&mut self.expected[1]);
+        self.previous = std::mem::take(&mut self.current);
     }
 
+    /// Returns whether a received message is an echo. Each expected echo matches only once.
     pub(super) fn take(&mut self, message: &Message) -> bool {
         if message.retain {
             return self.retained.get(&message.topic) == Some(&fingerprint(&message.payload));
-        } else if self.expected.iter().all(HashMap::is_empty) {
+        } else if self.previous.is_empty() && self.current.is_empty() {
             return false;
         }
         let key = (message.topic.clone(), fingerprint(&message.payload));
-        let Some(count) = self.expected.iter_mut().filter_map(|it| it.get_mut(&key)).find(|it| **it > 0) else {
+        let counts = [self.previous.get_mut(&key), self.current.get_mut(&key)];
+        let Some(count) = counts.into_iter().flatten().find(|it| **it > 0) else {
             return false;
         };
         *count -= 1;

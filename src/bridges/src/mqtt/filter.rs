@@ -24,7 +24,10 @@ impl std::fmt::Display for Filter {
 impl Filter {
     pub(super) fn parse(text: &str) -> Option<Self> {
         let pattern = match text.strip_prefix("$share/") {
-            Some(rest) => rest.split_once('/').filter(|(group, _)| is_valid_topic(group))?.1,
+            Some(rest) => {
+                let (_, pattern) = rest.split_once('/').filter(|(group, _)| is_valid_topic(group))?;
+                pattern
+            }
             None => text.strip_prefix(QUEUE_PREFIX).unwrap_or(text),
         };
         is_valid_filter(pattern)
@@ -33,6 +36,8 @@ impl Filter {
 
     /// The unshared filters that match a topic, the shortest first.
     pub(super) fn all_matching(topic: &str) -> Vec<Self> {
+        // A prefix has each level so far either literally or as `+`. A filter is a prefix followed by `#`, or a prefix
+        // of all levels.
         let mut prefixes = vec![String::new()];
         let mut patterns = vec!["#".to_owned()];
         for level in topic.split('/').take(ENUMERATED_LEVELS_MAX) {
@@ -44,7 +49,8 @@ impl Filter {
         patterns.filter_map(Self::parse).filter(|it| it.matches(topic)).collect()
     }
 
-    /// A hash of the filter, because the broker's session outlives changes of the configuration.
+    /// The subscription identifier. It is a hash of the filter, so that it keeps its meaning in the broker's session
+    /// when the configuration changes.
     pub(super) fn subscription_id(&self) -> u32 {
         let hash =
             fingerprint(self.to_string().as_bytes()).iter().take(4).fold(0, |hash, it| (hash << 8) | u32::from(*it));
@@ -109,10 +115,8 @@ fn filter_matches(filter: &str, topic: &str) -> bool {
 /// character.
 pub(super) fn is_valid_topic(topic: &str) -> bool {
     let is_forbidden = |it: char| {
-        it.is_control()
-            || "+#".contains(it)
-            || u32::from(it) & 0xfffe == 0xfffe
-            || ('\u{fdd0}'..='\u{fdef}').contains(&it)
+        let is_noncharacter = u32::from(it) & 0xfffe == 0xfffe || ('\u{fdd0}'..='\u{fdef}').contains(&it);
+        it.is_control() || "+#".contains(it) || is_noncharacter
     };
     (1..=1_024).contains(&topic.len()) && !topic.contains(is_forbidden) && topic.matches('/').count() < 100
 }

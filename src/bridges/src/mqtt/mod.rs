@@ -177,6 +177,8 @@ impl Protocol for Mqtt {
         let mut connection = self.endpoint.connect().await?;
         let mut session = Session::default();
         let Err(error) = self.run_connection(&mut *connection, xmpp, events, &mut session).await;
+        // A broker may refuse a packet by disconnecting, so any other end than an outage makes the open packets
+        // suspects.
         let suspicion = (!session.is_outage).then_some(error.as_str());
         self.subscriptions.on_disconnect(&xmpp.status, &self.relay.routes, suspicion);
         self.outbox.on_disconnect(xmpp, suspicion);
@@ -215,6 +217,7 @@ impl Mqtt {
             self.write_packets(xmpp, session)?;
             net::send(connection, &mut session.output).await?;
             input.buffer.reserve(32 * 1024);
+            // Ping three times per keep-alive period. The broker may have announced a shorter period than the bridge's.
             let keep_alive = session.limits.as_ref().and_then(|it| it.keep_alive_seconds).unwrap_or(u16::MAX);
             let next_ping = last_ping + Duration::from_secs(keep_alive.min(self.login.keep_alive_seconds).into()) / 3;
             tokio::select! {
@@ -252,10 +255,11 @@ impl Mqtt {
         {
             session.write(self.version.encode_puback(id))?;
         }
-        let (Some(limits), routes) = (&session.limits, &self.relay.routes) else { return Ok(()) };
-        session
-            .output
-            .extend(self.subscriptions.next_request(&xmpp.status, routes, self.version, limits).unwrap_or_default());
+        let Some(limits) = &session.limits else { return Ok(()) };
+        let routes = &self.relay.routes;
+        if let Some(request) = self.subscriptions.next_request(&xmpp.status, routes, self.version, limits) {
+            session.output.extend(request);
+        }
         if self.subscriptions.is_settled() {
             xmpp.status.mark_connected();
             self.outbox.write(xmpp, self.version, limits, &mut session.output, |message| {
@@ -289,17 +293,23 @@ impl Mqtt {
             Packet::Publish(message) => {
                 self.subscriptions.on_message(&self.relay.routes, &message);
                 let mut tickets = Vec::new();
-                if message.bridged_by.as_deref() != Some(xmpp.own_jid.domain()) && !self.echoes.take(&message) {
+                let is_echo =
+                    message.bridged_by.as_deref() == Some(xmpp.own_jid.domain()) || self.echoes.take(&message);
+                if !is_echo {
                     for (link, action) in self.relay.on_message(xmpp, &self.subscriptions, &message) {
                         tickets.push(xmpp.enqueue(link, action).await);
                     }
                 }
-                session.pending_acks.extend(message.id.map(|id| (id, tickets)));
+                if let Some(id) = message.id {
+                    session.pending_acks.push_back((id, tickets));
+                }
             }
             Packet::Unreadable(id) => {
                 let cause = "an MQTT message has an invalid topic, or invalid or oversized properties";
                 xmpp.drop_message(&Origin::remote(None, None), DropReason::Malformed, cause);
-                session.pending_acks.extend(id.map(|id| (id, Vec::new())));
+                if let Some(id) = id {
+                    session.pending_acks.push_back((id, Vec::new()));
+                }
             }
             Packet::Acknowledged { id, reason } => self.outbox.on_ack(xmpp, id, &reason),
             Packet::Pong => self.outbox.on_pong(xmpp),
@@ -330,11 +340,14 @@ impl Mqtt {
                 &format!("the broker keeps the session for {seconds} seconds, so a longer outage loses messages"),
             );
         }
+        // A route that only publishes needs no subscription, so it works from now on.
         for (link, _) in self.relay.routes.iter().enumerate().filter(|(_, it)| it.filter.is_none()) {
             xmpp.status.set_problem(Some(link), Part::Remote, None);
         }
         self.subscriptions.on_connect(&xmpp.status, &self.relay.routes, limits, has_session);
-        self.removed_filters.iter().for_each(|filter| self.subscriptions.leftovers.push(filter.clone()));
+        for filter in &self.removed_filters {
+            self.subscriptions.leftovers.push(filter.clone());
+        }
         if let Some(topic) = self.login.will_topic.clone() {
             let online =
                 Message { topic, payload: b"online".into(), retain: self.login.is_will_retained, ..Message::default() };

@@ -46,6 +46,7 @@ pub(super) struct Outbox {
 
 impl Outbox {
     pub(super) fn push(&mut self, mut message: Message, is_acknowledged: bool, origin: Option<Origin>) {
+        // The ids cycle from 1 to just below those that SUBSCRIBE and UNSUBSCRIBE use.
         self.last_packet_id = self.last_packet_id % (SUBSCRIBE_PACKET_ID - 1) + 1;
         message.id = is_acknowledged.then_some(self.last_packet_id);
         self.waiting.push_back(Outgoing { message, origin, is_retransmission: false, disconnects: 0 });
@@ -85,13 +86,15 @@ impl Outbox {
                 Ok(packet) => {
                     output.extend(packet);
                     on_publish(&next.message);
-                    match next.message.id {
-                        Some(_) => self.unacked.push_back(next),
-                        None => self.unconfirmed.extend(next.origin.map(|it| (self.pings, it))),
+                    if next.message.id.is_some() {
+                        self.unacked.push_back(next);
+                    } else if let Some(origin) = next.origin {
+                        self.unconfirmed.push_back((self.pings, origin));
                     }
                 }
             }
         }
+        // The answer to a ping confirms the QoS 0 messages before it, so send one unless one is unanswered.
         if !self.unconfirmed.is_empty() && self.pongs >= self.pings {
             self.write_ping(version, output);
         }
@@ -122,9 +125,13 @@ impl Outbox {
 
     /// `suspicion` is the connection's error, unless the broker has given a reason that cannot concern a packet.
     pub(super) fn on_disconnect(&mut self, xmpp: &XmppHandle, suspicion: Option<&str>) {
-        let suspicion = if self.unacked.len() == 1 && self.unconfirmed.is_empty() { suspicion } else { None };
+        // A message can be blamed only if it was the only one in flight.
+        let is_alone = self.unacked.len() == 1 && self.unconfirmed.is_empty();
+        let suspicion = if is_alone { suspicion } else { None };
         while let Some(mut sent) = self.unacked.pop_back() {
-            sent.disconnects += u32::from(suspicion.is_some());
+            if suspicion.is_some() {
+                sent.disconnects += 1;
+            }
             match suspicion {
                 Some(error) if sent.disconnects >= DISCONNECTS_MAX => {
                     let cause = format!(
@@ -138,6 +145,7 @@ impl Outbox {
         for (_, origin) in self.unconfirmed.drain(..) {
             xmpp.drop_message(&origin, DropReason::Unconfirmed, "the connection to the broker was lost");
         }
+        // The next connection publishes the bridge's status anew.
         self.waiting.retain(|it| it.origin.is_some());
         self.pings = 0;
         self.pongs = 0;

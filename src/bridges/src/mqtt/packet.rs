@@ -26,6 +26,17 @@ const RECEIVE_MAX: u16 = 2_048;
 /// How long an MQTT 5 broker keeps the session and its messages while the bridge is disconnected.
 pub(super) const SESSION_EXPIRY_SECONDS: u32 = 7 * 24 * 3600;
 
+// The types of the packets that a broker sends (MQTT 5 §2.1.2).
+const CONNACK: u8 = 2;
+const PUBLISH: u8 = 3;
+const PUBACK: u8 = 4;
+const SUBACK: u8 = 9;
+const UNSUBACK: u8 = 11;
+const PINGRESP: u8 = 13;
+const DISCONNECT: u8 = 14;
+/// The bits of a PUBLISH header that hold the QoS.
+const QOS_BITS: u8 = 0b110;
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Message {
     pub(super) topic: String,
@@ -218,35 +229,43 @@ impl Version {
             Reason::new(body.get(at).copied().unwrap_or(0), &properties.unwrap_or_default())
         };
         Ok(match (header >> 4, body) {
-            (2, [flags, 0]) => Packet::Connected {
+            // A CONNACK of two bytes has the form of MQTT 3.1.1. A longer one has the properties of MQTT 5.
+            (CONNACK, [flags, 0]) => Packet::Connected {
                 limits: Limits { has_subscription_ids: false, ..Limits::new(&[]) },
                 has_session: flags & 1 == 1,
             },
-            (2, [_, code]) => Packet::LoginRefused(Reason::from_return_code(*code)),
-            (2, [_, 1..=u8::MAX, ..]) => {
+            (CONNACK, [_, code]) => Packet::LoginRefused(Reason::from_return_code(*code)),
+            (CONNACK, [_, 1..=u8::MAX, ..]) => {
                 Packet::LoginRefused(reason(1, v5_0::Connack::parse(body).ok().map(|it| it.0.props)))
             }
-            (2, _) => {
+            (CONNACK, _) => {
                 let packet = v5_0::Connack::parse(body)?.0;
                 Packet::Connected { limits: Limits::new(packet.props()), has_session: packet.session_present() }
             }
-            (3, _) => match self.parse_publish(header & 0xf, body) {
+            (PUBLISH, _) => match self.parse_publish(header & 0xf, body) {
                 Ok(message) => Packet::Publish(message),
-                Err(_) if header & 0b110 == 0 => Packet::Unreadable(None),
-                Err(_) => Packet::Unreadable(Some(u16_at(body, 2 + usize::from(u16_at(body, 0)?))?)),
+                Err(_) if header & QOS_BITS == 0 => Packet::Unreadable(None),
+                Err(_) => {
+                    // The packet id follows the topic, which begins with its length in two bytes.
+                    let topic_length = usize::from(u16_at(body, 0)?);
+                    Packet::Unreadable(Some(u16_at(body, 2 + topic_length)?))
+                }
             },
-            (4, _) => Packet::Acknowledged {
+            (PUBACK, _) => Packet::Acknowledged {
                 id: u16_at(body, 0)?,
                 reason: reason(2, v5_0::Puback::parse(body).ok().and_then(|it| it.0.props)),
             },
-            (9, [_, _, _]) => Packet::Subscribed(reason(2, None)),
-            (9, [_, _, _, ..]) => {
+            // The reason code is the last byte. MQTT 5 has properties between the packet id and that code.
+            (SUBACK, [_, _, _]) => Packet::Subscribed(reason(2, None)),
+            (SUBACK, [_, _, _, ..]) => {
                 Packet::Subscribed(reason(body.len() - 1, v5_0::Suback::parse(body).ok().map(|it| it.0.props)))
             }
-            (9, _) => return Err(MqttError::MalformedPacket),
-            (11, _) => Packet::Unsubscribed,
-            (13, _) => Packet::Pong,
-            (14, _) => Packet::Disconnected(reason(0, v5_0::Disconnect::parse(body).ok().and_then(|it| it.0.props))),
+            (SUBACK, _) => return Err(MqttError::MalformedPacket),
+            (UNSUBACK, _) => Packet::Unsubscribed,
+            (PINGRESP, _) => Packet::Pong,
+            (DISCONNECT, _) => {
+                Packet::Disconnected(reason(0, v5_0::Disconnect::parse(body).ok().and_then(|it| it.0.props)))
+            }
             _ => Packet::Other,
         })
     }

@@ -37,12 +37,18 @@ impl Relay {
             );
             xmpp.drop_message(&Origin::remote(None, None), DropReason::NoTarget, &cause);
         }
+        // The most reliable routes come first: unshared before shared, and then QoS 1 before QoS 0.
         links.sort_by_key(|(link, _)| {
-            (self.routes[*link].filter.as_ref().is_some_and(Filter::is_shared), !self.routes[*link].requires_ack, *link)
+            let route = &self.routes[*link];
+            let is_shared = route.filter.as_ref().is_some_and(Filter::is_shared);
+            (is_shared, !route.requires_ack, *link)
         });
         let matching = Vec::from_iter(links.iter().map(|(link, _)| &self.routes[*link]));
         let mut actions = Vec::new();
-        for (rank, (link, _)) in links.into_iter().enumerate().filter(|(_, (_, is_theirs))| *is_theirs) {
+        for (rank, (link, gets_this_copy)) in links.into_iter().enumerate() {
+            if !gets_this_copy {
+                continue;
+            }
             let route = matching[rank];
             let origin = Origin::remote(Some(link), None).incidental(message.payload.is_empty());
             if message.payload.len() > PAYLOAD_BYTES_MAX {
@@ -116,6 +122,7 @@ impl Relay {
                 Ok(message) if message.payload.len() > PAYLOAD_BYTES_MAX => {
                     xmpp.drop_message(&origin, DropReason::TooLarge, "a message for MQTT is larger than 64 KiB")
                 }
+                // An earlier route has published this event to the same topic.
                 Ok(message) if topics.contains(&message.topic) => {}
                 Ok(message) => {
                     topics.push(message.topic.clone());
@@ -138,11 +145,8 @@ impl Relay {
             .any(|it| it.subscribes_to(topic) && matches!(&it.target, Target::Presence(all) if all.contains(account)));
         let Some(from) = xmpp.address_of(topic) else { return };
         if kind == PresenceType::Subscribe {
-            let answer = Envelope::new(StanzaType::Presence(if may_watch {
-                PresenceType::Subscribed
-            } else {
-                PresenceType::Unsubscribed
-            }));
+            let decision = if may_watch { PresenceType::Subscribed } else { PresenceType::Unsubscribed };
+            let answer = Envelope::new(StanzaType::Presence(decision));
             xmpp.try_enqueue(None, Action::send(answer.with_from(from.to_bare()).with_to(account.clone())));
         }
         if let Some(status) = self.presence_payloads.get(topic)

@@ -67,11 +67,8 @@ fn text_or_base64(payload: &[u8]) -> String {
 pub(super) fn presence_from_payload(payload: &[u8]) -> Envelope {
     let status = text_or_base64(payload);
     let is_offline = OFFLINE_PAYLOADS.iter().any(|it| it.eq_ignore_ascii_case(status.trim()));
-    let mut presence = Envelope::new(StanzaType::Presence(if is_offline {
-        PresenceType::Unavailable
-    } else {
-        PresenceType::Available
-    }));
+    let kind = if is_offline { PresenceType::Unavailable } else { PresenceType::Available };
+    let mut presence = Envelope::new(StanzaType::Presence(kind));
     presence.append(&Element::new(ns::CLIENT, "status").with_text(truncated(&status, 200)));
     presence
 }
@@ -156,6 +153,7 @@ impl Route {
         Message { topic, payload, retain, .. }: &Message,
         preferred: &[&Self],
     ) -> Result<Vec<Action>, (DropReason, &'static str)> {
+        // Whether a preferred route delivers to this account, or with `None`, to this route's room or node.
         let is_served = |account: Option<&BareJid>| preferred.iter().any(|it| self.shares_recipient(it, account));
         let sender =
             || xmpp.address_of(topic).ok_or((DropReason::TooLarge, "an MQTT topic is too long for an address"));
@@ -199,11 +197,9 @@ impl Route {
                 to_each(accounts, new_message(MessageType::Chat, &text_or_base64(payload)).with_from(sender()?))
             }
             Target::Room(RoomConfig { room, .. }) => {
-                vec![Action::room_message(
-                    room,
-                    Some(RemoteUser { id: topic.clone(), name: topic.clone() }),
-                    new_message(MessageType::Groupchat, &text_or_base64(payload)),
-                )]
+                let occupant = RemoteUser { id: topic.clone(), name: topic.clone() };
+                let message = new_message(MessageType::Groupchat, &text_or_base64(payload));
+                vec![Action::room_message(room, Some(occupant), message)]
             }
         })
     }

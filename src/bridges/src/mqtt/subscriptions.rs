@@ -85,8 +85,11 @@ pub(super) struct Subscriptions {
 }
 
 impl Subscriptions {
+    /// Adds the subscription of one route. It absorbs the subscriptions with the same filter, and with `may_merge` also
+    /// those whose filters overlap.
     fn add(&mut self, routes: &[Route], link: LinkId, may_merge: bool) {
-        let (Some(mut filter), mut links) = (routes[link].filter.clone(), vec![link]) else { return };
+        let Some(mut filter) = routes[link].filter.clone() else { return };
+        let mut links = vec![link];
         let merge_with_new = |(at, it): (usize, &Subscription), filter: &_| {
             let is_mergeable = may_merge || it.filter == *filter;
             if is_mergeable { Some((at, it.filter.merge(filter)?)) } else { None }
@@ -106,7 +109,9 @@ impl Subscriptions {
                 subscription.is_renewal = !self.may_have_retained_backlog;
                 if !has_session {
                     let error = "the broker did not keep the session, so messages published during the outage are lost";
-                    subscription.links.iter().for_each(|link| status.record_error(Some(*link), error));
+                    for link in &subscription.links {
+                        status.record_error(Some(*link), error);
+                    }
                 }
             }
             subscription.is_in_effect &= has_session;
@@ -114,7 +119,10 @@ impl Subscriptions {
         }
         if self.all.is_empty() || self.has_ids != limits.has_subscription_ids {
             *self = Self { has_ids: limits.has_subscription_ids, ..Self::default() };
-            (0..routes.len()).for_each(|link| self.add(routes, link, !limits.has_subscription_ids));
+            let may_merge = !limits.has_subscription_ids;
+            for link in 0..routes.len() {
+                self.add(routes, link, may_merge);
+            }
         }
     }
 
@@ -156,9 +164,13 @@ impl Subscriptions {
     }
 
     fn refuse(&mut self, status: &Status, routes: &[Route], at: usize, cause: &str, ticks_left: u32) {
-        // The broker may still allow the filters that were merged.
+        // The broker may still allow the filters that were merged, so request them one by one.
         if self.all[at].replaced_filters(routes).next().is_some() {
-            return self.all.remove(at).links.into_iter().for_each(|link| self.add(routes, link, false));
+            let merged = self.all.remove(at);
+            for link in merged.links {
+                self.add(routes, link, false);
+            }
+            return;
         }
         self.all[at].state = State::Refused { ticks_left };
         self.all[at].is_in_effect = false;
@@ -187,7 +199,9 @@ impl Subscriptions {
                 status.record_error(Some(link), "the broker grants only QoS 0, so an outage loses messages");
             }
         }
-        subscription.replaced_filters(routes).for_each(|it| self.leftovers.push(it.clone()));
+        for filter in subscription.replaced_filters(routes) {
+            self.leftovers.push(filter.clone());
+        }
     }
 
     /// `suspicion` is the connection's error, unless the broker has given a reason that cannot concern a packet.
@@ -195,7 +209,9 @@ impl Subscriptions {
         self.leftovers.on_disconnect();
         let Some(at) = self.position(State::Requested) else { return };
         self.all[at].state = State::Wanted;
-        self.all[at].disconnects += u32::from(suspicion.is_some());
+        if suspicion.is_some() {
+            self.all[at].disconnects += 1;
+        }
         if let Some(cause) = suspicion
             && self.all[at].disconnects >= DISCONNECTS_MAX
         {
@@ -240,19 +256,27 @@ impl Subscriptions {
         if message.subscription_ids.is_empty() && (self.has_ids || self.is_stale(message)) {
             suspects = self.leftovers.examine(&message.topic, None);
         }
-        suspects.into_iter().for_each(|it| self.leftovers.push(it));
+        for filter in suspects {
+            self.leftovers.push(filter);
+        }
     }
 
     /// The routes that get this message in some copy, each with whether this copy is theirs.
     pub(super) fn routes_for(&self, routes: &[Route], message: &Message) -> Vec<(LinkId, bool)> {
         let is_named = |it: &Subscription| message.subscription_ids.contains(&it.id);
-        let is_known = self.all.iter().any(is_named);
+        let names_current_subscription = self.all.iter().any(is_named);
         let mut links = Vec::new();
-        // MQTT 3.1.1 repeats the retained messages after each SUBSCRIBE, and they would overwrite newer items.
-        for subscription in self.all.iter().filter(|it| !(message.retain && it.is_renewal && !self.has_ids)) {
+        for subscription in &self.all {
+            // MQTT 3.1.1 repeats the retained messages after each SUBSCRIBE, and they would overwrite newer items.
+            let is_repetition = message.retain && subscription.is_renewal && !self.has_ids;
+            if is_repetition {
+                continue;
+            }
             // A copy for a filter of an earlier configuration is the only one until the current filter is in effect.
             let is_active = subscription.is_in_effect || (message.id.is_none() && subscription.state == State::Active);
-            let is_theirs = message.subscription_ids.is_empty() || is_named(subscription) || !(is_known || is_active);
+            let is_theirs = message.subscription_ids.is_empty()
+                || is_named(subscription)
+                || !(names_current_subscription || is_active);
             let matching = subscription.links.iter().filter(|link| routes[**link].subscribes_to(&message.topic));
             if is_theirs || is_active {
                 links.extend(matching.map(|link| (*link, is_theirs)));
