@@ -81,10 +81,12 @@ impl Api {
         query: &[(&str, &str)],
     ) -> Result<RequestBuilder, ApiError> {
         let mut url = self.base_url.clone();
-        url.path_segments_mut()
-            .iter_mut()
-            .for_each(|segments| _ = segments.pop_if_empty().push("_matrix").extend(path));
-        query.iter().for_each(|(name, value)| _ = url.query_pairs_mut().append_pair(name, value));
+        if let Ok(mut segments) = url.path_segments_mut() {
+            segments.pop_if_empty().push("_matrix").extend(path);
+        }
+        for (name, value) in query {
+            url.query_pairs_mut().append_pair(name, value);
+        }
         Ok(self.client.request(method, url.as_str()).map_err(ApiError::Temporary)?.bearer_auth(&self.token))
     }
 

@@ -31,6 +31,7 @@ impl Service {
             }
             link
         };
+        // The bridge's own user was invited or removed, or a linked room was upgraded or encrypted.
         let changes_link = match event.kind.as_str() {
             "m.room.member" => event.state_key == Some(self.user_id("bridge")) && event.content["membership"] != "join",
             kind => link.is_some() && matches!(kind, "m.room.tombstone" | "m.room.encryption"),
@@ -47,7 +48,8 @@ impl Service {
     pub(super) fn expire_unassigned_events(&self, xmpp: &XmppHandle) {
         let events = &mut self.state.lock().unassigned_events;
         let expired = events.partition_point(|(arrival, _)| arrival.elapsed() > UNASSIGNED_TIMEOUT);
-        for (_, event) in events.drain(..expired.max(events.len().saturating_sub(UNASSIGNED_EVENTS_MAX))) {
+        let surplus = events.len().saturating_sub(UNASSIGNED_EVENTS_MAX);
+        for (_, event) in events.drain(..expired.max(surplus)) {
             let cause = format!("no working link has the Matrix room {}", event.room_id);
             xmpp.drop_message(&Origin::remote(None, None), DropReason::NoTarget, &cause);
         }
@@ -56,6 +58,7 @@ impl Service {
     /// Relays the events that have waited for this room, and then assigns the room to its link.
     pub(super) async fn open_link(&self, xmpp: &XmppHandle, room: &LinkedRoom) -> Result<(), String> {
         loop {
+            // The room is assigned under the same lock that finds no waiting event, so no event is left behind.
             let event = {
                 let mut state = self.state.lock();
                 if state.links.values().any(|it| it.id == room.id && it.link != room.link) {

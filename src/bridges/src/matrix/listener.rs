@@ -43,8 +43,9 @@ impl Service {
 
     /// Returns a signed URL through which anyone can fetch one file. The homeserver's own media URLs require a login.
     pub(super) fn media_url(&self, server: &str, id: &str, name: &str) -> Option<String> {
-        let mut url =
-            url::Url::parse(&self.config.public_url.clone().unwrap_or_else(|| self.config.callback_url())).ok()?;
+        let base_url = self.config.public_url.clone().unwrap_or_else(|| self.config.callback_url());
+        let mut url = url::Url::parse(&base_url).ok()?;
+        // A name that consists of dots would change the URL's path.
         let name = Some(vesta_common::text::truncated(name, 200))
             .filter(|it| !it.trim_matches('.').is_empty())
             .unwrap_or("file");
@@ -101,13 +102,9 @@ async fn serve_media(
         return error_response(StatusCode::NOT_FOUND, "M_NOT_FOUND");
     }
     let download = async {
-        service
-            .api
-            .request(Method::GET, &["client", "v1", "media", "download", &server, &id], &[])
-            .ok()?
-            .send()
-            .await
-            .ok()
+        let request =
+            service.api.request(Method::GET, &["client", "v1", "media", "download", &server, &id], &[]).ok()?;
+        request.send().await.ok()
     };
     let Some(response) = download.await.filter(|it| it.status().is_success()) else {
         return error_response(StatusCode::BAD_GATEWAY, "M_UNKNOWN");

@@ -83,21 +83,18 @@ pub struct Config {
 
 impl Default for Config {
     fn default() -> Self {
-        let (component, url, ca_file, server_name, token, token_file, callback_url, public_url, private_ranges, links) =
-            Default::default();
-        let listen = ([127, 0, 0, 1], 9009).into();
         Self {
-            component,
-            url,
-            ca_file,
-            server_name,
-            token,
-            token_file,
-            listen,
-            callback_url,
-            public_url,
-            private_ranges,
-            links,
+            component: ComponentConfig::default(),
+            url: String::new(),
+            ca_file: None,
+            server_name: String::new(),
+            token: None,
+            token_file: None,
+            listen: ([127, 0, 0, 1], 9009).into(),
+            callback_url: None,
+            public_url: None,
+            private_ranges: Vec::new(),
+            links: Vec::new(),
         }
     }
 }
@@ -118,10 +115,8 @@ pub struct Link {
 impl Config {
     fn signing_key(&self) -> Result<hmac::Key, String> {
         let token = secret::resolve(self.token.as_ref(), self.token_file.as_deref())?.filter(|it| it.len() >= 16);
-        Ok(hmac::Key::new(
-            hmac::HMAC_SHA256,
-            token.ok_or("set token or token_file to at least 16 random bytes")?.as_bytes(),
-        ))
+        let token = token.ok_or("set token or token_file to at least 16 random bytes")?;
+        Ok(hmac::Key::new(hmac::HMAC_SHA256, token.as_bytes()))
     }
 
     fn callback_url(&self) -> String {
@@ -136,8 +131,12 @@ impl Config {
         let key = self.signing_key()?;
         let users = format!("@{USER_PREFIX}.*:{}", self.server_name.replace('.', "\\."));
         let registration = json!({
-            "id": self.component.domain, "url": self.callback_url(), "as_token": sign(&key, "as_token"), "hs_token": sign(&key, "hs_token"),
-            "sender_localpart": format!("{USER_PREFIX}bridge"), "rate_limited": false,
+            "id": self.component.domain,
+            "url": self.callback_url(),
+            "as_token": sign(&key, "as_token"),
+            "hs_token": sign(&key, "hs_token"),
+            "sender_localpart": format!("{USER_PREFIX}bridge"),
+            "rate_limited": false,
             "namespaces": { "users": [{ "exclusive": true, "regex": users }], "aliases": [], "rooms": [] },
         });
         Ok(format!("{registration:#}"))
@@ -171,6 +170,7 @@ struct State {
     unassigned_events: VecDeque<(Instant, to_xmpp::Event)>,
     /// The Matrix users that have joined, by room id and user id.
     user_is_joined: BoundedMap<(String, String), bool>,
+    /// The Matrix users' display names, by room id and user id.
     display_names: BoundedMap<(String, String), String>,
     /// The authors of the Matrix events that have been queued for XMPP, by event id.
     author_by_event_id: BoundedMap<String, RemoteUser>,

@@ -18,7 +18,7 @@ pub(super) struct CurrentRoom {
 }
 
 fn server_of(id: &str) -> Option<&str> {
-    id.split_once(':').map(|it| it.1)
+    id.split_once(':').map(|(_, server)| server)
 }
 
 impl Api {
@@ -70,14 +70,15 @@ impl Api {
         Ok(CurrentRoom { id, earlier_ids, is_encrypted: encryption.is_some() })
     }
 
-    /// Oldest first. Any room can claim a predecessor, so the predecessor must confirm it.
+    /// The rooms that `id` has replaced and that the bridge is in, oldest first. Any room can claim a predecessor, so
+    /// the predecessor must name it as its successor.
     async fn joined_predecessors(&self, id: &str, joined: &[String]) -> Result<Vec<String>, ApiError> {
         let mut ids = vec![id.to_owned()];
         while ids.len() <= UPGRADES_MAX {
             let creation =
                 split_refusal(self.get(&["rooms", &ids[0], "state", "m.room.create", ""]).await)?.unwrap_or_default();
             let Some(predecessor) = joined.iter().find(|it| creation["predecessor"]["room_id"] == **it) else { break };
-            if self.successor(predecessor).await?.is_none_or(|it| it.0 != ids[0]) {
+            if self.successor(predecessor).await?.is_none_or(|(successor, _)| successor != ids[0]) {
                 break;
             }
             ids.insert(0, predecessor.clone());
@@ -92,7 +93,9 @@ impl Api {
         let mut from = None::<String>;
         for _ in 0..HISTORY_PAGES_MAX {
             let mut query = vec![("dir", "b"), ("limit", "100")];
-            query.extend(from.as_deref().map(|it| ("from", it)));
+            if let Some(from) = from.as_deref() {
+                query.push(("from", from));
+            }
             let page = self.get_with_query(&["rooms", id, "messages"], &query).await?;
             events.extend(page["chunk"].as_array().into_iter().flatten().cloned());
             from = page["end"].as_str().map(str::to_owned);

@@ -45,6 +45,7 @@ impl Service {
             if nick.is_empty() { self.user_id("bridge") } else { self.ensure_matrix_user(xmpp, link, nick).await? };
         let outcome = self.send_post(xmpp, link, &user, post).await;
         match &outcome {
+            // The post is a reaction to an unknown message, or its retraction.
             Ok(false) => {
                 xmpp.drop_message(&origin, DropReason::NoTarget, "it refers to a message that the bridge does not know")
             }
@@ -103,6 +104,7 @@ impl Service {
 
     /// Returns an occupant's Matrix user id, after registering the user and joining it to the room if necessary.
     async fn ensure_matrix_user(&self, xmpp: &XmppHandle, link: &LinkedRoom, nick: &str) -> Result<String, ApiError> {
+        // The digest keeps the user ids distinct where nicknames differ only in case, in their ends, or in their room.
         let name =
             format!("{}_{}", escape(&truncated(nick, 20).to_lowercase()), &digest(&[link.room.as_str(), nick])[..12]);
         let user = self.user_id(&name);
@@ -163,6 +165,7 @@ impl Service {
         } else {
             full_text.clone()
         };
+        // A message that consists only of a file's URL is sent as that file.
         let file = match post.file_url.as_ref().filter(|url| **url == text.trim()) {
             Some(url) => self
                 .copy_file_to_homeserver(user, url)
@@ -186,6 +189,7 @@ impl Service {
             content = content.make_replacement(ReplacementMetadata::new(original, None));
         }
         let sent = self.api.send_event(&link.id, Some(user), transaction, &content).await?;
+        // Later edits and reactions must refer to the original event, so an edit maps to that one.
         let event = replaced.map_or(sent.clone(), |it| it.to_string());
         let mut state = self.state.lock();
         for key in [sender_scoped_key(&post.id), post.stanza_id.clone()] {
@@ -239,7 +243,8 @@ impl Service {
         wanted: &[String],
         transaction: &str,
     ) -> Result<(), ApiError> {
-        let (key, Ok(target)) = ((target.to_owned(), user.to_owned()), EventId::parse(target)) else { return Ok(()) };
+        let key = (target.to_owned(), user.to_owned());
+        let Ok(target) = EventId::parse(target) else { return Ok(()) };
         let before = self.state.lock().reactions.get(&key).cloned().unwrap_or_default();
         let (mut kept, removed): (Vec<_>, Vec<_>) =
             before.into_iter().partition(|(reaction, _)| wanted.contains(reaction));
@@ -249,10 +254,9 @@ impl Service {
         for reaction in wanted {
             if kept.iter().all(|(other, _)| other != reaction) {
                 let content = ReactionEventContent::new(Annotation::new(target.clone(), reaction.clone()));
-                kept.push((
-                    reaction.clone(),
-                    self.api.send_event(&link.id, Some(user), &digest(&[transaction, reaction]), &content).await?,
-                ));
+                let event =
+                    self.api.send_event(&link.id, Some(user), &digest(&[transaction, reaction]), &content).await?;
+                kept.push((reaction.clone(), event));
             }
         }
         self.state.lock().reactions.insert(key, kept);

@@ -14,6 +14,11 @@ use super::{ENCRYPTED_NOTICE, LinkedRoom, Service};
 use crate::link::{DropReason, Origin};
 use crate::xmpp::{Action, OOB_NAMESPACE, REPLY_NAMESPACE, RemoteUser, XmppHandle, new_message};
 
+/// The longest display name that is kept.
+const NAME_BYTES_MAX: usize = 100;
+/// The most reactions of one user to one message.
+const REACTIONS_PER_USER_MAX: usize = 20;
+
 /// The fields common to all Matrix events. The type of `content` depends on `kind`.
 #[derive(Deserialize)]
 pub(super) struct Event {
@@ -37,7 +42,9 @@ impl Event {
 }
 
 fn with_children(mut message: Envelope, children: impl IntoIterator<Item = Element>) -> Envelope {
-    children.into_iter().for_each(|child| message.append(&child));
+    for child in children {
+        message.append(&child);
+    }
     message
 }
 
@@ -51,10 +58,11 @@ impl Service {
         if event.kind == "m.room.member" && event.room_id == link.id {
             return self.on_membership(xmpp, link, &event).await;
         }
-        if !event.is_message()
-            || self.is_own_user(event.sender.as_str())
-            || self.state.lock().author_by_event_id.get(&id).is_some()
-        {
+        if !event.is_message() || self.is_own_user(event.sender.as_str()) {
+            return;
+        }
+        let is_relayed_already = self.state.lock().author_by_event_id.get(&id).is_some();
+        if is_relayed_already {
             return;
         }
         // A notice must get no automatic reply, and a redacted event has no content.
@@ -86,6 +94,7 @@ impl Service {
         mut event: Event,
     ) -> Result<(RemoteUser, Envelope), (DropReason, &'static str)> {
         let unknown_target = (DropReason::NoTarget, "a Matrix event refers to a message that the bridge does not know");
+        // A sticker has the content of an image message, without the `msgtype`.
         if let Some(sticker) = event.content.as_object_mut()
             && event.kind == "m.sticker"
         {
@@ -111,12 +120,13 @@ impl Service {
     /// Handles a membership event. A Matrix user who leaves or is renamed leaves the XMPP room, and rejoins with their
     /// next message.
     async fn on_membership(&self, xmpp: &XmppHandle, link: &LinkedRoom, event: &Event) {
-        let (Some(user), is_joined) = (&event.state_key, event.content["membership"] == "join") else { return };
+        let Some(user) = &event.state_key else { return };
+        let is_joined = event.content["membership"] == "join";
         let key = (link.id.clone(), user.clone());
         if self.is_own_user(user) {
             self.state.lock().user_is_joined.insert(key, is_joined);
         } else {
-            let name = truncated(event.content["displayname"].as_str().unwrap_or_default(), 100);
+            let name = truncated(event.content["displayname"].as_str().unwrap_or_default(), NAME_BYTES_MAX);
             let is_renamed = self.state.lock().display_names.get(&key).is_some_and(|it| it != name);
             self.state.lock().display_names.insert(key, name.into());
             if is_renamed || !is_joined {
@@ -130,10 +140,8 @@ impl Service {
         if self.state.lock().display_names.get(&key).is_none()
             && let Ok(member) = self.api.get(&["rooms", &link.id, "state", "m.room.member", user.as_str()]).await
         {
-            self.state
-                .lock()
-                .display_names
-                .insert(key.clone(), truncated(member["displayname"].as_str().unwrap_or_default(), 100).into());
+            let name = truncated(member["displayname"].as_str().unwrap_or_default(), NAME_BYTES_MAX);
+            self.state.lock().display_names.insert(key.clone(), name.into());
         }
         let name = self.state.lock().display_names.get(&key).cloned().filter(|it| !it.trim().is_empty());
         RemoteUser {
@@ -194,6 +202,7 @@ impl Service {
                     Element::new(OOB_NAMESPACE, "x").with_child(Element::new(OOB_NAMESPACE, "url").with_text(&url));
                 (caption.map_or(url.clone(), |caption| format!("{caption}\n{url}")), Some(attachment))
             }
+            // The file is encrypted.
             (Some(_), _) => return None,
             (None, Content::Emote(it)) => (format!("/me {}", it.body), None),
             (None, other) if relation.is_some() => (remove_plain_reply_fallback(other.body()).to_owned(), None),
@@ -213,7 +222,9 @@ impl Service {
         self.state.lock().reaction_targets.insert(id.into(), annotation.event_id.to_string());
         let added = (strip_invalid_xml_chars(truncated(&annotation.key, 64)), id.to_owned());
         self.change_reactions(xmpp, sender, annotation.event_id.as_str(), |all| {
-            all.extend((all.len() < 20).then_some(added))
+            if all.len() < REACTIONS_PER_USER_MAX {
+                all.push(added);
+            }
         })
         .await
     }

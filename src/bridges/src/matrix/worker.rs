@@ -46,6 +46,7 @@ impl Worker<'_> {
                     Some(event) = events.recv() => self.deliver(&mut state, &event).await,
                 }
             }
+            // A link that is down is checked again soon anyway, so that check needs no retries.
             retries_max = if state.is_ok() { RETRIES_MAX } else { 0 };
         }
     }
@@ -66,6 +67,7 @@ impl Worker<'_> {
             let wait = match &error {
                 ApiError::Refused(..) => break Err(error),
                 ApiError::RateLimited(wait) => *wait,
+                // A second request tells an outage of the homeserver from a failure of only this request.
                 ApiError::Temporary(_) => match self.service.api.get(&["account", "whoami"]).await {
                     Err(_) => RETRY_INTERVAL,
                     Ok(_) if retries == retries_max => break Err(error),
@@ -95,20 +97,23 @@ impl Worker<'_> {
         state
     }
 
-    /// Also returns the rooms that the bridge was in before.
+    /// Joins the link's current room. Also returns the rooms that the bridge was in before.
     async fn find_room(&self, retries_max: u32) -> Result<(CurrentRoom, Vec<String>), ApiError> {
         let Service { api, config, state, .. } = self.service;
         let joined = self.with_retries(retries_max, || api.joined_rooms()).await?;
-        // A working link does not depend on the server of its alias.
-        let known = state.lock().links.get_mut(&self.link).and_then(|room| {
+        // While the bridge is in the link's room, it uses the room's id, so that the link does not depend on the server
+        // of its alias.
+        let mut known = None;
+        if let Some(room) = state.lock().links.get_mut(&self.link) {
             room.is_member = joined.contains(&room.id);
-            room.is_member.then(|| room.id.clone())
-        });
+            known = room.is_member.then(|| room.id.clone());
+        }
         let room = known.as_ref().unwrap_or(&config.links[self.link].matrix);
         let current = self.with_retries(retries_max, || api.join_current_room(room, &joined)).await?;
         Ok((current, joined))
     }
 
+    /// Makes a joined Matrix room the link's room, and relays the events that the link has missed.
     async fn adopt(&self, CurrentRoom { id, earlier_ids, is_encrypted }: CurrentRoom, joined: &[String]) -> LinkState {
         let Service { rooms, state, .. } = self.service;
         let room = LinkedRoom {
