@@ -46,6 +46,8 @@ impl Channel {
         format!("JOIN {} {}", self.name, self.key.as_ref().map_or("", |it| &it.0)).trim_end().to_owned()
     }
 
+    /// Records the bridge's own membership, and removes all members' occupants from the room. After a join, the
+    /// server's NAMES reply adds them again.
     pub(super) fn set_membership(&mut self, xmpp: &XmppHandle, membership: Membership) {
         let problem = match &membership {
             Membership::Joining => Some("not in the channel".to_owned()),
@@ -70,7 +72,7 @@ impl Channel {
                 .members
                 .entry(features.fold(nick))
                 .or_insert_with(|| RemoteUser { id: nick.to_ascii_lowercase(), name: nick.into() });
-            // A long NAMES reply must leave space for messages.
+            // A long NAMES reply must leave space for messages, so joins may fill only half of the queue.
             if xmpp.free_queue_capacity(self.link) > QUEUE_CAPACITY / 2 {
                 xmpp.try_enqueue(Some(self.link), Action::join(&self.room, member.clone()));
             }
@@ -79,7 +81,8 @@ impl Channel {
 
     /// Removes a user from the channel and the room. Returns whether the user was a member.
     pub(super) fn remove_member(&mut self, xmpp: &XmppHandle, features: &Features, nick: &str) -> bool {
-        let member = self.members.remove(&features.fold(nick));
-        member.inspect(|it| xmpp.try_enqueue(Some(self.link), Action::leave(&self.room, &it.id))).is_some()
+        let Some(member) = self.members.remove(&features.fold(nick)) else { return false };
+        xmpp.try_enqueue(Some(self.link), Action::leave(&self.room, &member.id));
+        true
     }
 }

@@ -52,7 +52,9 @@ impl Features {
                 }
             }
             "UTF8MAPPING" => self.has_utf8_mapping = !value.is_empty(),
-            "PREFIX" => self.rank_symbols = value.split_once(')').map_or(default.rank_symbols, |it| it.1.into()),
+            "PREFIX" => {
+                self.rank_symbols = value.split_once(')').map_or(default.rank_symbols, |(_, symbols)| symbols.into())
+            }
             "LINELEN" => self.line_bytes = number.unwrap_or(default.line_bytes),
             "USERLEN" => self.user_bytes = number.unwrap_or(default.user_bytes),
             "HOSTLEN" => self.host_bytes = number.unwrap_or(default.host_bytes),
@@ -71,6 +73,7 @@ impl Features {
             CaseMapping::StrictRfc1459 => ']',
             CaseMapping::Rfc1459 => '^',
         };
+        // In RFC 1459, `{|}~` are the lower case of `[\]^`. Like the letters, they are 32 code points apart.
         name.chars()
             .map(|it| if ('A'..=last_upper_case).contains(&it) { char::from(it as u8 + 32) } else { it })
             .collect()

@@ -29,6 +29,7 @@ impl Line {
         let (middle, trailing) =
             rest.split_once(" :").map_or((rest, None), |(middle, trailing)| (middle, Some(trailing)));
         let mut words = middle.split(' ').filter(|it| !it.is_empty()).chain(trailing).map(str::to_owned);
+        // The source is `nick!user@host`, or the name of a server, which has a dot.
         let nick = source.split(['!', '@']).next().filter(|it| !it.contains('.')).unwrap_or_default();
         Self {
             nick: nick.into(),
@@ -61,7 +62,15 @@ pub(super) fn is_middle_parameter(text: &str) -> bool {
 
 /// Removes line breaks, CTCP delimiters and other control characters, so that the text cannot inject an IRC command.
 pub(super) fn strip_control_characters(text: &str) -> String {
-    text.chars().filter_map(|it| if it.is_control() { it.is_whitespace().then_some(' ') } else { Some(it) }).collect()
+    let mut stripped = String::new();
+    for character in text.chars() {
+        if !character.is_control() {
+            stripped.push(character);
+        } else if character.is_whitespace() {
+            stripped.push(' ');
+        }
+    }
+    stripped
 }
 
 /// Splits text at line breaks, and at spaces or characters so that no piece exceeds `bytes_max`.
@@ -75,10 +84,10 @@ pub(super) fn split_into_lines(text: &str, bytes_max: usize) -> Vec<String> {
                 return pieces;
             }
             let fitting = truncated(rest, bytes_max.max(8));
-            let end = fitting
-                .rfind(' ')
-                .filter(|at| fitting.len() < rest.len() && *at > fitting.len() / 2)
-                .unwrap_or(fitting.len());
+            // Break at the last space, unless that would leave the piece less than half full.
+            let needs_break = fitting.len() < rest.len();
+            let space = fitting.rfind(' ').filter(|at| needs_break && *at > fitting.len() / 2);
+            let end = space.unwrap_or(fitting.len());
             pieces.push(rest[..end].to_owned());
             rest = rest[end..].trim_start();
         }
@@ -92,6 +101,7 @@ pub(super) fn strip_formatting(text: &str) -> Option<String> {
         Some(request) => format!("/me {}", request.strip_prefix("ACTION ")?),
         None => text.to_owned(),
     };
+    // A color code is U+0003, up to two digits for the foreground, and optionally a comma and the background.
     let mut parts = text.split('\u{3}');
     let mut plain = parts.next().unwrap_or_default().to_owned();
     for part in parts {

@@ -49,32 +49,38 @@ impl Login {
             ("CAP", Some(_)) if line.parameter(1) == "ACK" => write_line(output, "AUTHENTICATE PLAIN"),
             ("CAP" | "001", Some(_)) => return Err("the server offers no SASL".into()),
             ("AUTHENTICATE", Some(response)) => {
-                let chunks = (0..=response.len())
-                    .step_by(SASL_CHUNK_BYTES)
-                    .map(|at| &response[at..response.len().min(at + SASL_CHUNK_BYTES)]);
-                chunks.for_each(|chunk| {
-                    write_line(output, &format!("AUTHENTICATE {}", if chunk.is_empty() { "+" } else { chunk }))
-                });
+                // A short chunk ends the response. If the last chunk is full, an empty one follows, written as `+`.
+                for start in (0..=response.len()).step_by(SASL_CHUNK_BYTES) {
+                    let chunk = &response[start..response.len().min(start + SASL_CHUNK_BYTES)];
+                    write_line(output, &format!("AUTHENTICATE {}", if chunk.is_empty() { "+" } else { chunk }));
+                }
             }
+            // SASL has succeeded.
             ("903", _) => {
                 self.sasl_response = None;
                 write_line(output, "CAP END");
             }
+            // The nickname is in use or unavailable, so try it with the next number.
             ("433" | "437", _) if self.nick_attempts < NICK_ATTEMPTS_MAX => {
                 // Some servers cut a long nickname, which would remove the suffix.
-                if (2..self.current_nick().len()).contains(&line.parameter(1).len()) {
-                    self.nick_bytes_max = line.parameter(1).len();
+                let echoed_bytes = line.parameter(1).len();
+                let was_cut = (2..self.current_nick().len()).contains(&echoed_bytes);
+                if was_cut {
+                    self.nick_bytes_max = echoed_bytes;
                 }
                 self.nick_attempts += 1;
                 write_line(output, &format!("NICK {}", self.current_nick()));
             }
+            // The nickname is invalid, perhaps only because of its length.
             ("432", _) if self.current_nick().len() > PORTABLE_NICK_BYTES => {
                 self.nick_bytes_max = PORTABLE_NICK_BYTES;
                 write_line(output, &format!("NICK {}", self.current_nick()));
             }
+            // The nickname or the password is refused, the bridge is banned, or SASL has failed.
             ("432" | "433" | "437" | "464" | "465" | "902" | "904" | "905" | "906", _) => {
                 return Err(format!("the login is refused: {}", line.last_parameter()));
             }
+            // The welcome completes the registration.
             ("001", None) => return Ok(Some(line.parameter(0).to_owned())),
             _ => {}
         }

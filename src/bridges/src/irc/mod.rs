@@ -123,7 +123,8 @@ impl Protocol for Irc {
         if !is_middle_parameter(&config.nick) || config.nick.len() > 30 || config.burst == 0 {
             return Err("nick must be one word of at most 30 bytes, and burst at least 1".into());
         }
-        if password.as_ref().map_or(config.account.is_some(), |it| it.contains(char::is_control)) {
+        let lacks_password = config.account.is_some() && password.is_none();
+        if lacks_password || password.as_ref().is_some_and(|it| it.contains(char::is_control)) {
             return Err("an account needs a password, and that must be one line".into());
         }
         let mut links = Vec::new();
@@ -167,6 +168,7 @@ impl Irc {
         let mut input = Vec::new();
         let mut login = Some(Login::begin(&self.config, self.password.as_deref(), &mut output));
         let interval = self.config.line_interval.0;
+        // Whether the input is within a line that is too long, which is skipped up to its end.
         let mut is_skipping = false;
         // `flood_clears_at` is when the server's flood counter returns to zero. It may be up to `burst_allowance` in
         // the future.
@@ -179,6 +181,9 @@ impl Irc {
             input.reserve(4_096);
             // An event is read before the next line is sent, so that its message can join the open batch.
             let has_event = !events.is_empty() && self.relay.outbox.has_capacity();
+            let is_logged_in = login.is_none();
+            let can_send = is_logged_in && !has_event && self.relay.outbox.has_line();
+            let next_send = flood_clears_at.checked_sub(burst_allowance).unwrap_or(last_contact);
             tokio::select! {
                 read = connection.read_buf(&mut input) => {
                     net::fail_on_eof(read)?;
@@ -197,17 +202,21 @@ impl Irc {
                         is_skipping = true;
                     }
                 }
-                Some(event) = events.recv(), if login.is_none() && self.relay.outbox.has_capacity() => self.relay.on_event(xmpp, &event),
-                () = sleep_until(flood_clears_at.checked_sub(burst_allowance).unwrap_or(last_contact)), if login.is_none() && !has_event && self.relay.outbox.has_line() => {
+                Some(event) = events.recv(), if is_logged_in && self.relay.outbox.has_capacity() => {
+                    self.relay.on_event(xmpp, &event);
+                }
+                () = sleep_until(next_send), if can_send => {
                     flood_clears_at = flood_clears_at.max(Instant::now()) + interval;
-                    self.relay.outbox.next_line().iter().for_each(|line| write_line(&mut output, line));
+                    if let Some(line) = self.relay.outbox.next_line() {
+                        write_line(&mut output, &line);
+                    }
                 }
                 _ = ticks.tick() => {
                     if last_contact.elapsed() > 3 * PING_INTERVAL {
                         return Err("the server does not answer".into());
                     }
                     write_line(&mut output, "PING :vesta");
-                    if login.is_none() {
+                    if is_logged_in {
                         self.relay.join_channels();
                     }
                 }

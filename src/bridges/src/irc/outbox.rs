@@ -58,6 +58,8 @@ impl Outbox {
             || self.unconfirmed.back().is_some_and(|it| it.ping.is_none())
     }
 
+    /// The next line to send. Once a message is sent completely, the next one joins the open batch if it fits.
+    /// Otherwise a PING closes that batch first.
     pub(super) fn next_line(&mut self) -> Option<String> {
         if let Some(line) = self.lines.pop_front() {
             return Some(line);
@@ -88,6 +90,7 @@ impl Outbox {
         self.lines.pop_front()
     }
 
+    /// Attributes an error to the oldest unconfirmed batch, if the error is about its target.
     pub(super) fn on_error(&mut self, is_about: impl Fn(&str) -> bool, text: &str) {
         if let Some(batch) = self.unconfirmed.front_mut().filter(|it| is_about(&it.target)) {
             batch.refused_lines += 1;
@@ -104,7 +107,8 @@ impl Outbox {
             let mut later_lines: usize = batch.line_counts.iter().sum();
             for count in batch.line_counts {
                 later_lines -= count;
-                outcomes.push((origin.clone(), (batch.refused_lines > later_lines).then(|| batch.refusal.clone())));
+                let is_refused = batch.refused_lines > later_lines;
+                outcomes.push((origin.clone(), is_refused.then(|| batch.refusal.clone())));
             }
         }
         outcomes
@@ -113,6 +117,12 @@ impl Outbox {
     /// Returns the unconfirmed messages. They are not sent again, because one of them may have caused the disconnect.
     pub(super) fn on_disconnect(&mut self) -> Vec<Origin> {
         self.lines.clear();
-        self.unconfirmed.drain(..).flat_map(|it| vec![it.origin; it.line_counts.len()]).flatten().collect()
+        let mut origins = Vec::new();
+        for batch in self.unconfirmed.drain(..) {
+            let Some(origin) = batch.origin else { continue };
+            let message_count = batch.line_counts.len();
+            origins.extend(std::iter::repeat_n(origin, message_count));
+        }
+        origins
     }
 }

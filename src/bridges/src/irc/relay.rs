@@ -12,6 +12,11 @@ use super::outbox::{Message, Outbox};
 use crate::link::{DropReason, LinkId, Origin};
 use crate::xmpp::{Action, Event, RoomEvent, XmppHandle, new_message};
 
+/// The server's features and limits.
+const RPL_ISUPPORT: &str = "005";
+/// Some of a channel's members. The channel is the last parameter but one.
+const RPL_NAMREPLY: &str = "353";
+
 pub(super) struct Relay {
     channels: Vec<Channel>,
     announces_joins: bool,
@@ -54,7 +59,9 @@ impl Relay {
     }
 
     pub(super) fn on_disconnect(&mut self, xmpp: &XmppHandle) {
-        self.channels.iter_mut().for_each(|channel| channel.set_membership(xmpp, Membership::Joining));
+        for channel in &mut self.channels {
+            channel.set_membership(xmpp, Membership::Joining);
+        }
         for origin in self.outbox.on_disconnect() {
             xmpp.drop_message(&origin, DropReason::Unconfirmed, "the connection to the IRC server was lost");
         }
@@ -68,7 +75,7 @@ impl Relay {
         let nick = line.nick.as_str();
         let features = &self.features;
         match line.command.as_str() {
-            "005" => self.on_features(xmpp, line),
+            RPL_ISUPPORT => self.on_features(xmpp, line),
             "PONG" => {
                 for (origin, refusal) in self.outbox.on_pong(line.last_parameter().parse().unwrap_or(0)) {
                     match refusal {
@@ -91,7 +98,7 @@ impl Relay {
             }
             _ if line.is_error() => self.on_error(xmpp, line),
             command => {
-                let position = if command == "353" { line.parameters.len().saturating_sub(2) } else { 0 };
+                let position = if command == RPL_NAMREPLY { line.parameters.len().saturating_sub(2) } else { 0 };
                 if let Some(link) = self.find_link(line.parameter(position)) {
                     self.on_channel_line(xmpp, link, line);
                 }
@@ -100,7 +107,9 @@ impl Relay {
     }
 
     fn on_features(&mut self, xmpp: &XmppHandle, line: &Line) {
-        line.parameters.iter().skip(1).for_each(|token| self.features.apply(token));
+        for token in line.parameters.iter().skip(1) {
+            self.features.apply(token);
+        }
         // The login has to guess the limit, and may have shortened the nickname too much.
         let longest = truncated(&self.configured_nick, self.features.nick_bytes.unwrap_or(0));
         if longest.len() > self.nick.len() {
@@ -141,19 +150,21 @@ impl Relay {
         match line.command.as_str() {
             "JOIN" if is_own(nick) => channel.set_membership(xmpp, Membership::Joined),
             "JOIN" => channel.add_member(xmpp, features, nick),
-            "353" => {
+            RPL_NAMREPLY => {
                 let names = line.last_parameter().split(' ').map(|it| features.strip_rank(it));
-                names
-                    .filter(|it| !it.is_empty() && !is_own(it))
-                    .for_each(|name| channel.add_member(xmpp, features, name));
+                for name in names.filter(|it| !it.is_empty() && !is_own(it)) {
+                    channel.add_member(xmpp, features, name);
+                }
             }
-            "PART" | "KICK" => match if line.command == "KICK" { line.parameter(1) } else { nick } {
-                departed if is_own(departed) => {
+            "PART" | "KICK" => {
+                let departed = if line.command == "KICK" { line.parameter(1) } else { nick };
+                if is_own(departed) {
                     let reason = format!("removed from the channel: {}", line.last_parameter());
                     channel.set_membership(xmpp, Membership::Excluded(reason));
+                } else {
+                    channel.remove_member(xmpp, features, departed);
                 }
-                departed => _ = channel.remove_member(xmpp, features, departed),
-            },
+            }
             "PRIVMSG" | "NOTICE" if !is_own(nick) && !nick.is_empty() => {
                 let Some(text) = strip_formatting(line.parameter(1)) else { return };
                 // A sender outside the channel gets no room occupant, because no PART or QUIT would ever remove it.
@@ -175,6 +186,7 @@ impl Relay {
         }
     }
 
+    /// Relays `NICKNAME: text`, sent to the bridge, to that occupant of a room whose channel the sender is in.
     fn on_private_message(&self, xmpp: &XmppHandle, line: &Line) {
         let Some(text) = strip_formatting(line.parameter(1)) else { return };
         let origin = |link| Origin::remote(link, Some(&line.nick)).incidental(true);
@@ -205,7 +217,10 @@ impl Relay {
             // Request NAMES again, because the replies make the bridge rejoin the IRC users to the rooms.
             Event::Connected => {
                 let joined = self.channels.iter().filter(|it| it.membership == Membership::Joined);
-                return joined.for_each(|it| self.outbox.push_command(format!("NAMES {}", it.name)));
+                for channel in joined {
+                    self.outbox.push_command(format!("NAMES {}", channel.name));
+                }
+                return;
             }
             _ => {
                 return xmpp.drop_event(
