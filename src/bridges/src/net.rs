@@ -24,21 +24,23 @@ pub(crate) struct Endpoint {
 impl Endpoint {
     /// Parses `SCHEME://host[:port]`. `schemes` are those without and with TLS, each with its default port.
     pub(crate) fn parse(url: &str, schemes: [(&str, u16); 2], ca: Option<&Path>) -> Result<Self, String> {
+        let [(plain_scheme, _), (tls_scheme, _)] = schemes;
         let invalid_url = || {
             format!(
                 "the URL must be {}://HOST[:PORT] or {}://HOST[:PORT], without credentials",
-                schemes[1].0, schemes[0].0
+                tls_scheme, plain_scheme
             )
         };
         let url = url::Url::parse(url.trim())
             .ok()
             .filter(|it| it.username().is_empty() && it.password().is_none())
             .ok_or_else(invalid_url)?;
-        let at = schemes.iter().position(|(scheme, _)| *scheme == url.scheme()).ok_or_else(invalid_url)?;
-        let tls = (at == 1).then(|| vesta_common::tls::client_config(ca).map(Arc::new)).transpose()?;
+        let (scheme, default_port) =
+            schemes.into_iter().find(|(scheme, _)| *scheme == url.scheme()).ok_or_else(invalid_url)?;
+        let tls = if scheme == plain_scheme { None } else { Some(Arc::new(vesta_common::tls::client_config(ca)?)) };
         Ok(Self {
             host: url.host_str().ok_or_else(invalid_url)?.trim_matches(['[', ']']).into(),
-            port: url.port().unwrap_or(schemes[at].1),
+            port: url.port().unwrap_or(default_port),
             tls,
         })
     }

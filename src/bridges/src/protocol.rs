@@ -36,6 +36,7 @@ pub(crate) trait Protocol: Sized + Send + 'static {
     ) -> impl Future<Output = Result<Infallible, String>> + Send;
 }
 
+/// Creates one future per configured bridge, or none if `only` names another protocol.
 pub(crate) fn build_bridges<P: Protocol>(
     configs: &[P::Config],
     only: Option<&str>,
@@ -68,13 +69,12 @@ async fn run_with_reconnect<P: Protocol>(mut protocol: P, xmpp: &Arc<XmppHandle>
         let sent_before = xmpp.status.metrics.sent.get();
         let Err(reason) = protocol.run_session(xmpp, &mut events).await;
         xmpp.status.mark_disconnected(reason);
-        if started.elapsed() > BACKOFF_RESET_AFTER || xmpp.status.metrics.sent.get() > sent_before {
+        let was_healthy = started.elapsed() > BACKOFF_RESET_AFTER || xmpp.status.metrics.sent.get() > sent_before;
+        if was_healthy {
             attempt = 0;
         }
-        tokio::time::sleep(
-            RECONNECT_BACKOFF.delay_for_attempt(attempt, fastrand::u64(..)).unwrap_or(RECONNECT_BACKOFF.longest),
-        )
-        .await;
+        let delay = RECONNECT_BACKOFF.delay_for_attempt(attempt, fastrand::u64(..));
+        tokio::time::sleep(delay.unwrap_or(RECONNECT_BACKOFF.longest)).await;
         attempt += 1;
     }
 }

@@ -13,6 +13,8 @@ use crate::metrics::{BridgeMetrics, LinkMetrics};
 
 pub(crate) const NAMESPACE: &str = "urn:vesta:bridge";
 const ERROR_BYTES_MAX: usize = 400;
+/// The size limit of the list of all problems in a report.
+const PROBLEMS_BYTES_MAX: usize = 2_000;
 
 /// The part of a link, or of the whole bridge, that has a problem.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,6 +29,7 @@ pub(crate) enum Part {
     Delivery(Direction),
 }
 
+/// The status of one link, or of the bridge as a whole. `xmpp` and `remote` name its two ends.
 struct Entry {
     xmpp: String,
     remote: String,
@@ -116,6 +119,7 @@ impl Entry {
 }
 
 impl Entries {
+    /// Returns the entry of a link, or the bridge's entry if there is no such link.
     fn get(&mut self, link: Option<LinkId>) -> &mut Entry {
         link.and_then(|it| self.links.get_mut(it)).unwrap_or(&mut self.bridge)
     }
@@ -140,7 +144,8 @@ impl Status {
     }
 
     pub(crate) fn mark_connected(&self) {
-        if self.metrics.remote_connected.set(1) == 0 {
+        let was_disconnected = self.metrics.remote_connected.set(1) == 0;
+        if was_disconnected {
             let remote = self.entries.lock().bridge.remote.clone();
             tracing::info!(bridge = self.domain, remote, "the bridge is connected");
         }
@@ -173,7 +178,8 @@ impl Status {
             }
         }
         for entry in entries.all() {
-            entry.metrics.up.set((entry.problems.is_empty() && entries.bridge.problems.is_empty()).into());
+            let is_up = entry.problems.is_empty() && entries.bridge.problems.is_empty();
+            entry.metrics.up.set(is_up.into());
         }
         self.changed.notify_one();
     }
@@ -224,7 +230,7 @@ impl Status {
             .with("sent", self.metrics.sent.get().to_string())
             .with("dropped", self.metrics.dropped.get().to_string())
             .with("status", if problems.is_empty() { "connected" } else { "failing" })
-            .with_text(truncated(&problems.join("\n"), 2_000));
+            .with_text(truncated(&problems.join("\n"), PROBLEMS_BYTES_MAX));
         let mut links = Vec::from_iter(&entries.links);
         let mut bytes = 0;
         links.sort_by_key(|it| it.problems.is_empty());
