@@ -36,7 +36,10 @@ impl Health {
 
     /// From now on, a failure of this check leaves the node ready.
     pub fn make_optional(&self, name: &str) {
-        self.checks.write().iter_mut().filter(|check| check.name == name).for_each(|check| check.is_optional = true);
+        let mut checks = self.checks.write();
+        for check in checks.iter_mut().filter(|check| check.name == name) {
+            check.is_optional = true;
+        }
     }
 
     fn insert(&self, check: NamedCheck) {
@@ -47,7 +50,8 @@ impl Health {
 
     /// Whether all checks but the optional ones pass.
     pub fn is_ready(&self) -> bool {
-        self.report(&[]).0
+        let (is_ready, _) = self.report(&[]);
+        is_ready
     }
 
     /// Whether all checks but the optional and `excluded` ones pass, and a report with one line per check.

@@ -70,18 +70,16 @@ impl Smtp {
         }
         let is_host = |host: &str| host.parse::<std::net::IpAddr>().is_ok() || url::Host::parse(host).is_ok();
         let has_login = self.username.is_some();
+        let is_login_incomplete = if has_login {
+            self.password_file.is_none() && self.password.is_none()
+        } else {
+            self.password_file.is_some()
+        };
+        // Each rule is a key, whether the rule is broken, and the remedy.
         let rules = [
             ("smtp.host", !self.host.as_deref().is_some_and(is_host), "set a host name, without a scheme or port"),
             ("smtp.port", self.port == Some(0), "must not be 0"),
-            (
-                "smtp.username",
-                if has_login {
-                    self.password_file.is_none() && self.password.is_none()
-                } else {
-                    self.password_file.is_some()
-                },
-                "set both smtp.username and smtp.password_file or smtp.password",
-            ),
+            ("smtp.username", is_login_incomplete, "set both smtp.username and smtp.password_file or smtp.password"),
             ("smtp.security", has_login && self.security == Security::None, "a login needs \"starttls\" or \"tls\""),
         ];
         match rules.into_iter().find(|(_, is_broken, _)| *is_broken) {
@@ -95,7 +93,10 @@ impl Smtp {
     /// # Errors
     /// A file is unusable.
     pub fn check_files(&self) -> std::result::Result<(), InvalidKey> {
-        if self.host.is_some() { self.password().and_then(|it| self.session(it)).map(drop) } else { Ok(()) }
+        if self.host.is_some() {
+            self.session(self.password()?)?;
+        }
+        Ok(())
     }
 
     fn sender(&self) -> std::result::Result<Mailbox, InvalidKey> {
@@ -154,6 +155,7 @@ impl Smtp {
             .singlepart(lettre::message::SinglePart::builder().header(ContentType::TEXT_PLAIN).body(body.to_owned()))
             .map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
         let failed = |error: tokio::task::JoinError| ErrorKind::Unavailable.because(error.to_string());
+        // These steps read files, so they run on a thread that may block.
         let prepare = move || {
             let password = config.password()?;
             Ok((config.oauth.prepare(password.as_deref())?, password, config))

@@ -45,7 +45,10 @@ impl OAuth {
             ("smtp.oauth.client_id", self.client_id.is_some(), "set the id of the OAuth client"),
             ("smtp.username", has_login, "set the mailbox's address, and the client secret as smtp.password"),
         ];
-        rules.into_iter().find(|(_, holds, _)| !holds).map_or(Ok(()), |(key, _, reason)| Err((key, reason.into())))
+        match rules.into_iter().find(|(_, holds, _)| !holds) {
+            Some((key, _, reason)) => Err((key, reason.into())),
+            None => Ok(()),
+        }
     }
 
     /// Reads the files for a request, and returns it unsent. `None` if XOAUTH2 is off.
@@ -81,11 +84,8 @@ impl OAuth {
             let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
             let token = if status.is_success() { answer["access_token"].as_str() } else { None };
             token.map(str::to_owned).ok_or_else(|| {
-                let kind = if status.is_server_error() || status == 429 {
-                    ErrorKind::Unavailable
-                } else {
-                    ErrorKind::Conflict
-                };
+                let is_temporary = status.is_server_error() || status == 429;
+                let kind = if is_temporary { ErrorKind::Unavailable } else { ErrorKind::Conflict };
                 let reason = answer["error_description"].as_str().or(answer["error"].as_str()).unwrap_or_default();
                 refused(kind, format!("{status} {:?}", vesta_common::text::truncated(reason, 300)))
             })

@@ -25,6 +25,8 @@ pub(crate) fn find(text: &str, account: &BareJid) -> Vec<Range<usize>> {
         let candidate = text[..at].rsplit(is_outside_localpart).next().unwrap_or_default();
         let first = at - candidate.len();
         let end = at + 1 + domain.len();
+        // The localpart begins with the candidate, or after one of its punctuation marks. The first start that gives
+        // the account counts, unless it overlaps the previous match or continues a pseudonym.
         let starts = [first]
             .into_iter()
             .chain(candidate.match_indices(LEADING_PUNCTUATION).map(|(offset, _)| first + offset + 1));
@@ -32,7 +34,9 @@ pub(crate) fn find(text: &str, account: &BareJid) -> Vec<Range<usize>> {
         let start = starts
             .filter(|start| *start >= earliest && !text[..*start].ends_with(PSEUDONYM_PREFIX))
             .find(|start| BareJid::parse(&text[*start..end]).is_ok_and(|jid| jid == *account));
-        found.extend(start.map(|start| start..end));
+        if let Some(start) = start {
+            found.push(start..end);
+        }
     }
     found
 }
@@ -44,7 +48,10 @@ pub(crate) fn contains(text: &str, account: &BareJid) -> bool {
 
 /// Replaces the account's bare JID in `text`.
 pub(crate) fn replace(text: &mut String, account: &BareJid, replacement: &str) {
-    find(text, account).into_iter().rev().for_each(|range| text.replace_range(range, replacement));
+    // Replace from the end, so that the earlier ranges stay valid.
+    for range in find(text, account).into_iter().rev() {
+        text.replace_range(range, replacement);
+    }
 }
 
 #[cfg(test)]

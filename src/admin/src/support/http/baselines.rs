@@ -29,14 +29,17 @@ impl<'a> Sample<'a> {
 pub(super) fn add_baselines(open_metrics: &str, previous: &mut Reading, now_unix_millis: u64) -> String {
     let mut reading = Reading::new(now_unix_millis.max(previous.unix_millis() + 1));
     let mut text = String::with_capacity(open_metrics.len());
+    // The name of the current metric family, if it is a counter or a histogram.
     let mut cumulative_family = None;
     let lines = Vec::from_iter(open_metrics.lines());
+    // A point is all lines of one histogram, or a single line of any other kind.
     for point in lines.chunk_by(|line, next| are_same_histogram(line, next)) {
         if let Some(declaration) = point[0].strip_prefix("# TYPE ") {
             cumulative_family = declaration.strip_suffix(" counter").or(declaration.strip_suffix(" histogram"));
         }
         let samples =
             Vec::from_iter(point.iter().filter(|line| !line.starts_with('#')).filter_map(|line| Sample::parse(line)));
+        // `Reading::add` records the series, and returns whether it needs a baseline.
         if let (Some(family), Some(first)) = (cumulative_family, samples.first())
             && reading.add(family, first.series, previous)
             && samples.iter().any(Sample::has_events)

@@ -106,6 +106,7 @@ fn to_text_format(open_metrics: &str) -> String {
     let mut text = String::with_capacity(open_metrics.len());
     let mut lines = open_metrics.lines().peekable();
     while let Some(line) = lines.next() {
+        // A family begins with `# HELP NAME TEXT`, which its `# TYPE` line follows.
         let counter = lines.peek().and_then(|next| next.strip_prefix("# TYPE ")?.strip_suffix(" counter"));
         match counter {
             Some(name) => {

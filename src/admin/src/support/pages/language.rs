@@ -27,7 +27,8 @@ impl Language {
             let index = TAGS.iter().position(|it| it.eq_ignore_ascii_case(primary))?;
             (weight > 0.0).then_some((index, weight))
         };
-        let best = accepted.rsplit(',').filter_map(parse).max_by(|a, b| a.1.total_cmp(&b.1));
+        // `max_by` returns the last of equal items, so the list is reversed to let the first one win.
+        let best = accepted.rsplit(',').filter_map(parse).max_by(|(_, a), (_, b)| a.total_cmp(b));
         best.map_or(Self::ENGLISH, |(index, _)| Self(index))
     }
 
@@ -56,6 +57,7 @@ impl Language {
             let mut bundle = FluentBundle::new_concurrent(self.tag().parse().into_iter().collect());
             // The invisible isolation marks would be copied along with names and links.
             bundle.set_use_isolating(false);
+            // The formatter is a function pointer, which cannot capture `self`, so each language has its own.
             bundle.set_formatter(Some(match self.0 {
                 0 => |value, _| Self(0).format_argument(value),
                 1 => |value, _| Self(1).format_argument(value),

@@ -12,6 +12,8 @@ impl Language {
         let mut arguments = FluentArgs::new();
         let mut next = String::new();
         for (name, value) in notice.arguments() {
+            // `next` is a sentence that follows this notice, and `rest` is a notice within it. `count` must be a
+            // number, so that Fluent can choose the plural form.
             match (name.as_str(), value.english().parse::<u64>()) {
                 ("next", _) => next = format!(" {}", self.render(value)),
                 ("rest", _) => arguments.set(name, self.render(value)),

@@ -94,7 +94,10 @@ fn fluent_arguments(arguments: &Kwargs) -> FluentArgs<'_> {
 
 /// The keyword arguments that are not empty, as text.
 pub(crate) fn query_arguments(arguments: &Kwargs) -> Vec<(String, String)> {
-    pairs(arguments).map(|(name, value)| (name.to_owned(), to_text(&value))).filter(|it| !it.1.is_empty()).collect()
+    pairs(arguments)
+        .map(|(name, value)| (name.to_owned(), to_text(&value)))
+        .filter(|(_, text)| !text.is_empty())
+        .collect()
 }
 
 pub(crate) fn url<K: AsRef<str>, V: AsRef<str>>(path: &str, pairs: impl IntoIterator<Item = (K, V)>) -> String {
@@ -124,10 +127,10 @@ pub(crate) fn render(name: &str, language: Language, mut variables: Vec<(&'stati
     variables.push(("language", language.tag().into()));
     ENVIRONMENT.get_template(name).and_then(|it| it.render(Value::from_pairs(variables))).map_err(|error| {
         let causes = || std::iter::successors(Some(&error as &dyn std::error::Error), |it| it.source());
-        causes()
-            .find_map(|it| it.downcast_ref::<Error>())
-            .cloned()
-            .unwrap_or_else(|| rendering_failed(Vec::from_iter(causes().map(ToString::to_string)).join(": ")))
+        match causes().find_map(|it| it.downcast_ref::<Error>()) {
+            Some(command_error) => command_error.clone(),
+            None => rendering_failed(Vec::from_iter(causes().map(ToString::to_string)).join(": ")),
+        }
     })
 }
 
