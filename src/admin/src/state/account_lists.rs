@@ -37,6 +37,7 @@ pub(crate) fn contains(list: &[String], account: &BareJid) -> bool {
     list.iter().any(|item| is_account(item, account))
 }
 
+/// The list with `new` in place of `old`. `old` is only removed if there is no `new`, or if the list has it already.
 fn replace(list: &[String], old: &BareJid, new: Option<&BareJid>) -> Vec<String> {
     let new = new.filter(|new| !contains(list, new));
     let replace_item = |item: &String| {

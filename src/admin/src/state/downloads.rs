@@ -31,6 +31,7 @@ impl Downloads {
         let downloads = self.clone();
         self.0.lock().insert(key.clone(), sender);
         async move {
+            // The binding `_head` keeps the extensions alive until this task ends.
             let (_head, body) = response.into_parts();
             let mut frames = body.into_data_stream();
             let mut pending = Bytes::new();
@@ -46,8 +47,8 @@ impl Downloads {
                 }
                 let body = pending.split_to(pending.len().min(PART_BYTES_MAX));
                 let continuation = (!is_last).then(|| key.clone());
-                if reply.send(PageResponse { status: 200, headers: Vec::new(), body, continuation }).is_err() || is_last
-                {
+                let part = PageResponse { status: 200, headers: Vec::new(), body, continuation };
+                if reply.send(part).is_err() || is_last {
                     break;
                 }
             }

@@ -17,9 +17,11 @@ pub fn is_secret_key(key: &str) -> bool {
 /// Hides a URL's user, password and query. It does not parse the URL, because a password may have unescaped delimiters.
 pub fn redact_url(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://").filter(|(scheme, _)| !scheme.contains(['@', '=', ':'])) else {
+        // Text without a scheme is hidden as a whole if it may hold credentials.
         return if url.contains(['@', '=']) { HIDDEN.into() } else { url.into() };
     };
     let (address, query) = match rest.split_once(['?', '#']) {
+        // The `?` or `#` may be part of a password, so nothing after the scheme is safe to show.
         Some((_, query)) if query.contains('@') => return format!("{scheme}://{HIDDEN}"),
         Some((address, _)) => (address, format!("?{HIDDEN}")),
         None => (rest, String::new()),

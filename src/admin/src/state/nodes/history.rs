@@ -45,7 +45,8 @@ impl LoadHistory {
                 last.load = Load { sessions: last.load.sessions.max(load.sessions), ..last.load.plus(load) };
                 last.count += 1;
             } else {
-                // Buckets lie in the future after the clock was set back.
+                // Drop the buckets that have left the range, and those that lie in the future because the clock was set
+                // back.
                 buckets.retain(|it| it.start < start && it.start + range > start);
                 buckets.push_back(Bucket { start, count: 1, load: load.clone() });
             }
@@ -57,6 +58,7 @@ impl LoadHistory {
         let sample = |bucket: &Bucket| {
             let mut load = bucket.load.clone();
             for rate in [&mut load.messages_per_second, &mut load.logins_per_second, &mut load.errors_per_second] {
+                // The mean rate, rounded to two decimals.
                 *rate = (*rate / f64::from(bucket.count) * 100.0).round() / 100.0;
             }
             (bucket.start, load)

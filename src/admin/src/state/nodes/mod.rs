@@ -155,6 +155,7 @@ pub(crate) struct Nodes(Mutex<State>);
 
 #[derive(Default)]
 struct State {
+    /// By connection manager: the time of its last report, that report, and the order that waits for the next one.
     reports: BTreeMap<String, (u64, Report, Option<Order>)>,
     acme_retries_by_manager: BTreeMap<String, AcmeRetries>,
     acme_errors_by_manager: BTreeMap<String, BTreeMap<String, Notice>>,
@@ -212,11 +213,13 @@ impl Nodes {
     pub(crate) fn queue_order(&self, manager: Option<&str>, order: Order) -> usize {
         let mut state = self.current();
         let targets = state.reports.iter_mut().filter(|(name, _)| manager.is_none_or(|manager| manager == *name));
-        targets.fold(0, |count, (_, (_, report, pending))| {
+        let mut count = 0;
+        for (_, (_, report, pending)) in targets {
             report.is_draining = true;
             *pending = Some(order);
-            count + 1
-        })
+            count += 1;
+        }
+        count
     }
 
     /// Queues the retries for every manager, to be sent in the answer to its next report.
@@ -259,9 +262,13 @@ impl Nodes {
     /// The recent outcomes of all connection managers' messages and logins.
     pub(crate) fn total_outcomes(&self) -> (Outcomes, Outcomes) {
         let state = self.current();
-        state.reports.values().fold((Outcomes::default(), Outcomes::default()), |(messages, logins), (_, report, _)| {
-            (messages.plus(report.messages), logins.plus(report.logins))
-        })
+        let mut messages = Outcomes::default();
+        let mut logins = Outcomes::default();
+        for (_, report, _) in state.reports.values() {
+            messages = messages.plus(report.messages);
+            logins = logins.plus(report.logins);
+        }
+        (messages, logins)
     }
 
     pub(crate) fn lost_managers(&self) -> Vec<String> {

@@ -53,7 +53,7 @@ impl Outcomes {
     /// Describes the counts if one exceeds its limit.
     pub(crate) fn problem(self) -> Option<Notice> {
         let Self { total, failed, slow } = self;
-        // A slow message may have been sent before the window began.
+        // A slow message may have been sent before the window began, so a count can exceed the total.
         let total = total.max(failed).max(slow);
         let exceeds = |count: u64, percent: u64| count * 100 > total.max(TOTAL_MIN) * percent;
         (exceeds(failed, FAILED_PERCENT_MAX) || exceeds(slow, SLOW_PERCENT_MAX)).then(|| {
