@@ -9,8 +9,8 @@ pub(crate) fn link_url(pages_url: &str, secret: &str) -> String {
     format!("{pages_url}reset?token={secret}")
 }
 
-/// An account with rights gets no email, because a lesser administrator may have entered its address before it had
-/// them.
+/// Whether the account can get a reset link by email. An account with rights cannot, because a lesser administrator may
+/// have entered its recovery address before the account had these rights.
 pub(crate) fn is_eligible(admin: &Admin, account: &BareJid, access: &AccountAccess) -> bool {
     admin.offers_email_reset(account.domain())
         && admin.manages_password(account, access)
@@ -35,9 +35,11 @@ impl Admin {
     }
 
     pub(crate) fn offers_email_reset(&self, host: &str) -> bool {
-        self.configuration.account_pages().smtp.is_some() && self.stores_passwords(host) && {
-            let policy = self.configuration.account_policy(host);
-            policy.allows_password_change && policy.url.is_some()
+        let has_mail_server = self.configuration.account_pages().smtp.is_some();
+        if !has_mail_server || !self.stores_passwords(host) {
+            return false;
         }
+        let policy = self.configuration.account_policy(host);
+        policy.allows_password_change && policy.url.is_some()
     }
 }

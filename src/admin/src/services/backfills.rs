@@ -42,13 +42,16 @@ pub(crate) async fn run(admin: Arc<Admin>) {
     }
 }
 
-/// Returns the pause before the next run. Unless it was requested, a backfill works half of the time.
+/// Runs the next batch, and returns the pause before the following one. That pause is as long as the batch took, so a
+/// backfill works half of the time. A run that an administrator has requested does all batches without pauses.
 async fn advance(admin: &Arc<Admin>, trigger: Trigger) -> Result<Duration> {
     let router = &admin.router;
     let started = Instant::now();
     let first_host = admin.hosts().iter().min().and_then(|host| BareJid::parse(host).ok());
     let is_upgraded = router.config.is_single_node() || router.feature_level() >= levels::INDEX_TABLES;
-    if !is_upgraded || router.store.is_away() || !first_host.is_some_and(|host| router.leads_shard_of(&host)) {
+    // One router does this for the cluster: the leader of the first host's shard.
+    let can_run = is_upgraded && !router.store.is_away() && first_host.is_some_and(|host| router.leads_shard_of(&host));
+    if !can_run {
         return Ok(CHECK_INTERVAL);
     }
     admin.store.restart_outdated_message_holders().await?;

@@ -48,9 +48,10 @@ impl IqHandler for BridgeReports {
             return Err(Condition::Forbidden.into());
         }
         let admin = self.0.get().and_then(Weak::upgrade).ok_or(Condition::Forbidden)?;
-        let report = Some(request.payload()?.to_bytes(""))
-            .filter(|it| it.len() <= REPORT_BYTES_MAX)
-            .ok_or(Condition::PolicyViolation)?;
+        let report = request.payload()?.to_bytes("");
+        if report.len() > REPORT_BYTES_MAX {
+            return Err(Condition::PolicyViolation.into());
+        }
         admin.store.put_bridge_report(request.from.as_str(), &String::from_utf8_lossy(&report), now()).await?;
         Ok(None)
     }

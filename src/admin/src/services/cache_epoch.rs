@@ -24,6 +24,7 @@ pub(crate) async fn poll_cache_epoch(admin: Arc<Admin>) {
 /// Drops the caches that became stale since the epoch `known`, and returns the current epoch.
 async fn drop_stale_caches(admin: &Admin, known: Option<u64>) -> Result<u64> {
     let epoch = admin.store.cache_epoch().await?;
+    // `None` means that it is unknown which accounts are stale, so all caches are dropped.
     let stale = match known {
         Some(known) if known == epoch => return Ok(epoch),
         Some(known) => admin.store.invalidated_accounts(known, epoch).await?,

@@ -10,6 +10,9 @@ use crate::command_registry::{Call, Caller, CommandSet, Effect, Input, validatio
 use crate::error::{Notice, Result};
 use crate::state::Admin;
 
+/// The largest page that a list command returns.
+const PAGE_ITEMS_MAX: usize = 1000;
+
 impl Admin {
     /// Runs a command. The notices in its output are still values.
     ///
@@ -22,9 +25,12 @@ impl Admin {
         if command.name.ends_with(".update") && command.input("code").is_none() {
             input.shift_remove("code");
         }
-        let ignored = Vec::from_iter(
-            command.read_only_fields.iter().filter(|name| input.shift_remove(*name).is_some()).map(String::as_str),
-        );
+        let mut ignored = Vec::new();
+        for field in &command.read_only_fields {
+            if input.shift_remove(field).is_some() {
+                ignored.push(field.as_str());
+            }
+        }
         let domain = self.authorize(caller, command, &mut input).await?;
         validation::validate_input(&command.inputs, &input)?;
         if caller.front_end == "console"
@@ -75,11 +81,13 @@ impl Admin {
     ) -> Result<Vec<Value>> {
         let mut items = Vec::new();
         if CommandSet::get().command(name)?.input("limit").is_some() {
-            input["limit"] = limit.min(1000).into();
+            input["limit"] = limit.min(PAGE_ITEMS_MAX).into();
         }
         loop {
             let mut page = self.run(caller, name, into_input(input.clone())).await?;
-            items.append(page["items"].as_array_mut().unwrap_or(&mut Vec::new()));
+            if let Some(page_items) = page["items"].as_array_mut() {
+                items.append(page_items);
+            }
             input["cursor"] = page["next"].take();
             if input["cursor"].is_null() || items.len() >= limit {
                 items.truncate(limit);

@@ -22,9 +22,9 @@ fn is_group(pattern: &str, host: &str, group: &str) -> bool {
 impl Admin {
     pub(super) fn require_group_not_in_file(&self, host: &str, name: &str) -> Result<()> {
         let rules = self.configuration.file_plugins().into_iter().flat_map(|it| &it.rules);
-        if rules.flat_map(|it| it.senders.iter().chain(&it.recipients)).any(|it| is_group(it, host, name))
-            || self.configuration.file_items(CREATORS_KEY).iter().any(|it| it.trim() == name)
-        {
+        let is_in_rule =
+            rules.flat_map(|it| it.senders.iter().chain(&it.recipients)).any(|it| is_group(it, host, name));
+        if is_in_rule || self.configuration.file_items(CREATORS_KEY).iter().any(|it| it.trim() == name) {
             return Err(failure!(
                 Conflict,
                 "group-in-file",
@@ -44,16 +44,20 @@ impl Admin {
             let names = String::from_iter(
                 stored_items(&row.value).iter().flat_map(|it| [if it == old { new } else { it }, "\n"]),
             );
-            // The row for all domains also names the other domains' groups.
+            // The row for all domains also names the other domains' groups. So with several hosts, this host gets a row
+            // of its own.
             let scope = if self.hosts().len() > 1 { host } else { &row.scope };
             self.put_entry(scope, CREATORS_KEY, Some(&names)).await?;
         }
         // A rule names both groups for a moment, so that it never matches nobody.
         let pattern = Value::from(format!("group:{new}@{host}"));
-        if self
-            .edit_rules(host, old, |list, _| list.extend((!list.contains(&pattern)).then(|| pattern.clone())))
-            .await?
-        {
+        let add_new_name = |list: &mut Vec<Value>, _: usize| {
+            if !list.contains(&pattern) {
+                list.push(pattern.clone());
+            }
+        };
+        let is_named_in_rules = self.edit_rules(host, old, add_new_name).await?;
+        if is_named_in_rules {
             tokio::time::sleep(PROPAGATION_DELAY).await;
             self.edit_rules(host, old, |list, index| drop(list.remove(index))).await?;
         }

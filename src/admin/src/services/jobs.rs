@@ -13,7 +13,9 @@ use crate::state::Admin;
 const JOB_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 pub(crate) fn start(admin: &Arc<Admin>) {
-    CommandSet::get().modules.jobs.iter().for_each(|job| admin.router.spawn(run_periodically(admin.clone(), job)));
+    for job in &CommandSet::get().modules.jobs {
+        admin.router.spawn(run_periodically(admin.clone(), job));
+    }
 }
 
 async fn run_periodically(admin: Arc<Admin>, job: &'static Job) {

@@ -1,8 +1,8 @@
 //! Keeps what settings and filter rules grant to an account from passing to the next owner of its name.
 //!
 //! Run-time settings follow a rename and drop a removed account. The server cannot edit the configuration file, so a
-//! name that the file lists is *retired* when its account goes: only an administrator can give it to a new one. `lists`
-//! knows the keys and their formats.
+//! name that the file lists is *retired* when its account goes: only an administrator can give it to a new one.
+//! `account_lists` knows the keys and their formats.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -109,7 +109,7 @@ impl Admin {
         let _lock = REWRITE_LOCK.lock().await;
         for entry in self.load_setting_entries().await? {
             if let Some(value) = account_lists::rewrite(&entry, old, new)? {
-                // Other routers notice a change by its time.
+                // Other routers notice a change by the row's time, so that time must rise.
                 let time = now().max(entry.changed_at + 1);
                 self.store.put_setting(&entry.scope, &entry.key, Some(value.as_str()), time).await?;
                 tracing::info!(account = %old, scope = %entry.scope, key = %entry.key, "updated a setting that named a removed or renamed account");
@@ -136,7 +136,7 @@ impl Admin {
     /// Lets a provider create an account of a retired name.
     pub(crate) async fn end_retirement(&self, name: &BareJid) -> Result<()> {
         if self.is_listed_in_file(name) {
-            // A pending removal would retire the name again.
+            // Finish a pending removal first, because it would retire the name again.
             super::rename::finish_removal(self, name).await?;
             self.store.put_setting(&digest(name.as_str()), RETIRED_KEY, None, now()).await?;
         }

@@ -141,7 +141,8 @@ impl Server for ModulePort {
         let request = Request::RecordCounts(services.iter().map(BareJid::to_string).collect());
         let answers = self.admin.query_all_routers::<Vec<(u32, _)>>(request).await?;
         let shards: BTreeMap<u32, Vec<(String, u64)>> = answers.into_iter().flatten().collect();
-        Ok((shards.len() == router.shard_count() as usize).then(|| shards.into_values().flatten().collect()))
+        let covers_all_shards = shards.len() == router.shard_count() as usize;
+        Ok(covers_all_shards.then(|| shards.into_values().flatten().collect()))
     }
 
     async fn remove_account(&self, account: &BareJid) -> Result<()> {
@@ -151,7 +152,11 @@ impl Server for ModulePort {
     /// Deletes the uploaded files in `folder`, and returns their number. The connection managers' periodic cleanup
     /// deletes any that this router cannot.
     async fn delete_files(&self, folder: &[String]) -> usize {
-        let (Ok(files), false) = (&self.admin.files, folder.is_empty()) else { return 0 };
+        let Ok(files) = &self.admin.files else { return 0 };
+        // An empty path would select all files of the store.
+        if folder.is_empty() {
+            return 0;
+        }
         let folder = Path::from_iter(folder.iter().map(String::as_str));
         let mut deleted = 0;
         let deleting = async {

@@ -44,12 +44,14 @@ pub(crate) async fn is_pending(admin: &Admin, rename: &Rename) -> Result<bool> {
 pub(crate) async fn begin(admin: &Admin, rename: &Rename) -> Result<()> {
     finish_removal(admin, &rename.new).await?;
     for _ in 0..DRAIN_ATTEMPTS {
-        if admin.request(&rename.old, rename.step(RenameStep::Drain)).await?.is_none() {
+        let is_drained = admin.request(&rename.old, rename.step(RenameStep::Drain)).await?.is_none();
+        if is_drained {
             break;
         }
         tokio::time::sleep(DRAIN_INTERVAL).await;
     }
     admin.request(&rename.old, rename.step(RenameStep::Move)).await?;
+    // If the account is still under its old name, the new name was taken meanwhile.
     if admin.store.account_exists(&rename.old).await? { Err(name_taken_error(&rename.new)) } else { Ok(()) }
 }
 

@@ -22,7 +22,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 impl Admin {
     /// Turns encryption on in a new installation, and watches the key. Call it before the router joins its cluster.
     pub async fn watch_secrets(self: &Arc<Self>) {
-        // The task asks again if the database is unavailable.
+        // `None` means that the database is unavailable. The task `watch` then asks again.
         let is_new = self.store.is_new_installation().await.ok();
         if is_new == Some(true)
             && self.can_encrypt_secrets()
@@ -43,7 +43,8 @@ impl Admin {
             return Err(failure!(Conflict, "secrets-need-upgrade", "{remedy}"));
         }
         let count = self.store.encrypt_secrets(self.router.config.is_single_node()).await.map_err(command_error)?;
-        // Earlier releases have recorded the paths of these URLs.
+        // Earlier releases have recorded the paths of webhooks' URLs in the audit log. A path may hold a token, so
+        // hide it.
         for webhook in self.configuration.plugins().webhooks {
             let [old, new] = [redact_url, without_path].map(|redact| json!(redact(&webhook.url)).to_string());
             self.store.replace_in_audit_inputs("webhook.", &old, &new).await?;

@@ -36,10 +36,12 @@ pub(crate) async fn run(admin: Arc<Admin>) {
             schedule.wait(FLUSH_INTERVAL).await;
             log_failure(flush(&admin).await);
             // A session that stays open past midnight marks its account as active on the new day.
-            if std::mem::replace(&mut day, now() / DAY_MS) != day {
+            let today = now() / DAY_MS;
+            if today != day {
+                day = today;
                 let mut online = BTreeMap::new();
                 admin.router.visit_sessions(None, |it| {
-                    drop(online.insert(it.session.jid.bare_str().into(), client_name(it.session)))
+                    online.insert(it.session.jid.bare_str().into(), client_name(it.session));
                 });
                 log_failure(mark_active(&admin, online).await);
             }
@@ -107,6 +109,7 @@ pub(crate) fn client_name(session: &Session) -> String {
 
 /// Adds this router's counts to the database.
 pub(crate) async fn flush(admin: &Admin) -> Result<()> {
+    // The counts by host, metric and subject.
     let mut sums = BTreeMap::<(String, &str, String), u64>::new();
     let mut active = BTreeMap::new();
     for counts in admin.router.inspection.usage.take_counts() {
@@ -115,20 +118,23 @@ pub(crate) async fn flush(admin: &Admin) -> Result<()> {
                 *sums.entry((host, metric, subject.into())).or_default() += count;
             }
         };
-        counts.messages_by_domain.iter().for_each(|(domain, count)| add(domain, "messages", "", *count));
-        for (room, count) in
-            counts.messages_by_room.iter().filter_map(|(room, count)| Some((Jid::parse(room).ok()?, *count)))
-        {
-            add(room.domain(), "room", room.as_str(), count);
+        for (domain, count) in &counts.messages_by_domain {
+            add(domain, "messages", "", *count);
         }
-        for (account, count) in counts.logins.iter().filter_map(|(it, count)| Some((BareJid::parse(it).ok()?, *count)))
-        {
-            add(account.domain(), "logins", "", count);
+        for (room, count) in &counts.messages_by_room {
+            let Ok(room) = Jid::parse(room) else { continue };
+            add(room.domain(), "room", room.as_str(), *count);
+        }
+        for (account, count) in &counts.logins {
+            let Ok(account) = BareJid::parse(account) else { continue };
+            add(account.domain(), "logins", "", *count);
+            // The start time and the client of the account's newest session.
             let mut newest = (0, "unknown".to_owned());
             admin.router.visit_sessions(Some(&account), |it| {
                 newest = newest.clone().max((it.session.bound_at.0, client_name(it.session)))
             });
-            active.insert(account.to_string(), newest.1);
+            let (_, client) = newest;
+            active.insert(account.to_string(), client);
         }
     }
 
@@ -162,13 +168,9 @@ async fn measure_host(admin: &Admin, host: &str, sample: Option<&ArchiveSample>)
     let services: BTreeSet<_> =
         admin.router.engine().routes().domains(vesta_engine::DomainKind::Service).map(str::to_owned).collect();
     let mut bytes = 0;
-    for domain in services
-        .iter()
-        .map(String::as_str)
-        .filter(|it| admin.host_of(it).as_deref() == Some(host))
-        .chain([host])
-        .collect::<Vec<_>>()
-    {
+    let own_services = services.iter().map(String::as_str).filter(|it| admin.host_of(it).as_deref() == Some(host));
+    let domains = Vec::from_iter(own_services.chain([host]));
+    for domain in domains {
         let mut after = String::new();
         while let Some((last, sum)) = admin.store.estimated_bytes_after(domain, &after, sample).await? {
             after = last;

@@ -58,13 +58,11 @@ async fn update(admin: &Admin, domain: &str, time_limit: Duration) -> Result<boo
 /// Like [`update`], but fails if entries remain.
 pub(crate) async fn complete(admin: &Admin, domain: &str, time_limit: Duration) -> Result<()> {
     if !update(admin, domain, time_limit).await? {
-        return Err({
-            failure!(
-                Unavailable,
-                "user-index-incomplete",
-                "the users' names are still being indexed; try again shortly"
-            )
-        });
+        return Err(failure!(
+            Unavailable,
+            "user-index-incomplete",
+            "the users' names are still being indexed; try again shortly"
+        ));
     }
     Ok(())
 }
@@ -79,8 +77,13 @@ pub(crate) async fn names(admin: &Admin, accounts: BTreeSet<&str>) -> BTreeMap<S
         let outcome = tokio::time::timeout(LOOKUP_TIMEOUT, profiles(admin, batch, deadline)).await;
         let timed_out = |_| Err(failure!(Unavailable, "database-failed", "{rest}", rest = *"the database timed out"));
         match outcome.unwrap_or_else(timed_out) {
-            Ok(found) => names
-                .extend(found.into_iter().map(|(account, it)| (account, it.name)).filter(|(_, name)| !name.is_empty())),
+            Ok(found) => {
+                for (account, profile) in found {
+                    if !profile.name.is_empty() {
+                        names.insert(account, profile.name);
+                    }
+                }
+            }
             Err(error) => {
                 tracing::warn!(%error, "listing users without their full names");
                 break;
@@ -99,7 +102,9 @@ pub(crate) async fn profiles(
     let mut profiles = BTreeMap::new();
     let mut stale = Vec::new();
     for (account, profile, is_stale) in admin.store.user_profiles(accounts).await? {
-        stale.extend(is_stale.then(|| account.clone()));
+        if is_stale {
+            stale.push(account.clone());
+        }
         profiles.insert(account, profile);
     }
     for batch in stale.chunks(BATCH_ENTRIES as usize) {

@@ -87,7 +87,8 @@ impl FirstAdministrator {
         decided.cancel();
     }
 
-    /// The lock only avoids duplicate audit entries: each step is idempotent.
+    /// Makes one attempt under a lock, which the router holds that raises the counter to 1. The lock only avoids
+    /// duplicate audit entries, because each step is idempotent.
     async fn attempt(&self, admin: &Arc<Admin>) -> Result<()> {
         if admin.store.find_deployment_secret(MARKER).await?.as_deref() == Some(DONE) {
             return Ok(());
@@ -112,6 +113,7 @@ impl FirstAdministrator {
         } else if admin.grant_of(account).await?.is_some() {
             tracing::info!(%account, "the first administrator exists already, and keeps its password and role");
         } else if marker.as_deref() == Some(STARTED) && self.has_configured_password(admin).await? {
+            // An interrupted attempt has created the account. The password shows that it is not somebody else's.
             self.grant_role(admin).await?;
         } else {
             let remedy =

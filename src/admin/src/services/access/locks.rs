@@ -26,14 +26,19 @@ pub(crate) async fn end_expired_locks(admin: Arc<Admin>) {
     let host = BareJid::parse(&admin.config.default_domain);
     loop {
         schedule.wait(EXPIRY_INTERVAL).await;
-        if !host.as_ref().is_ok_and(|host| admin.router.leads_shard_of(host)) || admin.store.is_away() {
+        // One router does this for the cluster: the leader of the default domain's shard.
+        let is_responsible = host.as_ref().is_ok_and(|host| admin.router.leads_shard_of(host));
+        if !is_responsible || admin.store.is_away() {
             continue;
         }
-        let unlocked = admin.store.delete_expired_locks(now()).await;
-        for account in unlocked
-            .inspect_err(|error| tracing::warn!(%error, "cannot end the expired locks; retrying"))
-            .unwrap_or_default()
-        {
+        let unlocked = match admin.store.delete_expired_locks(now()).await {
+            Ok(accounts) => accounts,
+            Err(error) => {
+                tracing::warn!(%error, "cannot end the expired locks; retrying");
+                continue;
+            }
+        };
+        for account in unlocked {
             let caller = Caller::unrestricted("the server", "server");
             let domain = account.rsplit('@').next().unwrap_or_default();
             audit::record_entry(&admin, &caller, "user.unlock", domain, &json!({ "account": account }), None).await;
@@ -73,6 +78,7 @@ impl Admin {
 
     /// Stores a lock with the caller's role and its end, unless the account has a higher role's lock.
     pub(crate) async fn store_lock(&self, caller: &Caller, account: &BareJid, end: Option<u64>) -> Result<()> {
+        // A lock with an end would let a higher role's lock expire, so it counts as unlocking.
         if end.is_some() {
             self.check_may_unlock(caller, account).await?;
         }

@@ -108,7 +108,8 @@ impl Admin {
         let access = self.store.access(account).await?;
         let owner =
             access.as_ref().and_then(|access| policy.sole_password_provider(access, engine.is_privileged(account)));
-        match policy.check_password_with_providers(owner, account, &password, internal).await.0 {
+        let (outcome, _) = policy.check_password_with_providers(owner, account, &password, internal).await;
+        match outcome {
             Outcome::Accepted(None) => self.validate_credential_generation(account, generation).await,
             Outcome::Accepted(Some(identity)) => match self.provision_account(&identity, None).await {
                 Err(error) if error.kind == ErrorKind::Forbidden => Ok(None),
@@ -185,11 +186,15 @@ impl Admin {
             alternatives: Vec::new(),
         };
         let (hash, verifier) = verifier.unwrap_or_else(|| (Hash::Sha256, decoy()));
-        let is_correct = tokio::task::spawn_blocking(move || verify_password(hash, verifier, password)).await;
-        let outcome = match is_correct.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))? {
-            _ if generation.is_none() => Outcome::Unknown,
-            true => Outcome::Accepted(None),
-            false => Outcome::Rejected,
+        let checked = tokio::task::spawn_blocking(move || verify_password(hash, verifier, password)).await;
+        let is_correct = checked.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))?;
+        let has_verifier = generation.is_some();
+        let outcome = if !has_verifier {
+            Outcome::Unknown
+        } else if is_correct {
+            Outcome::Accepted(None)
+        } else {
+            Outcome::Rejected
         };
         Ok((outcome, generation))
     }

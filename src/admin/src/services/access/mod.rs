@@ -49,6 +49,7 @@ impl Admin {
             return Ok(None);
         }
         let generation = self.validate_credential_generation(account, None).await?;
+        // A user of another server has no local account, and therefore no credential generation.
         let is_allowed = generation.is_some() || self.require_host(account.domain()).is_err();
         Ok(is_allowed.then(|| Caller::for_account(account, grant, generation, via)))
     }

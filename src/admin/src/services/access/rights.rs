@@ -79,8 +79,10 @@ impl Admin {
     pub(crate) fn controls_settings_of_group(&self, caller: &Caller, host: &str, group: &str) -> Result<bool> {
         let is_administrator = caller.rank() == Role::Administrator;
         let mut plugins = self.configuration.plugins();
-        // A disabled rule may be enabled again.
-        plugins.rules.iter_mut().for_each(|rule| rule.enabled = true);
+        // A disabled rule may be enabled again, so this copy of the rules counts all of them.
+        for rule in &mut plugins.rules {
+            rule.enabled = true;
+        }
         if plugins.referenced_groups().contains(&format!("{group}@{host}")) {
             return Ok(is_administrator && caller.grant.domain.is_none());
         }
@@ -89,13 +91,15 @@ impl Admin {
         }
         // The list cannot be split, because a group's name may contain the separator.
         let creators = self.applied_value(host, "modules.muc.creator_groups")?;
-        Ok(group.is_empty() || !format!(", {creators}, ").contains(&format!(", {group}, ")))
+        let is_creator_group = !group.is_empty() && format!(", {creators}, ").contains(&format!(", {group}, "));
+        Ok(!is_creator_group)
     }
 
     /// Replaces or revokes an account's role, and ends its earlier logins. `source` is the provider that manages the
     /// role, or empty.
     pub(crate) async fn change_role(&self, account: &BareJid, grant: Option<&Grant>, source: &str) -> Result<()> {
         let role = grant.map(Grant::to_stored);
+        // If the role stays the same, only its source can change, and no login has to end.
         if self.store.role(account).await? == role {
             return Ok(self.store.set_role(account, role.as_ref(), source).await?);
         }

@@ -40,7 +40,7 @@ impl SecondFactor {
     }
 }
 
-/// People type codes with spaces, hyphens or capitals.
+/// Keeps only letters and digits, in lower case, because people type codes with spaces, hyphens or capitals.
 fn normalize(code: &str) -> String {
     String::from_iter(code.matches(char::is_alphanumeric)).to_lowercase()
 }
@@ -93,6 +93,8 @@ impl Admin {
                 "too many wrong codes; wait 15 minutes, or use a recovery code"
             ));
         } else {
+            // The attempt was counted as a failure above, and is taken back once the code proves correct. A code's time
+            // step must be later than the last one, so that no code works twice.
             let step = self.code_generator(account, &factor).await?.check(&code, now() / 1000);
             factor.last_step = step.filter(|step| *step > factor.last_step).ok_or_else(wrong_code)?;
             self.store.decrement_counter(&counter).await?;
@@ -101,6 +103,7 @@ impl Admin {
             factor.recovery_codes = codes.iter().map(|it| digest(normalize(it))).collect();
         }
         let value = serde_json::json!(factor).to_string();
+        // The swap fails if a concurrent request has changed the factor since it was read.
         let is_first_use = self.store.swap_second_factor(account, factor.stored.as_deref(), value.as_bytes()).await?;
         if is_first_use { Ok(()) } else { Err(wrong_code()) }
     }

@@ -28,13 +28,16 @@ impl Admin {
         let network = network_of(client);
         let limits = &self.limits;
         // An exempt address is still throttled per account, and for guesses of the shared secret, which has no account.
-        let address_counter = (account.is_none() || !limits.is_exempt(client)).then(|| {
-            (format!("login {network}"), FAILURES_PER_ADDRESS_MAX.min(limits.failed_logins_max.max(1).into()))
-        });
-        let account_counter =
-            account.map(|account| (format!("login {network} {}", digest(account.as_str())), FAILURES_PER_ACCOUNT_MAX));
+        let mut counters = Vec::new();
+        if account.is_none() || !limits.is_exempt(client) {
+            let limit = FAILURES_PER_ADDRESS_MAX.min(limits.failed_logins_max.max(1).into());
+            counters.push((format!("login {network}"), limit));
+        }
+        if let Some(account) = account {
+            counters.push((format!("login {network} {}", digest(account.as_str())), FAILURES_PER_ACCOUNT_MAX));
+        }
         let mut counter_names = Vec::new();
-        for (counter, limit) in address_counter.into_iter().chain(account_counter) {
+        for (counter, limit) in counters {
             if self.increment_counter(&counter, THROTTLE_WINDOW_SECONDS).await? > limit {
                 return Err(failure!(
                     Throttled,
@@ -52,9 +55,8 @@ impl Admin {
         if self.limits.is_exempt(client) {
             return Ok(());
         }
-        if self.increment_counter(&format!("sso {}", network_of(client)), THROTTLE_WINDOW_SECONDS).await?
-            > SSO_REQUESTS_PER_ADDRESS_MAX
-        {
+        let counter = format!("sso {}", network_of(client));
+        if self.increment_counter(&counter, THROTTLE_WINDOW_SECONDS).await? > SSO_REQUESTS_PER_ADDRESS_MAX {
             Err(failure!(Throttled, "sso-throttled", "too many logins; try again in five minutes"))
         } else {
             Ok(())

@@ -151,10 +151,14 @@ impl Admin {
         if is_user_action {
             self.update_last_used(&session).await?;
         }
-        let grant = match session.name.starts_with(EXTERNAL_ROLE_PREFIX) {
-            true if self.has_provider(account, oidc::PROVIDER_NAME) => Some(Grant::from_stored(&session.role)?),
-            true => None,
-            false => self.grant_of(account).await?,
+        let is_role_external = session.name.starts_with(EXTERNAL_ROLE_PREFIX);
+        let grant = if !is_role_external {
+            self.grant_of(account).await?
+        } else if self.has_provider(account, oidc::PROVIDER_NAME) {
+            Some(Grant::from_stored(&session.role)?)
+        } else {
+            // The host has disabled single sign-on since the login.
+            None
         };
         let caller = Caller::for_account(account, grant.ok_or_else(expired_error)?, Some(generation), "console");
         Ok(Caller { session: Some(session.hash), ..caller })

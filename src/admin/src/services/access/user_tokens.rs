@@ -110,14 +110,14 @@ impl Admin {
         self.find_user_token(CONFIRMATION_KIND, secret).await.map(|(account, token)| (account, token.name))
     }
 
-    /// Also ends an open confirmation link.
+    /// Sets or removes the recovery address, and ends an open confirmation link.
     pub(crate) async fn replace_recovery_email(&self, account: &BareJid, new: Option<RecoveryEmail>) -> Result<()> {
         self.store.trim_tokens(account, CONFIRMATION_KIND, 0).await?;
         Ok(self.store.set_recovery_email(account, new.as_ref()).await?)
     }
 
-    /// A digest of the account's rights and password. Rights from the configuration can rise without a new credential
-    /// generation.
+    /// A digest of the account's rights and password. A reset link stores it, and ends when it changes. It covers the
+    /// rights because those from the configuration can rise without a new credential generation.
     async fn reset_fingerprint(&self, account: &BareJid) -> Result<String> {
         let grants = self.effective_grants(account).await?.into_iter();
         let mut parts =
@@ -157,6 +157,7 @@ impl Admin {
     pub(crate) async fn reset_link(&self, secret: &str) -> Result<ResetLink> {
         let (account, token) = self.find_user_token(RESET_KIND, secret).await?;
         let fingerprint = self.reset_fingerprint(&account).await?;
+        // The token's name is the fingerprint. For a link by email, a space and the address's digest follow.
         let rest = token.name.strip_prefix(&fingerprint).ok_or_else(expired_error)?;
         let email_digest = rest.strip_prefix(' ').map(str::to_owned);
         Ok(ResetLink { account, email_digest, token })

@@ -65,7 +65,8 @@ impl AuditedAction {
         outcome
     }
 
-    /// Leaves both writes to a task, which goes on if they take long.
+    /// Runs `work` even if the database is unavailable. A task writes the entry and its outcome, and this function
+    /// waits at most `OPTIONAL_WRITE_TIMEOUT` for each write. The task signals a finished write by dropping a sender.
     async fn run_without_waiting<T>(self, admin: &Arc<Admin>, work: impl Future<Output = Result<T>>) -> Result<T> {
         let (report_begun, begun) = oneshot::channel::<()>();
         let (report_failure, failure) = oneshot::channel();
@@ -137,10 +138,8 @@ fn redacted_input(command: &Command, input: &Input) -> String {
         }
         if holds_server_urls(command, input, name) {
             let redact = |urls: &Value| Value::from(redact_url_lines(&text_of(urls)));
-            return (
-                name.clone(),
-                value.as_array().map_or_else(|| redact(value), |it| it.iter().map(redact).collect()),
-            );
+            let redacted = value.as_array().map_or_else(|| redact(value), |it| it.iter().map(redact).collect());
+            return (name.clone(), redacted);
         }
         let is_hidden = command.input(name).is_some_and(|field| field.is_private())
             || (name == "value" && sets_secret)
@@ -159,10 +158,11 @@ fn holds_server_urls(command: &Command, input: &Input, field: &str) -> bool {
     }
 }
 
-/// Many services put a token into the path of a webhook's URL.
+/// Hides the credentials and the path of a URL, because many services put a token into the path of a webhook's URL.
 pub(crate) fn without_path(url: &str) -> String {
     let url = redact_url(url);
-    match url.match_indices('/').nth(if url.contains("://") { 2 } else { 0 }) {
+    let slashes_before_path = if url.contains("://") { 2 } else { 0 };
+    match url.match_indices('/').nth(slashes_before_path) {
         Some((at, _)) if at + 1 < url.len() => format!("{}/{HIDDEN}", &url[..at]),
         _ => url,
     }
@@ -191,6 +191,7 @@ fn redacted_assignment(assignment: &str) -> String {
     }
 }
 
+/// Writes an entry with the outcome `started`.
 pub(crate) async fn begin_entry(
     admin: &Admin,
     caller: &Caller,
@@ -212,6 +213,7 @@ pub(crate) async fn begin_entry(
     Ok(PendingEntry { id, annotations })
 }
 
+/// Replaces an entry's outcome with `done`, or with the failure.
 pub(crate) async fn finish_entry(admin: &Admin, entry: PendingEntry, error: Option<Notice>) {
     let PendingEntry { id, annotations } = entry;
     let subjects = annotations.to_stored();
@@ -235,7 +237,8 @@ pub(crate) async fn maintain(admin: Arc<Admin>) {
     let schedule = Schedule::new("audit-log");
     let mut pause = Duration::ZERO;
     loop {
-        schedule.wait(std::mem::replace(&mut pause, MAINTENANCE_INTERVAL)).await;
+        schedule.wait(pause).await;
+        pause = MAINTENANCE_INTERVAL;
         if let Err(error) = retention::delete_expired_entries(&admin).await {
             tracing::warn!(%error, "cannot delete expired audit entries; retrying in a minute");
         }

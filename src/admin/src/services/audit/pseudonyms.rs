@@ -91,6 +91,7 @@ async fn pseudonymize_batch(
         for (id, old) in entries {
             let Some(new) = erasure.rewrite(&old) else { continue };
             if scope.permits_rewrite(&old, &new) {
+                // The replacement fails if the entry has changed since it was read. The batch is then repeated.
                 is_complete &= admin.store.replace_audit_entry(id, &old, &new).await?
             } else {
                 skipped += 1
@@ -147,6 +148,7 @@ impl Erasure<'_> {
             }
         }
         mentions::replace(&mut entry.outcome, self.account, self.pseudonym);
+        // The outcome is stored with escapes, so the address may also appear in its escaped form.
         let escaped = self.account.as_str().escape_debug().to_string();
         if escaped != self.account.as_str() {
             entry.outcome = entry.outcome.replace(&escaped, self.pseudonym);
@@ -179,6 +181,7 @@ impl Erasure<'_> {
             self.pseudonym.into()
         };
         text.replace_range(bytes.clone(), &new);
+        // The pseudonym has another length, so the later addresses in the same text have moved.
         let shift_offset = |offset: usize| if offset >= bytes.end { offset - bytes.len() + new.len() } else { offset };
         for other in subjects.iter_mut().filter(|other| other.field == field && other.item == item) {
             other.bytes = shift_offset(other.bytes.start)..shift_offset(other.bytes.end);
@@ -205,12 +208,11 @@ fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subje
     let rows =
         PERSONAL_FIELDS.iter().filter(|(command, subject, _)| *command == entry.command && *subject == subject_field);
     for field in rows.flat_map(|(.., fields)| *fields) {
-        for text in
-            input.get_mut(*field).map(|value| strings_without_subjects(field, value, subjects)).unwrap_or_default()
-        {
+        let Some(value) = input.get_mut(*field) else { continue };
+        for text in strings_without_subjects(field, value, subjects) {
             replace_quoted(&mut entry.outcome, text, ERASED_PLACEHOLDER);
-            let key = if *field == "properties" { text.find('=').map_or(0, |index| index + 1) } else { 0 };
-            text.replace_range(key.., ERASED_PLACEHOLDER);
+            let kept_length = if *field == "properties" { text.find('=').map_or(0, |index| index + 1) } else { 0 };
+            text.replace_range(kept_length.., ERASED_PLACEHOLDER);
         }
     }
 }

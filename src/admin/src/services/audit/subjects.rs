@@ -92,9 +92,9 @@ pub(super) fn find_subjects(entry: &Entry, default_domain: &str) -> Vec<Subject>
     for (field, mut value) in input {
         let Some(syntax) = field_syntax(&entry.command, &field) else { continue };
         for (item, text) in strings_mut(&mut value).into_iter().enumerate() {
-            subjects.extend(
-                find_in_text(text, syntax, &domain).into_iter().map(|it| subject(Some(field.clone()), item, it)),
-            );
+            for found in find_in_text(text, syntax, &domain) {
+                subjects.push(subject(Some(field.clone()), item, found));
+            }
         }
     }
     subjects
@@ -122,7 +122,8 @@ type AddressMatch = (BareJid, Range<usize>);
 /// account. `NAME` can be any text.
 fn find_in_actor(actor: &str) -> Option<AddressMatch> {
     let start = if actor.starts_with("token \"") {
-        actor.rfind('"').filter(|quote| actor[*quote..].starts_with("\" of "))? + "\" of ".len()
+        let closing_quote = actor.rfind('"').filter(|quote| actor[*quote..].starts_with("\" of "))?;
+        closing_quote + "\" of ".len()
     } else {
         0
     };
@@ -140,16 +141,20 @@ fn find_in_text(text: &str, syntax: AddressSyntax, domain: &str) -> Vec<AddressM
         AddressSyntax::List | AddressSyntax::AssignedList => {
             let separator = if matches!(syntax, AddressSyntax::AssignedList) { text.find('=') } else { None };
             let mut start = separator.map_or(0, |at| at + 1);
-            let ranges = text[start..].split([',', '\n']).map(|value| {
-                let range = start..start + value.len();
-                start = range.end + 1;
-                range
-            });
-            ranges.filter_map(|range| parse_address(text, range, None)).collect()
+            let values = text[start..].split([',', '\n']);
+            let mut found = Vec::new();
+            for value in values {
+                let end = start + value.len();
+                found.extend(parse_address(text, start..end, None));
+                start = end + 1;
+            }
+            found
         }
     }
 }
 
+/// Finds the addresses in the attributes of serialized XML. It scans for quoted values instead of parsing, because the
+/// caller needs their byte ranges.
 fn find_in_request(xml: &str, domain: &str) -> Vec<AddressMatch> {
     let mut found = Vec::new();
     let mut position = 0;

@@ -51,6 +51,7 @@ pub(super) async fn synchronize_accounts<'a>(
     keeps_missing: bool,
     report: &mut Report,
 ) -> BTreeSet<&'a BareJid> {
+    // `link` is the stored identity record, which an account has only if the directory owns it.
     let to_disable = accounts.iter().filter(|(account, link)| match link {
         _ if listing.users.contains_key(*account) => false,
         Some(link) => !Identity::is_disabled(link) && (!keeps_missing || listing.disabled_accounts.contains(*account)),
@@ -67,11 +68,17 @@ pub(super) async fn synchronize_accounts<'a>(
     let mut outcomes = stream::iter(updates).buffered(CONCURRENT_UPDATES);
     let mut unowned = BTreeSet::new();
     while let Some((account, outcome)) = outcomes.next().await {
-        match report.record_failure(account, outcome) {
+        let is_enabled = report.record_failure(account, outcome);
+        match is_enabled {
             Some(true) => report.updated += 1,
             Some(false) => report.disabled += 1,
-            None if accounts.get(account).is_some_and(Option::is_some) => {}
-            None => _ = unowned.insert(account),
+            None => {
+                // The update has failed, so the directory owns the account only if it did before.
+                let was_owned = accounts.get(account).is_some_and(Option::is_some);
+                if !was_owned {
+                    unowned.insert(account);
+                }
+            }
         }
     }
     unowned

@@ -36,13 +36,16 @@ impl GroupWriter<'_> {
             let is_possible = self.supports_references || planned.selection.is_shared() || state.groups.contains(name);
             let outcome = match planned.selection {
                 _ if is_possible => self.claim_group(name, planned, state).await,
+                // The room gets personal affiliations instead of a reference to this group.
                 Selection::Room => continue,
                 _ => Err(invalid!(
                     "directory-group-unsupported",
                     "unshared_groups needs modules.groups, and all routers upgraded"
                 )),
             };
-            claimed.extend(report.record_failure(format!("the group {name:?}"), outcome).map(|()| name.clone()));
+            if report.record_failure(format!("the group {name:?}"), outcome).is_some() {
+                claimed.insert(name.clone());
+            }
         }
         claimed
     }
@@ -51,6 +54,7 @@ impl GroupWriter<'_> {
         let group = self.group(name);
         let was_shared = match none_if_not_found(group.sharing(self.call).await)? {
             None => None,
+            // A group without a recorded source comes from an earlier release, which synchronized only shared groups.
             Some(_) if state.groups.contains(name) => state.sources.get(name).map_or(Some(true), |it| it.was_shared),
             Some((_, sharing)) => {
                 check_takeover(planned, &group.members(self.call).await?, &sharing)?;
@@ -79,14 +83,16 @@ impl GroupWriter<'_> {
             }
             let Some(planned) = self.plan.groups.get(name) else { continue };
             let outcome = self.apply_sharing(name, planned.selection.is_shared(), source).await;
+            let has_failed = report.record_failure(format!("the group {name:?}"), outcome).is_none();
             // A group that should be hidden gets no members until it is.
-            if report.record_failure(format!("the group {name:?}"), outcome).is_none()
-                && source.was_shared != Some(false)
-            {
+            let is_known_to_be_hidden = source.was_shared == Some(false);
+            if has_failed && !is_known_to_be_hidden {
                 continue;
             }
             match self.add_members(name, planned).await {
-                Ok(true) => _ = current.insert(name.clone()),
+                Ok(true) => {
+                    current.insert(name.clone());
+                }
                 // The second pass retries, and reports the error. Its removals may make room for the new members.
                 Ok(false) | Err(_) => unfinished.push((name, planned)),
             }
@@ -94,7 +100,9 @@ impl GroupWriter<'_> {
         for (name, planned) in unfinished {
             let outcome = self.group(name).set_members(self.call, &addresses(planned)).await;
             let subject = format!("the group {name:?}, with {} members in the directory", planned.members.len());
-            current.extend(report.record_failure(subject, outcome).map(|()| name.clone()));
+            if report.record_failure(subject, outcome).is_some() {
+                current.insert(name.clone());
+            }
         }
         report.groups = current.len();
         current

@@ -40,6 +40,8 @@ use crate::state::Admin;
 use crate::types::{Domain, Time, now};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How often a router tries to take a host's lease within one synchronization interval.
+const LEASE_ATTEMPTS_PER_INTERVAL: u64 = 20;
 
 pub(crate) async fn run(admin: Arc<Admin>) {
     // When this router last tried to take each host's synchronization lease.
@@ -53,14 +55,16 @@ pub(crate) async fn run(admin: Arc<Admin>) {
         for host in hosts {
             let Ok(settings) = admin.identity_settings(&host) else { continue };
             let interval = settings.ldap.sync_interval.0;
-            if trigger == Trigger::Request
-                || last_lease_attempt.get(&host).is_none_or(|at| at + interval.as_millis() as u64 / 20 < now())
-            {
+            let attempt_interval_ms = interval.as_millis() as u64 / LEASE_ATTEMPTS_PER_INTERVAL;
+            let is_attempt_due = last_lease_attempt.get(&host).is_none_or(|at| at + attempt_interval_ms < now());
+            if trigger == Trigger::Request || is_attempt_due {
                 last_lease_attempt.insert(host.clone(), now());
                 due.push(synchronize_if_due(&admin, host, interval, trigger));
             }
         }
-        if !join_all(due).await.is_empty() || admin.hosts_with_provider(ldap::PROVIDER_NAME).is_empty() {
+        let has_attempted = !join_all(due).await.is_empty();
+        // Without any directory, the update resets the metric to zero.
+        if has_attempted || admin.hosts_with_provider(ldap::PROVIDER_NAME).is_empty() {
             update_metric(&admin).await;
         }
     }
@@ -107,10 +111,14 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str, confirmed: Optio
     let mut report = Report::default();
     let mut pending = state.report.pending_removal.take();
     if let Some(listing) = &report.record_failure("the directory", listing) {
-        listing.problems.iter().for_each(|problem| report.record_problem(problem.clone()));
+        for problem in &listing.problems {
+            report.record_problem(problem.clone());
+        }
         let mut plan =
             if listing.has_partial_groups { Plan::default() } else { Plan::new(config, listing, &state, &mut report) };
-        // Unreadable groups must not keep a removed user's access open.
+
+        // Find out what would be removed. Users are counted even if the groups are unreadable, so that a removed user
+        // still loses access.
         let preview = Preview { admin, domain, config, listing, plan: &plan, state: &state };
         let mut removal = preview.missing_users(&existing);
         let are_groups_known = !listing.has_partial_groups
@@ -119,16 +127,21 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str, confirmed: Optio
         pending = removal
             .into_pending(config.removal_percent_max, pending.as_ref())
             .filter(|it| Some(it.id.as_str()) != confirmed);
+
+        // Update the accounts.
         let keeps_missing = pending.as_ref().is_some_and(|it| it.users > 0);
         let to_create = if config.create_accounts { listing.users.keys().collect() } else { plan.accounts() };
         report.users = listing.users.len();
-        plan.exclude_accounts(
-            &accounts::synchronize_accounts(admin, listing, &existing, &to_create, keeps_missing, &mut report).await,
-        );
+        let unowned =
+            accounts::synchronize_accounts(admin, listing, &existing, &to_create, keeps_missing, &mut report).await;
+        plan.exclude_accounts(&unowned);
+
         // Updating the accounts can take minutes, in which another synchronization may have created groups.
         state = load_state(admin, host).await?;
         let listed_size = if keeps_missing { None } else { directory_size(listing) };
         state.directory_size = listed_size.or(state.directory_size).or(Some(state.report.users));
+
+        // Apply the roles and groups, as far as they do not wait for confirmation.
         if (pending.is_none() || allows_role_changes) && are_groups_known {
             let may_change = |account: &BareJid| pending.is_none() || listing.users.contains_key(account);
             report.record_failure("the roles", roles::apply_roles(admin, host, &plan, may_change).await);

@@ -128,10 +128,12 @@ impl<'a, 'b> Planner<'a, 'b> {
             self.plan.may_miss_groups = true;
             return None;
         };
-        // A namesake must not inherit a group's rights, even while that group is missing.
+        // A group with the same `cn` must not inherit another group's rights, even while that group is missing. So if
+        // the name is taken, the new group is named by its DN.
         let is_taken =
             self.plan.groups.contains_key(name) || previous_dn.is_some_and(|it| self.configured_dns.contains(it));
         let name = self.names_by_dn.entry(dn.into()).or_insert_with(|| if is_taken { dn } else { name }.into());
+        // If another group has this name already, the DN serves as the name.
         if self.plan.groups.get(name.as_str()).is_some_and(|other| other.dn != dn) {
             *name = dn.into();
         }

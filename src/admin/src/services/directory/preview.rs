@@ -31,18 +31,21 @@ pub(super) struct Preview<'a> {
 }
 
 impl Preview<'_> {
+    /// Starts a removal with the enabled accounts that the directory owns but no longer lists.
     pub(super) fn missing_users(&self, accounts: &IdentityRecordsByAccount) -> Removal {
         let before = self.state.directory_size.unwrap_or(self.state.report.users);
         let directory_sizes = directory_size(self.listing).map(|now| (before, now));
         let mut removal = Removal { directory_sizes, ..Removal::default() };
         for (account, link) in accounts {
             if link.as_ref().is_some_and(|link| !Identity::is_disabled(link)) {
-                removal.users.count(account, !self.listing.users.contains_key(account) && !self.is_disabled(account));
+                let is_missing = !self.listing.users.contains_key(account) && !self.is_disabled(account);
+                removal.users.count(account, is_missing);
             }
         }
         removal
     }
 
+    /// Adds the groups, memberships and roles that would be lost.
     /// Groups and rooms that an administrator has taken out of the configuration do not count.
     pub(super) async fn add_groups_and_roles(&self, removal: &mut Removal) -> Result<()> {
         removal.directory_group_counts = (self.state.directory_group_count, self.listing.group_names().len());
@@ -67,7 +70,9 @@ impl Preview<'_> {
         for name in &self.state.groups {
             let planned = self.plan.groups.get(name);
             let source = self.state.sources.get(name).map_or(name, |it| &it.dn);
-            if planned.is_none() && (!self.plan.may_miss_groups || self.listing.group(source).is_ok()) {
+            let is_unconfigured =
+                planned.is_none() && (!self.plan.may_miss_groups || self.listing.group(source).is_ok());
+            if is_unconfigured {
                 continue;
             }
             let group = Group { domain: self.domain.clone(), name: name.clone() };
@@ -103,14 +108,18 @@ impl Preview<'_> {
             self.listing.group(name).is_ok()
                 && (groups_now >= groups_before || !self.listing.may_lack_nested_groups(name))
         };
+        // Revoked roles are listed only if all groups that confer a role are complete.
         removal.revoked_roles = groups.iter().all(|name| is_complete(name)).then(BTreeSet::new);
         for (account, stored, source) in self.admin.store.roles_of_host(self.domain.as_str()).await? {
             if source == PROVIDER_NAME && !groups.is_empty() {
                 let is_lost = !self.plan.roles.contains_key(&account) && !self.is_disabled(&account);
                 let role = format!("{account} ({})", stored.role);
                 removal.roles.count(&role, is_lost);
-                if let Some(revoked) = &mut removal.revoked_roles {
-                    revoked.extend((is_lost && self.listing.users.contains_key(&account)).then_some(role));
+                if let Some(revoked) = &mut removal.revoked_roles
+                    && is_lost
+                    && self.listing.users.contains_key(&account)
+                {
+                    revoked.insert(role);
                 }
             }
         }

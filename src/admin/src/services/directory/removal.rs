@@ -23,7 +23,9 @@ pub(super) struct Loss {
 impl Loss {
     pub(super) fn count(&mut self, item: impl std::fmt::Display, is_lost: bool) {
         self.total += 1;
-        self.items.extend(is_lost.then(|| item.to_string()));
+        if is_lost {
+            self.items.insert(item.to_string());
+        }
     }
 }
 
@@ -92,6 +94,7 @@ impl Removal {
         if percent_max >= 100 {
             return None;
         }
+        // A few revoked roles are applied at once, so they are not part of what waits.
         if let Some(revoked) = self.revoked_roles.as_ref()
             && self.allows_role_changes()
         {
@@ -103,19 +106,25 @@ impl Removal {
         let missing_groups = groups + self.missing_role_groups;
         let has_shrunk = self.directory_sizes.is_some_and(|(before, now)| {
             let lost = before.saturating_sub(now).max(users);
-            (exceeds(lost, lost + now) && (lost >= MASS_REMOVAL_MIN || lost > now)) || (now == 0 && missing_groups > 0)
+            let has_lost_many = exceeds(lost, lost + now) && (lost >= MASS_REMOVAL_MIN || lost > now);
+            let looks_empty = now == 0 && missing_groups > 0;
+            has_lost_many || looks_empty
         });
-        let holds_users =
-            (users > 0 && has_shrunk) || is_mass(&self.users) || (users > 1 && previous.is_some_and(|it| it.users > 0));
+        let were_users_held = previous.is_some_and(|it| it.users > 0);
+        let holds_users = (users > 0 && has_shrunk) || is_mass(&self.users) || (users > 1 && were_users_held);
+
         let (groups_before, groups_now) = self.directory_group_counts;
-        let holds_groups = is_mass(&self.groups)
-            || (is_mass(&self.memberships) && self.leaving_members.len() >= MASS_REMOVAL_MIN)
-            || is_mass(&self.roles)
-            || (roles > 1 && roles == self.roles.total)
-            || (roles > 0 && groups > 0 && missing_groups > 1)
-            || (roles > 0 && exceeds(groups_before.saturating_sub(groups_now), groups_before))
-            || (previous.is_some() && (groups > 0 || self.leaving_members.len() > 1))
-            || (previous.is_some() && roles > 0 && self.missing_role_groups > 0);
+        let loses_many_memberships = is_mass(&self.memberships) && self.leaving_members.len() >= MASS_REMOVAL_MIN;
+        let loses_many = is_mass(&self.groups) || loses_many_memberships || is_mass(&self.roles);
+        let loses_all_roles = roles > 1 && roles == self.roles.total;
+        let lacks_several_groups = groups > 0 && missing_groups > 1;
+        let has_far_fewer_groups = exceeds(groups_before.saturating_sub(groups_now), groups_before);
+        let loses_roles_with_groups = roles > 0 && (lacks_several_groups || has_far_fewer_groups);
+        let is_still_incomplete =
+            groups > 0 || self.leaving_members.len() > 1 || (roles > 0 && self.missing_role_groups > 0);
+        let holds_groups =
+            loses_many || loses_all_roles || loses_roles_with_groups || (previous.is_some() && is_still_incomplete);
+
         if !holds_users {
             self.users.items.clear();
         }

@@ -21,18 +21,26 @@ pub(super) async fn apply_roles(
     may_change: impl Fn(&BareJid) -> bool,
 ) -> Result<()> {
     let domain = admin.role_scope(host).unwrap_or_default();
+    // The new role of each account. `None` revokes the role.
     let mut changes = BTreeMap::new();
     for (account, role) in &plan.roles {
         changes.insert((*account).clone(), Some(StoredRole { role: (*role).into(), domain: domain.into() }));
     }
     for (account, role, source) in admin.store.roles_of_host(host).await? {
         match changes.entry(account) {
-            Entry::Occupied(wanted) if source != PROVIDER_NAME || *wanted.get() == Some(role) => drop(wanted.remove()),
-            Entry::Vacant(unwanted) if source == PROVIDER_NAME => _ = unwanted.insert(None),
+            // The account's role does not come from the directory, or it is the planned role already.
+            Entry::Occupied(wanted) if source != PROVIDER_NAME || *wanted.get() == Some(role) => {
+                wanted.remove();
+            }
+            // The directory has granted a role that is no longer planned.
+            Entry::Vacant(unwanted) if source == PROVIDER_NAME => {
+                unwanted.insert(None);
+            }
             _ => {}
         }
     }
     changes.retain(|account, _| may_change(account));
+    // A failure does not stop the other changes. The last error is returned.
     let mut outcome = Ok(());
     for (account, role) in changes {
         let grant = role.as_ref().map(Grant::from_stored).transpose()?;

@@ -54,10 +54,11 @@ impl RoomWriter<'_> {
             state.rooms.remove(address);
             state.references.remove(address);
             let missing = not_found!("room-not-created", "there is no such room; create it first");
-            return planned.map_or(Ok(()), |_| Err(missing));
+            return if planned.is_some() { Err(missing) } else { Ok(()) };
         };
         let planned = planned.unwrap_or(&unplanned);
-        let references = if host.as_str() == self.host {
+        let is_own_room = host.as_str() == self.host;
+        let references = if is_own_room {
             self.update_references(&room, planned, &existing, state.references.entry(address.into()).or_default()).await
         } else {
             Ok(())
@@ -69,8 +70,8 @@ impl RoomWriter<'_> {
             .flat_map(|it| &it.members)
             .copied()
             .collect();
-        let is_covered =
-            host.as_str() == self.host && references.is_ok() && planned.groups.is_subset(&self.usable_groups);
+        // The members whom no group reference covers need personal affiliations.
+        let is_covered = is_own_room && references.is_ok() && planned.groups.is_subset(&self.usable_groups);
         let uncovered =
             if is_covered { Members::new() } else { self.without_group_members(&room, host, members.clone()).await? };
         let added = state.rooms.entry(address.into()).or_default();
@@ -94,6 +95,7 @@ impl RoomWriter<'_> {
             }
         }
         for name in &*added - &planned.groups {
+            // The group may only be missing from the directory for the moment, so its reference stays.
             if planned.has_missing_group && !self.plan.groups.contains_key(&name) {
                 continue;
             }
@@ -147,7 +149,7 @@ impl RoomWriter<'_> {
             .chain(joining.map(|account| (*account, Affiliation::Member)))
             .collect();
         for batch in changes.chunks(BATCH_SIZE) {
-            // A request that times out may still take effect.
+            // Record the accounts first, because a request that times out may still take effect.
             added.extend(batch.iter().map(|(account, _)| account.to_string()));
             rooms::set_affiliations(self.call, room, batch).await?;
         }

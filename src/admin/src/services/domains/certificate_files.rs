@@ -32,6 +32,7 @@ impl Contents {
         if !text.contains(PEM_BEGIN) {
             return if bytes.is_empty() { Ok(()) } else { self.add_der(bytes) };
         }
+        // This error stands unless the file has at least one usable section.
         let mut outcome = Err(if text.contains("CERTIFICATE REQUEST-----") {
             notice!(
                 "certificate-is-request",
@@ -43,6 +44,7 @@ impl Contents {
         for section in text.split(PEM_BEGIN).skip(1) {
             let (label, rest) = section.split_once("-----").ok_or_else(unreadable)?;
             let (body, _) = rest.split_once("-----END ").ok_or_else(unreadable)?;
+            // This header marks OpenSSL's traditional encrypted keys.
             if body.contains("Proc-Type:") {
                 return Err(encrypted());
             }
@@ -60,6 +62,8 @@ impl Contents {
             self.certificates.push(der[..length].to_vec());
             return Ok(());
         }
+        // Recognize the formats that cannot be used by the PKCS identifier near their start, to give a specific remedy.
+        // PKCS#5 and PKCS#12 identifiers name the ciphers of encrypted keys.
         match der.windows(PKCS_OID.len() + 2).take(20).find_map(|window| window.strip_prefix(PKCS_OID)) {
             Some([7, 1]) => return Err(container("PKCS#12", "openssl pkcs12 -in FILE -nodes -out server.pem")),
             Some([7, 2]) => return Err(container("PKCS#7", "openssl pkcs7 -print_certs -in FILE -out chain.pem")),

@@ -93,6 +93,7 @@ impl Admin {
     }
 }
 
+/// Merges the managers' reports on one name. The certificate is the worst one, and the ACME failure is the latest one.
 fn merge(nodes: &Nodes, reports: &[(String, CertificateReport)], now: u64) -> Option<Certificate> {
     let (_, worst) = reports.iter().min_by_key(|(_, it)| (it.status(now), it.validity.end))?;
     let (reporter, latest) = reports.iter().max_by_key(|(_, it)| &it.acme_failure)?;
@@ -101,24 +102,28 @@ fn merge(nodes: &Nodes, reports: &[(String, CertificateReport)], now: u64) -> Op
         let matching = reports.iter().filter(|(_, it)| (it.fingerprint == worst.fingerprint) == has_worst);
         Vec::from_iter(matching.map(|(manager, _)| manager.clone()))
     };
+    let shows_expiry = worst.source != CertificateSource::Generated || worst.validity.end < now;
+    let acme = if !worst.uses_acme {
+        AcmeState::Off
+    } else if failure.is_some() {
+        AcmeState::Failed
+    } else if worst.acme_renewal.is_some() {
+        AcmeState::Issued
+    } else {
+        AcmeState::Pending
+    };
     Some(Certificate {
         name: worst.name.clone(),
         status: worst.status(now),
         source: worst.source,
         issuer: worst.issuer.clone(),
-        expires: (worst.source != CertificateSource::Generated || worst.validity.end < now)
-            .then_some(Time(worst.validity.end)),
+        expires: shows_expiry.then_some(Time(worst.validity.end)),
         names: worst.names.clone(),
         fingerprint: worst.fingerprint.clone(),
         trusted: worst.is_trusted,
         managers: managers(true),
         other_managers: managers(false),
-        acme: match (worst.uses_acme, failure, worst.acme_renewal) {
-            (false, ..) => AcmeState::Off,
-            (_, Some(_), _) => AcmeState::Failed,
-            (.., Some(_)) => AcmeState::Issued,
-            _ => AcmeState::Pending,
-        },
+        acme,
         acme_renewal: worst.acme_renewal.map(Time),
         acme_failed_at: failure.map(|(at, _)| Time(*at)),
         acme_error: failure

@@ -64,11 +64,13 @@ impl Checker {
         if records.is_empty() {
             return Ok(if self.has_fallback(service, &domain).await? { Finding::Fallback } else { Finding::Absent });
         }
+        // An empty host is the target `.`, which says that there is no such service.
         records.retain(|record| !record.host.is_empty());
         records.sort_by_key(|record| record.priority);
         records.truncate(TARGETS_MAX);
         let answers = join_all(records.iter().map(|record| self.addresses(&record.host))).await;
         let mut targets = Vec::new();
+        // The first target without an address, with the error if its lookup has failed.
         let mut unresolved = None;
         for (record, answer) in records.into_iter().zip(answers) {
             match answer {
@@ -160,8 +162,9 @@ pub(crate) async fn check_host(host: &str, deployment: &Deployment) -> Result<Ve
     let deadline = Instant::now() + CHECK_TIMEOUT;
     let mut findings = Vec::new();
     for services in deployment.services.chunks(CONCURRENT_LOOKUPS_MAX) {
-        let deadline = deadline - ADDRESS_LOOKUP_RESERVE;
-        findings.extend(join_all(services.iter().map(|service| before(deadline, checker.look_up(service)))).await);
+        let srv_deadline = deadline - ADDRESS_LOOKUP_RESERVE;
+        let lookups = services.iter().map(|service| before(srv_deadline, checker.look_up(service)));
+        findings.extend(join_all(lookups).await);
     }
     let target = known_target(&findings).unwrap_or_else(|| ascii_name(host));
     let mut records = vec![address_record("address", &target, before(deadline, checker.addresses(&target)).await)];
@@ -169,6 +172,7 @@ pub(crate) async fn check_host(host: &str, deployment: &Deployment) -> Result<Ve
         records.push(address_record("web", name, before(deadline, checker.addresses(name)).await));
     }
     for (service, finding) in deployment.services.iter().zip(findings) {
+        // A record for direct TLS is optional if the same peers can use StartTLS.
         let starttls = service.name.replace("xmpps", "xmpp");
         let is_optional = service.is_direct_tls() && deployment.services.iter().any(|it| it.name == starttls);
         records.push(service_record(service, finding, &target, is_optional));

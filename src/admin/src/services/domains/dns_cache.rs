@@ -39,6 +39,7 @@ impl Admin {
         let mut cache = self.dns_cache.0.lock();
         let (checked_at, outcome) = cache.entry(host.into()).or_default();
         if !is_reserved && checked_at.abs_diff(now()) > REFRESH_INTERVAL_MS {
+            // Set the time now, so that further calls start no second check.
             *checked_at = now();
             let admin = self.clone();
             let host = host.to_owned();
@@ -66,6 +67,7 @@ impl Admin {
             let peers = if service.name.ends_with("client") { "clients" } else { "servers" };
             let purpose = format!("{peers}-{}", if service.is_direct_tls() { "direct-tls" } else { "starttls" });
             let ports = listeners.iter().filter(|it| it.purpose == purpose).map(|it| it.address.port());
+            // Prefer the configured port, and otherwise the lowest. A service without a listener is dropped.
             let Some(port) = ports.min_by_key(|port| (*port != service.port, *port)) else { return false };
             service.port = port;
             true

@@ -13,6 +13,8 @@ use crate::state::deployment::ascii_name;
 use crate::types::{Time, now};
 
 const PEM_BYTES_MAX: usize = 32 * 1024;
+/// How many of a certificate's names an error lists.
+const SHOWN_NAMES_MAX: usize = 5;
 
 /// A certificate that is ready to be stored.
 pub(crate) struct Upload {
@@ -37,7 +39,9 @@ impl Candidate<'_> {
 pub(crate) fn prepare(domain: &str, files: &[(&str, Option<String>)]) -> Result<Upload> {
     let mut contents = Contents::default();
     for (field, value) in files {
-        value.iter().try_for_each(|value| contents.add_file(field, value))?;
+        if let Some(value) = value {
+            contents.add_file(field, value)?;
+        }
     }
     let Contents { mut certificates, keys } = contents;
     certificates.sort();
@@ -61,9 +65,11 @@ pub(crate) fn prepare(domain: &str, files: &[(&str, Option<String>)]) -> Result<
     candidates.sort_by_key(|it| {
         (!it.x509.validity().is_valid(), it.is_issued_by(it), -it.x509.validity().not_after.timestamp())
     });
-    let mut last = candidates.remove(position_of_leaf(&candidates, key).map_err(|error| error.at("private_key"))?);
+    let leaf_position = position_of_leaf(&candidates, key).map_err(|error| error.at("private_key"))?;
+    let mut last = candidates.remove(leaf_position);
     check_name(&last, domain).and_then(|()| check_usable(&last.x509)).map_err(|error| error.at("certificate"))?;
     let mut pem = encode_pem("CERTIFICATE", last.der);
+    // Append each issuer, up to a self-signed certificate or one whose issuer was not uploaded.
     while !last.is_issued_by(&last)
         && let Some(issuer) = candidates.iter().position(|it| last.is_issued_by(it))
     {
@@ -112,8 +118,8 @@ fn check_name(leaf: &Candidate<'_>, domain: &str) -> Result<()> {
         GeneralName::DNSName(name) => name.escape_debug().to_string(),
         other => other.to_string(),
     }));
-    if names.len() > 5 {
-        names.truncate(5);
+    if names.len() > SHOWN_NAMES_MAX {
+        names.truncate(SHOWN_NAMES_MAX);
         names.push("…".into());
     }
     let names = names.join(", ");

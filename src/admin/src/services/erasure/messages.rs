@@ -31,6 +31,7 @@ pub(super) async fn erase(
     marked: MarkedHolders,
 ) -> Result<()> {
     let account = &erasure.account.clone();
+    // Messages up to this id belong to earlier owners of the account's name, and stay.
     let predecessors = admin.store.end_of_predecessors(account, account).await?;
     let ids = admin.store.ids_of_name(account, true).await?;
     super::unarchived::erase(admin, call, account, &ids).await?;
@@ -53,6 +54,7 @@ pub(super) async fn erase(
                 count += admin.store.delete_messages(&owner, &[message.id]).await?;
                 changed_owners.push(owner);
             } else if !is_served(from.domain()) {
+                // No module runs for the sender's domain, so it is unknown whether the account wrote this message.
                 undecided_owners.insert(owner);
             }
         }
@@ -62,7 +64,8 @@ pub(super) async fn erase(
     admin.store.invalidate_caches(&changed_owners).await?;
     // A later erasure needs the index for the name's earlier owners, and for the messages in or from domains that are
     // not served now.
-    if predecessors.0 == 0 {
+    let had_earlier_owners = predecessors.0 != 0;
+    if !had_earlier_owners {
         let is_erased_from = |holder: &BareJid| is_served(holder.domain()) && !undecided_owners.contains(holder);
         admin.store.forget_holders(marked, is_erased_from).await?;
     }

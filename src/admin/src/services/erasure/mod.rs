@@ -65,8 +65,10 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
     }
     // A router of an older release refuses the request to finish the account's removal now, and completes the removal
     // later.
-    erasure.refused_request_count +=
-        u64::from(none_if_not_found(admin.finish_account_removal(account).await)?.is_none());
+    let was_refused = none_if_not_found(admin.finish_account_removal(account).await)?.is_none();
+    if was_refused {
+        erasure.refused_request_count += 1;
+    }
     // With a cutoff of zero, this deletes only the stored messages of removed accounts.
     while admin.store.log_prune("", StoredId(0), PRUNE_BATCH_SIZE).await? > 0 {}
     let roster_entry_count = rosters::erase(admin, account).await?;

@@ -11,7 +11,7 @@ use crate::support::crypto::digest;
 use crate::support::mentions;
 
 pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<()> {
-    // A delivered event has no body.
+    // A delivered event has no body, so it needs no erasure.
     for status in ["pending", "failed"] {
         erase_deliveries(admin, status, account).await?;
     }
@@ -31,7 +31,8 @@ pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<()> {
     Ok(admin.store.delete_counters_ending_with(&digest(account.as_str())).await?)
 }
 
-/// Scans the queues, whose length has a fixed limit. An index would cost every event several writes.
+/// Deletes the webhook events that involve the account. It scans the queues, whose length has a fixed limit, because an
+/// index would cost every event several writes.
 async fn erase_deliveries(admin: &Admin, status: &str, account: &BareJid) -> Result<()> {
     let mut after = WebhookDelivery::default();
     loop {
@@ -52,6 +53,8 @@ fn event_involves(body: &str, account: &BareJid) -> bool {
     fields.filter_map(|(_, value)| Jid::parse(value.as_str()?).ok()).any(|jid| jid.bare_str() == account.as_str())
 }
 
+/// Removes the mentions of the account from a stored JSON document. Fails if the document has changed since `old` was
+/// read.
 async fn erase_from_document(
     admin: &Admin,
     table: DocumentTable,
@@ -82,7 +85,11 @@ fn remove_mentions(value: &mut Value, account: &BareJid) -> bool {
             items.len() < count
         }
         Value::Object(fields) => {
-            fields.values_mut().map(|it| usize::from(remove_mentions(it, account))).sum::<usize>() > 0
+            let mut has_removed = false;
+            for field in fields.values_mut() {
+                has_removed |= remove_mentions(field, account);
+            }
+            has_removed
         }
         _ => false,
     }

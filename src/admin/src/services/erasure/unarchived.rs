@@ -38,7 +38,8 @@ pub(super) async fn erase_queued(admin: &Admin, account: &BareJid, keep_conversa
     query_all_shards(answering_shard_count(admin), query).await.map(drop)
 }
 
-/// Routers of earlier releases do not answer. While they run, the erasure asks every room.
+/// The number of shards whose answers a query must wait for. Routers of earlier releases do not answer, so it is zero
+/// while they run. The erasure then asks every room.
 fn answering_shard_count(admin: &Admin) -> u32 {
     if admin.router.feature_level() >= levels::UNARCHIVED_MESSAGE_QUERIES { admin.router.shard_count() } else { 0 }
 }

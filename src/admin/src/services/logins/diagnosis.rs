@@ -133,11 +133,8 @@ impl Evidence<'_> {
             }
         };
         for obstacle in obstacles(self.access, self.policy) {
-            add(
-                Severity::Blocking,
-                Cause::of(obstacle, self.access),
-                history.first().filter(|it| it.result == obstacle),
-            );
+            let blocked_login = history.first().filter(|it| it.result == obstacle);
+            add(Severity::Blocking, Cause::of(obstacle, self.access), blocked_login);
         }
         match self.directory_answer {
             Some(Outcome::Unavailable) => add(Severity::Blocking, Cause::DirectoryUnreachable, None),
@@ -159,6 +156,8 @@ impl Evidence<'_> {
         findings
     }
 
+    /// The informational finding that ends the list. There is one if the last login worked despite warnings, or if
+    /// there is no other finding.
     fn summary(&self, worst: Option<Severity>) -> Option<Finding> {
         let last = self.history.and_then(<[Login]>::first);
         let cause = match (worst, last) {
@@ -188,6 +187,8 @@ impl Evidence<'_> {
             Success | Locked | Disabled | NoPassword | ProviderRemoved => false,
             Throttled => self.age_of(login) < THROTTLE_MS,
             NoRole if self.access.has_role => false,
+            // After a new password or another revocation of logins, an earlier failure says nothing about the next
+            // attempt.
             _ => login.generation == self.access.generation.0,
         }
     }

@@ -123,11 +123,16 @@ async fn store(admin: &Admin, batch: &LoginBatch) -> Result<(), StoreError> {
     let access_by_account = admin.store.access_of_accounts(&failed).await?;
     let engine = admin.router.engine().clone();
     let rows = Vec::from_iter(batch.logins.iter().filter_map(|(attempt, occurrences)| {
+        let (_, domain) = attempt.account.split_once('@')?;
         // Rooms are stored like accounts, but their domains have no login policy.
-        let policy = engine.login_policy(attempt.account.split_once('@')?.1)?;
+        let policy = engine.login_policy(domain)?;
         let (outcome, generation) = match attempt.outcome {
             LoginOutcome::Success => (LoginOutcome::Success, 0),
-            seen => access_by_account.get(&attempt.account).map(|it| (cause_of(seen, it, policy), it.generation.0))?,
+            seen => {
+                // A failure for an account that does not exist is not stored.
+                let access = access_by_account.get(&attempt.account)?;
+                (cause_of(seen, access, policy), access.generation.0)
+            }
         };
         Some(StoredLogin {
             account: attempt.account.clone(),

@@ -68,7 +68,8 @@ async fn watch_config(admin: Arc<Admin>, wakers: Wakers) {
     }
 }
 
-/// Each enabled plug-in's configuration, with the task that keeps its gRPC stream open.
+/// Each enabled plug-in's configuration, with the task that keeps its gRPC stream open. Dropping the
+/// `JoinSet` ends that task.
 type PluginStreams = Vec<(Plugin, JoinSet<()>)>;
 
 /// Restarts only the gRPC streams of the plug-ins whose configuration has changed, because ending a stream can lose the
@@ -81,7 +82,11 @@ fn update_streams(admin: &Admin, config: &Config, streams: &mut PluginStreams) {
             continue;
         }
         match Client::new(plugin, config.ca_file.as_deref(), admin.plugin_hub.clone()) {
-            Ok(client) => drop(streams.push_mut((plugin.clone(), JoinSet::new())).1.spawn(client.maintain_stream())),
+            Ok(client) => {
+                let mut task = JoinSet::new();
+                task.spawn(client.maintain_stream());
+                streams.push((plugin.clone(), task));
+            }
             Err(error) => tracing::error!(error = error.english(), "cannot attach a plug-in; correct its entry"),
         }
     }
@@ -114,7 +119,9 @@ async fn load_group_members(admin: &Arc<Admin>, groups: &[String]) -> Result<Has
             && let Ok(domain) = BareJid::parse(domain)
         {
             let group = Group { domain: Domain(domain), name: name.into() };
-            all.extend(none_if_not_found(group.current(&call).await)?.map(|it| (key.clone(), it)));
+            if let Some(current) = none_if_not_found(group.current(&call).await)? {
+                all.insert(key.clone(), current);
+            }
         }
     }
     Ok(all)

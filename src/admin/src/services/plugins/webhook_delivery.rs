@@ -19,6 +19,9 @@ use crate::types::now;
 
 /// How many delivered and how many failed events of a queue stay visible.
 const DELIVERY_HISTORY_MAX: u64 = 1_000;
+/// The most requests that a router has in flight for each kind of queue.
+const MESSAGE_REQUESTS_MAX: usize = 64;
+const GENERAL_REQUESTS_MAX: usize = 16;
 const PRUNE_INTERVAL: Duration = Duration::from_secs(5);
 /// The pauses between attempts, in seconds. They add up to about a day.
 const RETRY_DELAYS_SECONDS: [u64; 10] = [1, 5, 15, 60, 300, 1_800, 3_600, 10_800, 21_600, 43_200];
@@ -36,6 +39,7 @@ struct Receiver {
     sender: Result<Sender, vesta_notice::Notice>,
 }
 
+/// Claims one queue's due events, sends them, and records the outcomes.
 struct QueueReader {
     admin: Arc<Admin>,
     name: String,
@@ -44,10 +48,11 @@ struct QueueReader {
     requests_max: usize,
     /// The ids of the attempts whose outcomes are not recorded yet.
     finished: BTreeMap<Outcome, Vec<String>>,
+    /// When to delete old events. Set once an outcome was recorded.
     prune_at: Option<Instant>,
 }
 
-/// Keeps requests in flight while events are due, so that a slow request delays no other.
+/// Delivers one queue's events. Several requests are in flight at once, so that a slow request delays no other.
 pub(super) async fn deliver(admin: Arc<Admin>, webhook: Webhook, queue: Queue, config: Config, wakers: Wakers) {
     let name = queue.name(&webhook.name);
     let is_used = queue == Queue::General || MessageEventKind::ALL.iter().any(|it| webhook.subscribes_to_messages(*it));
@@ -61,7 +66,7 @@ pub(super) async fn deliver(admin: Arc<Admin>, webhook: Webhook, queue: Queue, c
         name,
         receiver: Arc::new(Receiver { sender: Sender::new(&webhook, &config), webhook: webhook.name }),
         requests: JoinSet::new(),
-        requests_max: if queue == Queue::Messages { 64 } else { 16 },
+        requests_max: if queue == Queue::Messages { MESSAGE_REQUESTS_MAX } else { GENERAL_REQUESTS_MAX },
         finished: BTreeMap::new(),
         prune_at: None,
     };

@@ -14,8 +14,11 @@ const UNCHECKED_MS: u64 = 1_000;
 
 /// The body to send now, for an event that happened at `time`.
 pub(super) async fn current_body(admin: &Admin, body: String, time: u64) -> Result<String, StoreError> {
-    let event = (time + UNCHECKED_MS <= now()).then(|| serde_json::from_str::<Value>(&body).ok()).flatten();
-    let Some(mut event) = event else { return Ok(body) };
+    let is_fresh = now() < time + UNCHECKED_MS;
+    if is_fresh {
+        return Ok(body);
+    }
+    let Ok(mut event) = serde_json::from_str::<Value>(&body) else { return Ok(body) };
     if is_withdrawn(admin, &event["data"], time).await?
         && let Some(data) = event["data"].as_object_mut()
     {
@@ -25,6 +28,7 @@ pub(super) async fn current_body(admin: &Admin, body: String, time: u64) -> Resu
     Ok(body)
 }
 
+/// Whether the event's message was archived, and its archive no longer has an intact copy.
 async fn is_withdrawn(admin: &Admin, data: &Value, time: u64) -> Result<bool, StoreError> {
     let has = |name| data.get(name).is_some();
     let mut addresses = ["to", "from"].into_iter().filter_map(|name| BareJid::parse(data[name].as_str()?).ok());
@@ -47,6 +51,7 @@ async fn is_withdrawn(admin: &Admin, data: &Value, time: u64) -> Result<bool, St
     if admin.store.log_page(&owner, &query).await?.iter().any(|it| is_intact(&it.stanza)) {
         return Ok(false);
     }
-    // A rename or a room's destruction withdraws nothing.
+    // A rename or a room's destruction also empties the archive, but withdraws nothing. So the name must still have the
+    // owner that it had at the time of the event.
     Ok(admin.store.name_owner(&owner).await?.is_some_and(|it| it.since.0 <= time))
 }

@@ -131,7 +131,9 @@ impl QueueLevel {
     fn try_add(&mut self, party: &str, queue: Queue) -> bool {
         let capacity = queue.capacity();
         let is_admitted = self.length < capacity && self.fair_share.admits_party(party, self.length, capacity);
-        self.length += usize::from(is_admitted);
+        if is_admitted {
+            self.length += 1;
+        }
         is_admitted
     }
 }
@@ -145,6 +147,7 @@ impl QueueWriter<'_> {
         let name = self.queue.name(webhook);
         let store = &self.admin.store;
         let level = self.levels.entry(name.clone()).or_default();
+        // Count the rows again if the estimate is old, and retry until the database answers.
         while level.counted_at.is_none_or(|time| time.elapsed() >= POLL_INTERVAL) {
             match store.count_deliveries(&name, "pending").await {
                 Ok(count) => {

@@ -12,6 +12,9 @@ use crate::error::{Notice, Result};
 use crate::state::Admin;
 use crate::types::{Account, Time};
 
+/// The number of sessions per request of a broadcast.
+const BROADCAST_BATCH_SIZE: usize = 2_000;
+
 #[derive(Serialize, Deserialize, JsonSchema)]
 pub(crate) struct Peer {
     /// The other server's or the component's domain.
@@ -57,7 +60,9 @@ impl PeerReport {
 /// Returns the status of the outgoing queues to other servers and components that this router leads, each with the
 /// steps of its last connection attempt. If `dial` names a queue, a connection attempt for that queue starts first.
 pub(crate) fn local_peers(admin: &Admin, dial: Option<&str>) -> Vec<PeerReport> {
-    dial.and_then(|queue| BareJid::parse(queue).ok()).iter().for_each(|queue| admin.router.dial_peer(queue));
+    if let Some(queue) = dial.and_then(|queue| BareJid::parse(queue).ok()) {
+        admin.router.dial_peer(&queue);
+    }
     let peers = admin.router.peer_statuses().into_iter().map(|(queue, it)| {
         let ConnectionLog { text, notices } = it.connection_trace;
         let peer = Peer {
@@ -104,7 +109,7 @@ pub(crate) async fn broadcast_locally(admin: &Admin, domain: Option<String>, bod
         }
     });
     for (host, sessions) in &by_host {
-        for batch in sessions.chunks(2_000) {
+        for batch in sessions.chunks(BROADCAST_BATCH_SIZE) {
             admin.announce(host, body, batch).await?;
         }
     }

@@ -62,6 +62,7 @@ pub(crate) async fn page(admin: &Admin, domain: &str, start: &str, limit: usize)
     {
         let request = Request::OnlineInDomain { domain: domain.into(), from, limit: Some(limit) };
         let batches = admin.query_all_routers::<Batch>(request).await?;
+        // The merged list is complete only below the first account that any router has left out.
         next = batches.iter().filter_map(|batch| batch.next.clone()).min();
         let accounts = batches.into_iter().flat_map(|batch| batch.accounts);
         online.extend(BTreeSet::from_iter(accounts.filter(|it| next.as_ref().is_none_or(|next| it < next))));
@@ -76,7 +77,10 @@ pub(crate) fn local_batch(admin: &Admin, domain: &str, from: &str, limit: Option
     let mut accounts = BTreeSet::<String>::new();
     admin.router.visit_sessions_from(Some(domain), from, false, |view| {
         let account = view.session.jid.bare_str();
-        accounts.extend((account >= from).then(|| account.to_owned()));
+        if account >= from {
+            accounts.insert(account.to_owned());
+        }
+        // If the set is too large, drop its last account. If that is the new one, no later account fits either.
         accounts.len() <= limit + 1 || accounts.pop_last().is_some_and(|displaced| displaced != account)
     });
     let mut batch = Batch::default();

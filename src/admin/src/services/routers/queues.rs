@@ -12,9 +12,10 @@ use vesta_xmpp::{BareJid, Element, Jid, ns};
 use crate::error::Result;
 use crate::state::Admin;
 
-/// Returns the shards whose queues are done.
+/// Erases the account's stanzas from the queues of the shards that this router leads. Returns the shards that are done.
 pub(crate) async fn erase_locally(admin: &Admin, account: &BareJid, keep_conversations: bool) -> Result<Vec<u32>> {
     let ids = admin.store.ids_of_name(account, true).await?;
+    // The account's occupant ids in each room that has come up so far.
     let mut rooms = BTreeMap::new();
     let mut shards = Vec::new();
     for leader in admin.router.active_shard_leaders() {
@@ -23,6 +24,8 @@ pub(crate) async fn erase_locally(admin: &Admin, account: &BareJid, keep_convers
         for session in sessions {
             for stanza in leader.queued_stanzas(session) {
                 tokio::task::consume_budget().await;
+                // A presence with a status text is always examined. A message is examined unless conversations are
+                // kept.
                 let element = match without_status(&stanza) {
                     Some(_) => stanza.to_element().ok(),
                     None if keep_conversations => None,
@@ -36,15 +39,16 @@ pub(crate) async fn erase_locally(admin: &Admin, account: &BareJid, keep_convers
                 {
                     rooms.insert(from.to_owned(), by_occupant_id(&*admin.store, &room, &ids).await?);
                 }
-                if names(&element, account)
-                    || is_authored_by(&stanza, account)
-                    || rooms.get(from).is_some_and(|it| it.contains_key(occupant))
-                {
+                let is_own_occupant = rooms.get(from).is_some_and(|it| it.contains_key(occupant));
+                if names(&element, account) || is_authored_by(&stanza, account) || is_own_occupant {
                     erased.entry(session).or_default().insert(&stanza);
                 }
             }
         }
-        shards.extend(leader.erase_queued(&Vec::from_iter(erased)).await.then_some(leader.shard.0));
+        let is_done = leader.erase_queued(&Vec::from_iter(erased)).await;
+        if is_done {
+            shards.push(leader.shard.0);
+        }
     }
     Ok(shards)
 }

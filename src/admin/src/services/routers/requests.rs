@@ -84,6 +84,7 @@ impl Admin {
                 json!(online_users::local_batch(self, &domain, &from, limit))
             }
             Request::EraseQueued { account, keep_conversations } => {
+                // The answer has the same form as the next one: the shards, and an empty list of rooms.
                 json!([super::queues::erase_locally(self, &account, keep_conversations).await?, []])
             }
             Request::RoomsWithUnarchivedMessages(account) => {

@@ -105,6 +105,7 @@ impl Filter {
             || self.search_anywhere().is_some()
             || !matches!(self, Self { away: None, presence: None, client: None, .. });
         let mut copies = Vec::new();
+        // Returns whether to go on. Sessions come in JID order, so the first one without the prefix ends the scan.
         let mut select = |view: SessionView<'_>| {
             let has_prefix = view.session.jid.as_str().starts_with(&prefix);
             if has_prefix && self.matches_connection(&view) {
@@ -187,10 +188,12 @@ impl SortOrder {
     fn first_jid(self, prefix: &str, from: &str) -> String {
         let from = if self.is_by_jid() { from } else { "" };
         let end = format!("{prefix}{}", char::MAX);
-        match self.descending {
-            false => from.max(prefix).into(),
-            true if from.is_empty() => end,
-            true => end.min(from.into()),
+        if !self.descending {
+            from.max(prefix).into()
+        } else if from.is_empty() {
+            end
+        } else {
+            end.min(from.into())
         }
     }
 
@@ -247,6 +250,7 @@ pub(crate) async fn local_session_page(
             return true;
         }
         if page.len() >= limit {
+            // The page is full, so this session gets in only by displacing the one that sorts last.
             let last = if order.descending { page.first_entry() } else { page.last_entry() };
             let Some(displaced) = last.filter(|last| precedes(key, last.key())) else { return false };
             displaced.remove();

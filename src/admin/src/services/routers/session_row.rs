@@ -107,6 +107,9 @@ impl Row {
     }
 }
 
+const IP_ADDRESS_INDEX: usize = 4;
+const TRANSPORT_INDEX: usize = 5;
+
 /// The address and the transport follow the four fields of [`SessionLogin`]. A connection manager of an earlier release
 /// sends neither.
 fn login_field(session: &Session, index: usize) -> Option<&str> {
@@ -118,11 +121,11 @@ fn parse_variant<T: DeserializeOwned>(name: &str) -> Option<T> {
 }
 
 pub(crate) fn ip_address(session: &Session) -> Option<&str> {
-    login_field(session, 4)
+    login_field(session, IP_ADDRESS_INDEX)
 }
 
 pub(crate) fn transport(session: &Session) -> Option<Transport> {
-    parse_variant(login_field(session, 5)?)
+    parse_variant(login_field(session, TRANSPORT_INDEX)?)
 }
 
 pub(crate) fn security(session: &Session) -> Option<Security> {
