@@ -23,6 +23,7 @@ impl InspectionHandler for Admin {
     }
 
     fn handle_manager_report(&self, manager: &str, report: &[u8]) -> Bytes {
+        // A manager sends two kinds of report: a batch for the login history, or its status.
         if let Ok(logins) = serde_json::from_slice(report) {
             self.login_buffer.add_batch(logins);
             return Bytes::from_static(b"{}");
@@ -30,8 +31,8 @@ impl InspectionHandler for Admin {
         let on_parse_error = |error: &_| tracing::debug!(manager, %error, "cannot read a connection manager's report");
         let extended: ExtendedReport = serde_json::from_slice(report).inspect_err(on_parse_error).unwrap_or_default();
         let (settings_hash, entries) = self.settings.get().unwrap_or_default();
-        let settings = (!settings_hash.is_empty() && settings_hash != extended.report.settings_hash)
-            .then(|| entries.iter().filter_map(Entry::redacted_for_managers).collect());
+        let needs_settings = !settings_hash.is_empty() && settings_hash != extended.report.settings_hash;
+        let settings = needs_settings.then(|| entries.iter().filter_map(Entry::redacted_for_managers).collect());
         let is_rebalancing = extended.report.rebalancing.is_some();
         let load_reports = if is_rebalancing { self.load_reports_except(manager) } else { Vec::new() };
         let is_router_stable = is_rebalancing && self.is_router_stable();
@@ -44,7 +45,8 @@ impl InspectionHandler for Admin {
 }
 
 impl Admin {
-    /// The load reports of the other linked connection managers. A dead one's link ends before its last report expires.
+    /// The load reports of the other linked connection managers. The links decide, because a dead manager's link ends
+    /// before its last report expires.
     fn load_reports_except(&self, manager: &str) -> Vec<Value> {
         let links = self.router.managers.links();
         self.nodes.load_reports(links.iter().map(|link| &*link.name.name).filter(|name| *name != manager))

@@ -28,10 +28,9 @@ pub(crate) async fn parse_multipart(content: bytes::Bytes, boundary: String) -> 
         let name = part.name().unwrap_or_default().to_owned();
         let is_file = part.file_name().is_some();
         let bytes = part.bytes().await?;
-        fields.push((
-            name,
-            if is_file { vesta_xmpp::sasl::encode_base64(&bytes) } else { String::from_utf8_lossy(&bytes).into() },
-        ));
+        let value =
+            if is_file { vesta_xmpp::sasl::encode_base64(&bytes) } else { String::from_utf8_lossy(&bytes).into() };
+        fields.push((name, value));
     }
     Ok(fields)
 }

@@ -23,6 +23,7 @@ pub(super) async fn export(visit: &Visit, user: &User) -> PageResult {
     let output = user.run(visit, "user.export", json!({})).await?;
     let download = command("user.export")?.download.ok_or(PageError::NOT_FOUND)?;
     let mut response = download(admin.clone(), output);
+    // The response carries the permit, so the export counts as in progress until the response is dropped.
     response.extensions_mut().insert(Arc::new(permit));
     admin.count_page_event("exported");
     Ok(response)

@@ -28,6 +28,7 @@ const DEFAULT_HEADERS: [(&str, &str); 6] = [
     ("x-robots-tag", "noindex"),
 ];
 
+/// Answers an encoded `PageRequest` with an encoded `PageResponse`.
 pub(crate) async fn answer(admin: Arc<Admin>, request: Bytes) -> Bytes {
     let response = respond(&admin, request).await.unwrap_or_else(|error| {
         tracing::warn!(%error, "cannot answer a request for the account pages");
@@ -39,6 +40,7 @@ pub(crate) async fn answer(admin: Arc<Admin>, request: Bytes) -> Bytes {
 async fn respond(admin: &Arc<Admin>, request: Bytes) -> Result<PageResponse> {
     let request = PageRequest::decode(request).map_err(|it| ErrorKind::Invalid.because(it.to_string()))?;
     let pages = &admin.account_pages;
+    // A request with a continuation key asks for the next part of a download.
     if let Some(key) = &request.continuation {
         return pages
             .downloads
@@ -55,6 +57,8 @@ async fn respond(admin: &Arc<Admin>, request: Bytes) -> Result<PageResponse> {
     to_first_part(admin, response).await
 }
 
+/// Converts a response for the connection manager. A body of known size is sent at once. Any other body becomes a
+/// download, whose parts the manager fetches with a continuation key.
 async fn to_first_part(admin: &Admin, mut response: Response) -> Result<PageResponse> {
     for (name, value) in DEFAULT_HEADERS {
         response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
@@ -68,7 +72,8 @@ async fn to_first_part(admin: &Admin, mut response: Response) -> Result<PageResp
     if response.status() == StatusCode::TOO_MANY_REQUESTS {
         admin.count_page_event("throttled");
     }
-    if response.body().size_hint().exact().is_some() {
+    let has_known_size = response.body().size_hint().exact().is_some();
+    if has_known_size {
         let body = axum::body::to_bytes(response.into_body(), vesta_wire::grpc::MESSAGE_BYTES_MAX / 2).await;
         part.body = body.map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
     } else {

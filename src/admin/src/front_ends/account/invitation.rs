@@ -51,6 +51,7 @@ pub(super) async fn register(visit: &Visit) -> PageResult {
     let admin = &visit.admin;
     let config = visit.admin.configuration.account_pages();
     let is_limited = config.limits_loopback_registrations || !visit.client.to_canonical().is_loopback();
+    // Failed attempts count against the limit for links, and successful ones against the limit for registrations.
     let attempt = Box::pin(LINK_FAILURES.guard(visit, Result::is_err, create_account(visit)));
     let account = match u64::from(config.registrations_per_hour) {
         count @ 1.. if is_limited => {
@@ -72,7 +73,11 @@ pub(super) async fn register(visit: &Visit) -> PageResult {
 async fn create_account(visit: &Visit) -> PageResult<BareJid> {
     let invitation = Some(find(visit).await?).filter(|it| it.can_register).ok_or(PageError::NOT_ALLOWED)?;
     let name = invitation.user_name.as_deref().unwrap_or(visit.field("user_name").trim());
-    let name = name.split_once('@').filter(|(_, domain)| domain.to_lowercase() == visit.domain).map_or(name, |it| it.0);
+    // The visitor may have entered the whole address.
+    let name = match name.split_once('@') {
+        Some((local_part, domain)) if domain.to_lowercase() == visit.domain => local_part,
+        _ => name,
+    };
     let address = Jid::from_parts(Some(name), &visit.domain, None);
     let account = address.map_err(|_| PageError::invalid("user_name", "user-name"))?.to_bare();
     let request =

@@ -37,7 +37,7 @@ pub(super) async fn log_in(visit: &Visit) -> PageResult {
     Ok(([(SET_COOKIE, cookie)], Redirect::to(&format!("./{}", next_page(visit)))).into_response())
 }
 
-/// Returns the `Set-Cookie` value.
+/// Starts a session of the account pages, and returns the `Set-Cookie` value.
 pub(super) async fn start_session(
     visit: &Visit,
     account: &BareJid,

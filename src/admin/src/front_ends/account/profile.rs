@@ -25,8 +25,10 @@ fn is_enabled(visit: &Visit, user: &User, key: &str) -> PageResult<bool> {
 fn managed_fields(visit: &Visit, user: &User) -> PageResult<Vec<&'static str>> {
     if is_enabled(visit, user, "modules.vcard.read_only")? {
         let mut fields = vec!["name", "nickname", "email", "phone", "organisation", "title"];
-        // With PEP, a client can publish an avatar too.
-        fields.extend((!is_enabled(visit, user, "modules.pep.enabled")?).then_some("avatar"));
+        // With PEP, a client can publish an avatar despite the read-only vCard, so the page allows it too.
+        if !is_enabled(visit, user, "modules.pep.enabled")? {
+            fields.push("avatar");
+        }
         return Ok(fields);
     }
     Ok(match user.access.owning_provider() {

@@ -27,7 +27,8 @@ pub(super) async fn to_view(visit: &Visit, user: &User) -> PageResult<Value> {
     Ok(json!({ "email": visit.admin.store.recovery_email(&user.account).await?.map(|it| it.email) }))
 }
 
-/// An empty field removes the address. A new one applies only after its confirmation.
+/// Handles the form for the recovery address. An empty field removes the address. A new address applies only after its
+/// confirmation.
 pub(super) async fn change(visit: &Visit, user: &User) -> PageResult {
     let admin = &visit.admin;
     let entered = visit.field("recovery_email").trim();
@@ -35,7 +36,8 @@ pub(super) async fn change(visit: &Visit, user: &User) -> PageResult {
         return Err(PageError::NOT_ALLOWED);
     }
     user.confirm_identity(visit).await?;
-    if entered == admin.store.recovery_email(&user.account).await?.map(|it| it.email).unwrap_or_default() {
+    let current = admin.store.recovery_email(&user.account).await?.map(|it| it.email).unwrap_or_default();
+    if entered == current {
         return Ok(redirect_with_notice("password", "unchanged"));
     }
     if entered.is_empty() {
@@ -69,8 +71,8 @@ async fn send_confirmation(visit: &Visit, user: &User, address: &Address) -> Pag
     })
 }
 
-/// The notice to the previous address lets an owner learn that someone else has the password. A dead mailbox does not
-/// prevent the change.
+/// Stores the new address and notifies the previous one, so that the account's owner learns if someone else has the
+/// password. A failure to notify does not prevent the change.
 async fn replace_and_notify(visit: &Visit, account: &BareJid, email: Option<String>) -> PageResult<()> {
     let admin = &visit.admin;
     let previous = admin.store.recovery_email(account).await?.filter(|it| Some(&it.email) != email.as_ref());
@@ -92,14 +94,15 @@ async fn find_link(visit: &Visit) -> PageResult<(BareJid, String)> {
     visit.admin.confirmation_link(visit.query("token")).await.map_err(PageError::of_link)
 }
 
-/// Leaves the link valid, because mail filters fetch links.
+/// Shows the confirmation form. The link stays valid, because mail filters fetch links.
 pub(super) async fn show_confirmation(visit: &mut Visit) -> PageResult {
     let (account, email) = LINK_FAILURES.guard(visit, Result::is_err, find_link(visit)).await?;
     visit.domain = account.domain().into();
     visit.render(CONFIRMATION_PAGE, json!({ "account": account.as_str(), "email": email }))
 }
 
-/// Requires the password, or else the owner of a mistyped address could confirm it and then reset the password.
+/// Confirms the address. This requires the password, or else the owner of a mistyped address could confirm it and then
+/// reset the password.
 pub(super) async fn confirm(visit: &Visit) -> PageResult {
     let admin = &visit.admin;
     let (account, email) = LINK_FAILURES.guard(visit, Result::is_err, find_link(visit)).await?;

@@ -13,7 +13,7 @@ use crate::services::access::user_tokens::ResetLink;
 use crate::state::account_pages::ResetRequest;
 use crate::support::crypto::digest;
 
-/// The form takes the addresses of all domains.
+/// Whether any host offers a reset by email. All hosts count, because the form takes the addresses of all domains.
 fn any_host_offers_email(visit: &Visit) -> bool {
     visit.admin.hosts().iter().any(|host| visit.admin.offers_email_reset(host))
 }
@@ -22,8 +22,9 @@ pub(super) fn show_request_form(visit: &Visit) -> PageResult {
     visit.render("forgot", json!({ "has_email": any_host_offers_email(visit) }))
 }
 
-/// Reads nothing about the account. A full queue is not reported either, because only existing accounts' requests take
-/// long.
+/// Queues a request for a reset link. The response must not reveal whether the account exists, so this reads nothing
+/// about the account. It does not report a full queue either, because only the requests of existing accounts take long
+/// enough to fill it.
 pub(super) async fn request_email(visit: &Visit) -> PageResult {
     let admin = &visit.admin;
     let account = visit.named_account().filter(|account| admin.require_host(account.domain()).is_ok());
@@ -36,6 +37,7 @@ pub(super) async fn request_email(visit: &Visit) -> PageResult {
     if !is_offered {
         return Err(PageError::NOT_ALLOWED);
     }
+    // The action is empty, because this call only charges the rate limit.
     RESET_REQUESTS.guard(visit, Result::is_ok, async { Ok(()) }).await?;
     let request = ResetRequest { account, email, language: visit.language, client: visit.client };
     if admin.account_pages.reset_requests.try_send(request).is_err() {
@@ -46,7 +48,7 @@ pub(super) async fn request_email(visit: &Visit) -> PageResult {
     Ok(Redirect::to(&target).into_response())
 }
 
-/// A link from an email ends when the account's recovery address changes.
+/// Looks up the link's token. A link from an email is valid only while the account has the same recovery address.
 async fn find_link(visit: &Visit) -> PageResult<ResetLink> {
     let link = visit.admin.reset_link(visit.query("token")).await.map_err(PageError::of_link)?;
     if link.email_digest.is_some() {
@@ -81,7 +83,8 @@ async fn use_link(visit: &Visit) -> PageResult<ResetLink> {
         return Err(PageError::UNUSABLE_LINK);
     }
     if let Err(error) = admin.call_with_json(&own_caller(&link.account, "reset-link"), "user.passwd", input).await {
-        // The user can try again. If the password has changed despite the error, the token's generation has ended.
+        // Restore the token, so that the user can try again. If the password has changed despite the error, the
+        // account's credential generation has risen, and the restored token is invalid.
         admin.store.insert_token(&link.token).await?;
         return Err(PageError::from(error).at("new_password"));
     }

@@ -32,7 +32,7 @@ pub(super) const CHANGES: Limit = Limit { name: "change", count: 60, seconds: 90
 pub(super) const EXPORTS: Limit = Limit { name: "export", count: 5, seconds: 3600 };
 
 impl Limit {
-    /// Returns the counter's name.
+    /// Counts one attempt by `party`, and fails if that exceeds the limit. Returns the counter's name.
     async fn charge(self, admin: &Admin, party: String) -> Result<String> {
         let counter = format!("account-{} {party}", self.name);
         if admin.increment_counter(&counter, self.seconds).await? > self.count {

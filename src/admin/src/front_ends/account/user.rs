@@ -44,7 +44,8 @@ impl User {
         let secret = visit.cookie(SESSION_COOKIE);
         let logged_out = || PageError::new(ErrorKind::Unauthenticated, "session");
         // Only navigations count, so that a script of the chat page, which has the same origin, cannot use the session.
-        if secret.is_empty() || !["", "document"].contains(&visit.header("sec-fetch-dest")) {
+        let is_navigation = ["", "document"].contains(&visit.header("sec-fetch-dest"));
+        if secret.is_empty() || !is_navigation {
             return Err(logged_out());
         }
         let session = admin.user_session(secret).await?;
@@ -65,7 +66,8 @@ impl User {
         self.policy.allows_password_change && !self.is_external
     }
 
-    /// An external user's next login would create the account again. A user with rights may be the last administrator.
+    /// An external user cannot delete the account, because the next login would create it again. A user with rights
+    /// cannot either, because that user may be the last administrator.
     pub(super) fn can_delete_account(&self) -> bool {
         self.policy.allows_removal && !self.is_external && !self.has_rights
     }

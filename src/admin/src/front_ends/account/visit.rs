@@ -74,6 +74,7 @@ impl Visit {
             .unwrap_or_else(|| self.admin.config.default_domain.clone())
     }
 
+    /// The `Host` header without its port. A colon within the brackets of an IPv6 address does not begin a port.
     fn host_name(&self) -> &str {
         let host = self.header("host");
         host.rsplit_once(':').filter(|(_, port)| !port.contains(']')).map_or(host, |(name, _)| name)
@@ -110,20 +111,18 @@ impl Visit {
 
     /// The field `new_password`, if it was repeated correctly.
     pub(super) fn new_password(&self, host: &str) -> PageResult<&str> {
-        match self.field("new_password") {
-            password
-                if password.is_empty()
-                    || password.contains(char::is_control)
-                    || !crate::command_registry::is_storable_text(password) =>
-            {
-                Err(PageError::invalid("new_password", "unusable-password"))
-            }
-            password if password != self.field("repeated") => Err(PageError::invalid("repeated", "passwords-differ")),
-            password => match self.admin.check_web_password(host, password) {
-                Ok(()) => Ok(password),
-                Err(error) => Err(PageError::from(error).at("new_password")),
-            },
+        let password = self.field("new_password");
+        let is_unusable = password.is_empty()
+            || password.contains(char::is_control)
+            || !crate::command_registry::is_storable_text(password);
+        if is_unusable {
+            return Err(PageError::invalid("new_password", "unusable-password"));
         }
+        if password != self.field("repeated") {
+            return Err(PageError::invalid("repeated", "passwords-differ"));
+        }
+        self.admin.check_web_password(host, password).map_err(|error| PageError::from(error).at("new_password"))?;
+        Ok(password)
     }
 
     /// The network that the limits count. `None` if the client is exempt.
@@ -156,7 +155,8 @@ impl Visit {
     pub(super) async fn read_form(&mut self) -> PageResult<()> {
         let origin = self.header("origin");
         let is_same_host = origin.split_once("://").is_some_and(|(_, host)| host == self.header("host"));
-        if !origin.is_empty() && !is_same_host && self.public_origin().as_deref() != Some(origin) {
+        let is_own_site = origin.is_empty() || is_same_host || self.public_origin().as_deref() == Some(origin);
+        if !is_own_site {
             return Err(PageError::new(ErrorKind::Forbidden, "other-site"));
         }
         if origin.starts_with("http:") && !self.allows_plain_http() {
@@ -203,6 +203,7 @@ impl Visit {
 
     pub(super) fn error_page(mut self, error: PageError) -> Response {
         self.error = Some(error);
+        // The page's links are relative, so it needs the way back from the requested path to the pages' folder.
         let root = "../".repeat(self.request.path.matches('/').count());
         self.render("error", json!({ "root": root, "path": self.request.path }))
             .unwrap_or_else(|error| error.kind.http_status().into_response())

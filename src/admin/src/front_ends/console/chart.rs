@@ -21,7 +21,10 @@ pub(super) fn chart(rows: Vec<Value>, field: &str, seconds: Option<u32>) -> Resu
     let start = end.saturating_sub(length);
     let top = axis_maximum(samples.iter().map(|(_, value)| *value).fold(0.0, f64::max));
     let position = |(time, value): &(u64, f64)| (time.saturating_sub(start) as f64 / length as f64, value / top);
-    let svg = draw(&Vec::from_iter(samples.iter().map(position)), if seconds.is_some() { GAP_MIN } else { 1.0 })
+    let points = Vec::from_iter(samples.iter().map(position));
+    // No gap exceeds the whole width of 1.0, so a chart of all rows has an unbroken line.
+    let gap = if seconds.is_some() { GAP_MIN } else { 1.0 };
+    let svg = draw(&points, gap)
         .map_err(|cause| template_error(failure!(Unavailable, "page-failed", "cannot draw a chart: {cause}", cause)))?;
     Ok(Value::from_pairs([
         // The markup contains only numbers.
@@ -32,10 +35,13 @@ pub(super) fn chart(rows: Vec<Value>, field: &str, seconds: Option<u32>) -> Resu
     ]))
 }
 
+/// A row's time, in milliseconds since the epoch, and its value of `field`.
 fn sample(row: &Value, field: &str) -> Option<(u64, f64)> {
     let day = row.get_attr("day").ok()?.as_str().map(|day| format!("{day}T00:00:00Z"));
     let time = day.or_else(|| row.get_attr("time").ok().map(|time| time.to_string()))?;
-    Some((DateTime::parse(&time)?.0.try_into().ok()?, f64::try_from(row.get_attr(field).ok()?).ok()?))
+    let time_ms: u64 = DateTime::parse(&time)?.0.try_into().ok()?;
+    let value = f64::try_from(row.get_attr(field).ok()?).ok()?;
+    Some((time_ms, value))
 }
 
 /// A round, even number above `peak`.
@@ -44,7 +50,7 @@ fn axis_maximum(peak: f64) -> f64 {
     ((peak / step).floor() + 1.0) * step
 }
 
-/// Draws points whose coordinates are between 0 and 1.
+/// Draws points whose coordinates are between 0 and 1. The line breaks between points that are more than `gap` apart.
 fn draw(points: &[(f64, f64)], gap: f64) -> Result<String, DrawingAreaErrorKind<std::io::Error>> {
     let mut svg = String::new();
     {

@@ -21,6 +21,8 @@ use crate::support::pages::{template_exists, to_value, url};
 /// The maximum number of rows in one bulk action.
 const BULK_ROWS_MAX: usize = 1_000;
 
+/// Finds the command, and checks the caller's role and the selection. In a bulk action, each `_each` parameter holds a
+/// selected row, and `_field` names the input field that gets it.
 fn permitted_command(request: &ConsoleRequest, name: &str, selected: &[&str]) -> Result<&'static Command> {
     let command = command(name)?;
     if !command.is_permitted_for(&request.caller) {
@@ -95,6 +97,7 @@ async fn check_accounts(request: &ConsoleRequest, submission: &Submission) -> Re
     Ok(())
 }
 
+/// Runs the command, and responds with its download, with a redirect that shows its message, or with its result page.
 async fn run(request: &ConsoleRequest, command: &Command, input: Input) -> Result<Response> {
     let output = request.admin.run(&request.caller, command.name, input.clone()).await?;
     if let Some(download) = command.download {
@@ -120,11 +123,8 @@ fn next_path(request: &ConsoleRequest, input: &Input, output: &Value) -> String 
         let name = value.strip_prefix('{')?.strip_suffix('}')?;
         output.get(name).or(input.get(name)).map(text_of)
     };
-    url(
-        path,
-        url::form_urlencoded::parse(query.as_bytes())
-            .map(|(name, value)| (name, field(&value).unwrap_or(value.into()))),
-    )
+    let parameters = url::form_urlencoded::parse(query.as_bytes());
+    url(path, parameters.map(|(name, value)| (name, field(&value).unwrap_or(value.into()))))
 }
 
 /// Runs the command for each selected row. After a failure, `selected` has the remaining rows.

@@ -19,6 +19,7 @@ const SEEK_PAGES: usize = 1_000 / PAGE_LENGTH;
 /// The parameters that hold the position in a list.
 const POSITION: [&str; 4] = ["page", "cursor", "cursor0", "trail"];
 
+/// One page of a list command's output, with the state and the links that its template shows.
 #[derive(Serialize)]
 pub(super) struct List<'a> {
     #[serde(skip)]
@@ -64,8 +65,10 @@ impl<'a> List<'a> {
         let prefix = parameter_values(&input, "_id").first().map(|id| format!("{id}-")).unwrap_or_default();
         let is_whole = command.input("cursor").is_none() || parameter_value(&input, "_whole") == "true";
         let own = |name: &str| parameter_value(&request.query, &format!("{prefix}{name}"));
+        // An order in the query replaces the default order as a whole.
+        let uses_default_order = own("sort").is_empty();
         let [sort, descending] = ["sort", "descending"]
-            .map(|name| if own("sort").is_empty() { parameter_value(&input, name) } else { own(name) }.to_owned());
+            .map(|name| if uses_default_order { parameter_value(&input, name) } else { own(name) }.to_owned());
         input.retain(|(name, _)| !matches!(name.as_str(), "_id" | "_whole" | "sort" | "descending"));
         let [can_search, can_sort] = ["search", "sort"].map(|name| is_whole || command.input(name).is_some());
         let search = own("search").trim().to_owned();
@@ -109,7 +112,9 @@ impl<'a> List<'a> {
         let mut added = Vec::from_iter(cursors.last().map(|cursor| ("cursor", *cursor)));
         for cursor in cursors.iter().rev().skip(1) {
             bytes += cursor.len() + "&trail=".len();
-            added.extend((bytes <= TRAIL_BYTES_MAX).then_some(("trail", *cursor)));
+            if bytes <= TRAIL_BYTES_MAX {
+                added.push(("trail", *cursor));
+            }
         }
         added.push(("page", &page));
         added.reverse();
@@ -140,8 +145,12 @@ impl<'a> List<'a> {
     /// Runs the command for this many pages.
     async fn read_pages(&self, cursor: Option<&str>, count: usize) -> Result<Value> {
         let mut input = self.input.clone();
-        input.extend(cursor.map(|cursor| ("cursor".to_owned(), cursor.to_owned())));
-        input.extend((count > 1).then(|| ("limit".to_owned(), (count * PAGE_LENGTH).to_string())));
+        if let Some(cursor) = cursor {
+            input.push(("cursor".to_owned(), cursor.to_owned()));
+        }
+        if count > 1 {
+            input.push(("limit".to_owned(), (count * PAGE_LENGTH).to_string()));
+        }
         self.request.admin.run(&self.request.caller, self.command.name, self.command.input_from_text(input)).await
     }
 
@@ -160,13 +169,16 @@ impl<'a> List<'a> {
             step = step.min(self.page - page);
             let output = self.read_pages(cursor.as_deref(), step).await?;
             let Some(next) = output["next"].as_str() else {
+                // The list ends within this step, so try a shorter one.
                 step /= 2;
                 continue;
             };
             page += step;
             cursor = Some(next.into());
-            // The pages of a list without a total may differ in length.
-            if page == 2 && output["total"].is_u64() && output["items"].as_array().map(Vec::len) == Some(PAGE_LENGTH) {
+            // One read can skip several pages only if all pages are full. In a list without a total they may not be.
+            let has_full_pages =
+                output["total"].is_u64() && output["items"].as_array().map(Vec::len) == Some(PAGE_LENGTH);
+            if page == 2 && has_full_pages {
                 step = SEEK_PAGES;
             }
         }
@@ -193,10 +205,10 @@ impl<'a> List<'a> {
             output["total"].as_u64().filter(is_exact).or(is_only_page.then_some(self.loaded.rows.len() as u64));
         self.loaded.next_url =
             output["next"].as_str().map(|next| self.page_url(self.page + 1, &[&cursors[..], &[next]].concat()));
-        let earlier = cursors
-            .split_last()
-            .map(|(_, earlier)| earlier)
-            .filter(|it| !it.is_empty() || page == 2 || (page > 2 && self.can_seek()));
+        // Without its cursor, the previous page can be reached only if it is the first page, or by seeking.
+        let is_reachable_without_cursor = page == 2 || (page > 2 && self.can_seek());
+        let earlier =
+            cursors.split_last().map(|(_, earlier)| earlier).filter(|it| !it.is_empty() || is_reachable_without_cursor);
         self.loaded.previous_url = earlier.map(|earlier| self.page_url(self.page - 1, earlier));
         self.loaded.output = output;
         Ok(())

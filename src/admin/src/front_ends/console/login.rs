@@ -23,6 +23,7 @@ use crate::support::pages::{self, Language};
 const SESSION_COOKIE: &str = "vesta_session";
 /// The cookie that carries a command's result message to the page after the redirect.
 const NOTICE_COOKIE: &str = "vesta_notice";
+const NOTICE_CHARACTERS_MAX: usize = 300;
 pub(super) const CLEAR_NOTICE_COOKIE: &str = "vesta_notice=; Path=/; Max-Age=0";
 
 pub(super) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
@@ -40,10 +41,9 @@ async fn read_same_origin_form(
 ) -> Result<Vec<(String, String)>> {
     let origin = header_text(&head.headers, header::ORIGIN);
     let host = header_text(&head.headers, header::HOST);
-    if !origin.is_empty()
-        && origin != admin.config.console_url
-        && origin.split_once("://").is_none_or(|(_, name)| name != host)
-    {
+    let is_same_host = origin.split_once("://").is_some_and(|(_, name)| name == host);
+    let is_own_site = origin.is_empty() || origin == admin.config.console_url || is_same_host;
+    if !is_own_site {
         return Err(failure!(Forbidden, "origin-refused", "the request came from another site"));
     }
     let content = read_body(content).await?;
@@ -62,7 +62,9 @@ impl FromRequest<Arc<Admin>> for ConsoleRequest {
         let (head, content) = request.into_parts();
         let session_secret = cookie(&head.headers, SESSION_COOKIE).to_owned();
         let path_and_query = head.uri.path_and_query().map_or("/", |it| it.as_str());
-        let caller = admin.caller_for_session(&session_secret, !path_and_query.starts_with("/live")).await;
+        // The browser requests live updates by itself, so they do not keep a session alive.
+        let is_user_activity = !path_and_query.starts_with("/live");
+        let caller = admin.caller_for_session(&session_secret, is_user_activity).await;
         let caller = caller.map_err(|error| {
             let next = if head.method == Method::GET && head.uri.path() != "/login" { path_and_query } else { "/" };
             let view = LoginView { next: next.into(), ..LoginView::new(admin, &head.headers) };
@@ -85,9 +87,8 @@ impl FromRequest<Arc<Admin>> for ConsoleRequest {
             console_request.form = read_same_origin_form(admin, &head, content)
                 .await
                 .map_err(|error| console_request.error_page(&error))?;
-            if !Secret::from(console_request.csrf_token().as_str())
-                .matches(parameter_value(&console_request.form, "_csrf").as_bytes())
-            {
+            let expected_token = Secret::from(console_request.csrf_token().as_str());
+            if !expected_token.matches(parameter_value(&console_request.form, "_csrf").as_bytes()) {
                 let error = failure!(Forbidden, "form-stale", "the form belongs to an earlier login; open it again");
                 return Err(console_request.error_page(&error));
             }
@@ -98,7 +99,7 @@ impl FromRequest<Arc<Admin>> for ConsoleRequest {
 
 /// Redirects to a page that then shows a message.
 pub(super) fn redirect_with_notice(path: &str, notice: &str) -> Response {
-    let notice: String = notice.chars().take(300).collect();
+    let notice: String = notice.chars().take(NOTICE_CHARACTERS_MAX).collect();
     let cookie = format!(
         "{NOTICE_COOKIE}={}; Path=/; Max-Age=30; HttpOnly; SameSite=Strict",
         utf8_percent_encode(&notice, NON_ALPHANUMERIC)

@@ -142,6 +142,7 @@ impl Section {
     fn all_pages(&self) -> Vec<Page> {
         let mut ranked = Vec::new();
         for (index, page) in self.pages.iter().enumerate() {
+            // The server's pages have the ranks 10, 20 and so on, so that a module can place its page between them.
             ranked.push((10 * (index + 1), *page));
         }
         for page in self.module_pages() {
@@ -177,6 +178,7 @@ pub(super) fn path_of(page: &str) -> String {
     if page == "overview" { "/".into() } else { format!("/{page}") }
 }
 
+/// Whether the caller may open the page. A page that is not in the menu needs no particular command.
 pub(super) fn is_permitted(request: &ConsoleRequest, page: &str) -> bool {
     SECTIONS.iter().flat_map(Section::all_pages).all(|it| it.name != page || request.may_run(it.command))
 }

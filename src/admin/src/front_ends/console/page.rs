@@ -27,6 +27,7 @@ pub(super) fn routes() -> Router<Arc<Admin>> {
 
 async fn show(request: ConsoleRequest, page: &'static str) -> Response {
     if !navigation::is_permitted(&request, page) {
+        // A caller who may not see the start page is sent to the first page of their menu.
         return match navigation::menu(&request).iter().flat_map(|it| &it.pages).next() {
             Some(first) if request.path == "/" => Redirect::to(&first.href).into_response(),
             _ => request.error_page(&failure!(Forbidden, "role-too-low", "your role does not allow this page")),
@@ -47,8 +48,11 @@ fn live_updates(request: ConsoleRequest, page: &'static str) -> Sse<impl Stream<
         tokio::time::sleep(REPORT_INTERVAL).await;
         request.caller = request.admin.caller_for_session(&request.session_secret, false).await.ok()?;
         let html = request.render(format!("pages/{page}.html"), vec![("is_live_update", true.into())]).await.ok()?;
-        html.contains("data-live-region")
-            .then(|| (Ok(Event::default().data(serde_json::json!(html).to_string())), request))
+        if !html.contains("data-live-region") {
+            return None;
+        }
+        let event = Event::default().data(serde_json::json!(html).to_string());
+        Some((Ok(event), request))
     });
     Sse::new(updates.take_until(stop))
 }

@@ -61,6 +61,7 @@ pub(super) async fn begin_login(
             url("", [("secret", secret.as_str()), ("domain", domain), ("next", parameter_value(&query, "next"))]);
         // The browser returns from the provider's site, so it would not send a `SameSite=Strict` cookie.
         let attributes = cookie_attributes(&admin, &headers)?.replace("Strict", "Lax");
+        // The cookie holds the query string without its leading `?`.
         let cookie = format!("{PENDING_LOGIN_COOKIE}={}; Max-Age=600; {attributes}", &pending[1..]);
         Ok(([(header::SET_COOKIE, cookie)], Redirect::to(&target)).into_response())
     };
@@ -86,12 +87,12 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
             failure!(Forbidden, "sso-role-unknown", "the role of {account} is unknown: {cause}", account, cause)
         }
     };
-    // Unknown groups end a role too. They stay unknown at every later login, so a removal from the group would never
-    // take effect.
+    // If the user's groups are unknown, a stored role from them is revoked too. The groups stay unknown at every later
+    // login, so a removal from the group would otherwise never take effect.
     if let Err(cause) = &user.role {
         tracing::warn!(%account, cause, "the user's groups are unknown, so they give no role in the console");
     }
-    // A failed login creates no account.
+    // Refuse a user without any role before provisioning, so that a failed login creates no account.
     if group_grant.is_none() && stored_role.is_none() && admin.grant_of(account).await?.is_none() {
         return Err(no_role());
     }
@@ -99,16 +100,17 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
         engine.login_policy(domain).ok_or_else(|| not_found!("domain-not-found", "there is no such domain", domain))?;
     let lookup = policy.look_up(account).await;
     let mut generation = admin.provision_account(&user.identity, lookup.as_ref()).await?;
-    let role = group_grant.as_ref().map(Grant::to_stored);
-    if role != stored_role {
+    let new_role = group_grant.as_ref().map(Grant::to_stored);
+    if new_role != stored_role {
         // Only console sessions use a role from single sign-on, so no session has to end when the account gets such a
         // role for the first time.
         if stored_role.is_some() {
             admin.revoke_logins(account, RevocationCause::Role).await?;
             generation = admin.validate_credential_generation(account, None).await?.ok_or_else(no_role)?;
         }
-        admin.store.set_sso_role(account, role.as_ref()).await?;
+        admin.store.set_sso_role(account, new_role.as_ref()).await?;
     }
+    // The role from the groups applies only if the account's own role does not cover it.
     let own_grant = admin.grant_of(account).await?;
     let group_grant =
         group_grant.filter(|group_grant| own_grant.as_ref().is_none_or(|own_grant| !own_grant.covers(group_grant)));

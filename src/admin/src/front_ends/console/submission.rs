@@ -22,6 +22,7 @@ pub(super) struct SubmittedField {
     pub(super) text: String,
     /// The rows of a list of `KEY=VALUE`. A value may have several lines.
     pub(super) pairs: Vec<String>,
+    /// The value with which the field was shown.
     was: Option<String>,
     suffix: String,
     must_exist: bool,
@@ -39,8 +40,10 @@ impl SubmittedField {
             return self.text.clone();
         }
         let loaded = BTreeSet::from_iter(self.was.iter().flat_map(|was| was.lines()));
-        let complete =
-            |line: &str| [line, if line.contains('@') || loaded.contains(line) { "" } else { &self.suffix }].concat();
+        let complete = |line: &str| {
+            let is_complete = line.contains('@') || loaded.contains(line);
+            if is_complete { line.to_owned() } else { format!("{line}{}", self.suffix) }
+        };
         Vec::from_iter(self.text.lines().map(str::trim).filter(|line| !line.is_empty()).map(complete)).join("\n")
     }
 
@@ -60,7 +63,9 @@ impl SubmittedField {
     }
 
     fn add_line(&mut self, line: &str) {
-        self.text += if self.text.is_empty() || line.is_empty() { "" } else { "\n" };
+        if !self.text.is_empty() && !line.is_empty() {
+            self.text.push('\n');
+        }
         self.text += line;
     }
 }
@@ -86,14 +91,18 @@ impl Submission {
             if parameter == "_assignments" {
                 submission.assignments_input = Some(value.clone());
             }
-            let described = parameter.strip_prefix('_').map_or(Some(("", parameter.as_str())), |it| it.split_once('.'));
+            // `_KIND.NAME` describes the field `NAME`. The field's own parameter gets the empty kind.
+            let described = match parameter.strip_prefix('_') {
+                Some(rest) => rest.split_once('.'),
+                None => Some(("", parameter.as_str())),
+            };
             let Some((kind, name)) = described else { continue };
             let field = submission.fields.entry(name.into()).or_default();
             let value = value.replace("\r\n", "\n");
             match kind {
                 "" => field.add_line(&value),
                 "was" => field.was = Some(value),
-                // It follows its checkbox.
+                // This parameter follows its checkbox, so an empty text means that the checkbox is off.
                 "switch" if field.text.is_empty() => field.text = if value.is_empty() { "false".into() } else { value },
                 "suffix" if value.len() <= SUFFIX_BYTES_MAX => field.suffix = value,
                 "existing" => field.must_exist = true,
@@ -149,6 +158,7 @@ impl Submission {
 
     /// The addresses that must have an account, each with the first field that names it.
     pub(super) fn required_accounts(&self) -> BTreeMap<String, &str> {
+        // In a map, a later entry replaces an earlier one, so the fields are visited in reverse.
         let fields = self.fields.iter().rev();
         fields.flat_map(|(name, field)| field.required_accounts().into_iter().map(|it| (it, name.as_str()))).collect()
     }

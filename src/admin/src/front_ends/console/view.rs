@@ -117,6 +117,7 @@ impl View {
         pages::render(template, self.request.language, [self.request.variables(), functions, variables].concat())
     }
 
+    /// Blocks the rendering thread until a read finishes, the page's deadline passes, or the router stops.
     fn wait<T>(&self, reading: impl Future<Output = Result<T>>) -> Result<T> {
         let stop = self.request.admin.stop_token();
         match Handle::current().block_on(stop.run_until_cancelled(timeout_at(self.deadline, reading))) {
@@ -126,7 +127,8 @@ impl View {
         }
     }
 
-    /// If the account's rights cannot be read, the action is offered, and the command reports the failure.
+    /// Whether a page offers a command. A change is not offered for an account with more rights than the caller. If the
+    /// account's rights cannot be read, the command is offered, and reports the failure when it runs.
     fn can(&self, name: &str, input: Parameters) -> Result<Value> {
         let ConsoleRequest { admin, caller, .. } = &self.request;
         let is_protected = |(_, address): &(String, String)| {
@@ -134,7 +136,8 @@ impl View {
                 vesta_xmpp::Jid::parse(address).map(|it| self.wait(admin.check_may_manage(caller, &it.to_bare())));
             matches!(check, Ok(Err(error)) if error.kind == ErrorKind::Forbidden)
         };
-        Ok((self.request.may_run(name) && (command(name)?.is_read() || !input.iter().any(is_protected))).into())
+        let is_offered = self.request.may_run(name) && (command(name)?.is_read() || !input.iter().any(is_protected));
+        Ok(is_offered.into())
     }
 
     /// Whether a module runs at the page's domain. `setting.describe` tells the same, but evaluates every key.
@@ -187,6 +190,7 @@ fn read_only_command(name: &str) -> Result<&'static Command> {
     command.ok_or_else(|| invalid!("command-not-read-only", "a page cannot run {name}", name))
 }
 
+/// A command's description for the templates. For an edit, `reader` is the command that reads the current values.
 fn describe(command: &Command) -> Value {
     let field = |it: &Field| {
         json!({

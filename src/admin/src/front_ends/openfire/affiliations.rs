@@ -119,18 +119,19 @@ impl Affiliations {
         let mut holders = Vec::new();
         let affiliation = requested_affiliation(call);
         for name in call.path_or_list("jid", call.path("affiliation")) {
+            // The holders that have the affiliation already under exactly this name.
             let mut listed = vec![Holder::Group(name.clone()), Holder::Address(name.clone())];
             listed.retain(|holder| self.of(holder) == affiliation);
             let addresses = self.resolve_addresses(call, &name, affiliation).await;
-            if call.path("jid").is_empty() && !listed.is_empty() {
+            let is_from_body = call.path("jid").is_empty();
+            let is_affiliated_address = addresses.iter().flatten().any(|it| self.0.contains_key(it));
+            if is_from_body && !listed.is_empty() {
                 // A script may write back the list that it has read, whose entries must keep their meaning.
                 if listed.contains(&Holder::Address(name)) {
                     holders.extend(addresses?);
                 }
                 holders.extend(listed);
-            } else if !addresses.iter().flatten().any(|it| self.0.contains_key(it))
-                && groups::is_meant_by(call, &name).await?
-            {
+            } else if !is_affiliated_address && groups::is_meant_by(call, &name).await? {
                 holders.push(Holder::Group(name));
             } else {
                 holders.extend(addresses?);
@@ -139,8 +140,8 @@ impl Affiliations {
         Ok(holders)
     }
 
-    /// These affiliations with the lists of a room entity. One with neither of its two lists stays, and so do owners
-    /// without a successor.
+    /// Returns these affiliations as changed by the lists in a room entity. An affiliation keeps its holders if the
+    /// entity has neither its list of users nor its list of groups. The owners also stay if no new owner is given.
     pub(super) async fn with_fields(&self, call: &Call, room: &Value) -> Outcome<Self> {
         let mut new = self.clone();
         let mut given = BTreeMap::new();
@@ -199,6 +200,7 @@ impl Affiliations {
         current.apply_differences(&restored, call, room).await
     }
 
+    /// Runs the commands that lead from these affiliations to `new`.
     /// Grants come before removals, so that the room keeps an owner and no member is removed in between.
     pub(super) async fn apply_differences(&self, new: &Self, call: &Call, room: &str) -> Result<()> {
         for affiliation in ["owner", "admin", "member", "outcast", "none"] {
@@ -246,19 +248,28 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
 }
 
 pub(super) async fn add(call: &Call) -> Outcome<()> {
-    grant(call, true).await
+    grant(call, OtherHolders::Keep).await
 }
 
 pub(super) async fn replace(call: &Call) -> Outcome<()> {
-    grant(call, false).await
+    grant(call, OtherHolders::Remove).await
 }
 
-async fn grant(call: &Call, keeps_others: bool) -> Outcome<()> {
+/// What happens to the holders of an affiliation that a request does not name.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OtherHolders {
+    Keep,
+    Remove,
+}
+
+async fn grant(call: &Call, others: OtherHolders) -> Outcome<()> {
     let room = services::requested_room(call)?;
     let affiliation = requested_affiliation(call);
     let old = Affiliations::load(call, &room).await?;
     let mut new = old.clone();
-    new.0.retain(|_, it| keeps_others || it != affiliation);
+    if others == OtherHolders::Remove {
+        new.0.retain(|_, it| it != affiliation);
+    }
     new.0.extend(old.named_holders(call).await?.into_iter().map(|holder| (holder, affiliation.to_owned())));
     old.change_to(&new, call, &room).await?;
     old.invite_newcomers(&new, call, &room).await

@@ -17,6 +17,8 @@ pub(super) const LIST_ITEMS_MAX: usize = 100_000;
 pub(super) const CONCURRENT_COMMANDS: usize = 8;
 /// The number of addresses per command, for a change that concerns many users.
 const BATCH_SIZE: usize = 250;
+/// Keeps a list of addresses below the 64 KiB of a field.
+const BATCH_BYTES_MAX: usize = 60_000;
 
 /// The parameters of a query string or a form.
 pub(super) struct Query(pub(super) Vec<(String, String)>);
@@ -125,7 +127,9 @@ impl Call {
 /// Splits addresses into lists that one command accepts, by their number and by the 64 KiB of a field.
 pub(super) fn batches<T: AsRef<str>>(addresses: &[T]) -> std::slice::Chunks<'_, T> {
     let longest = addresses.iter().map(|it| it.as_ref().len()).max().unwrap_or(0);
-    addresses.chunks((60_000 / (longest + 3)).clamp(1, BATCH_SIZE))
+    // In a JSON list, each address also takes two quotes and a comma.
+    let fitting_count = BATCH_BYTES_MAX / (longest + 3);
+    addresses.chunks(fitting_count.clamp(1, BATCH_SIZE))
 }
 
 /// A text field that must not be empty.

@@ -19,9 +19,9 @@ async fn nodes(call: &Call) -> Result<Vec<Value>> {
     let start_times = call.admin.query_all_routers::<(String, u64)>(Request::StartTime).await?;
     let senior = status.groups.iter().find(|group| group.shard.is_none()).and_then(|group| group.leader);
     let nodes = status.routers.iter().filter(|router| router.reachable).map(|router| {
-        // Clients need a time, and a router of an earlier release reports none.
+        // Clients need a time. A router of an earlier release reports none, so it gets this router's start time.
         let started_at =
-            start_times.iter().find(|(name, _)| *name == router.name).map_or(call.admin.started_at, |it| it.1);
+            start_times.iter().find(|(name, _)| *name == router.name).map_or(call.admin.started_at, |(_, time)| *time);
         json!({
             "nodeID": router.name,
             "hostName": router.address.rsplit_once(':').map_or(router.address.as_str(), |(host, _)| host),
@@ -40,10 +40,13 @@ pub(super) async fn status(call: &Call) -> Outcome<Value> {
         "Starting up"
     } else {
         let nodes = nodes(call).await?;
-        match nodes.iter().any(|node| node["nodeID"] == router.config.name && node["seniorMember"] == true) {
-            true if nodes.len() == 1 => "SENIOR AND ONLY MEMBER",
-            true => "Senior member",
-            false => "Junior member",
+        let is_senior = nodes.iter().any(|node| node["nodeID"] == router.config.name && node["seniorMember"] == true);
+        if !is_senior {
+            "Junior member"
+        } else if nodes.len() == 1 {
+            "SENIOR AND ONLY MEMBER"
+        } else {
+            "Senior member"
         }
     };
     Ok(json!({ "status": status }))

@@ -39,6 +39,7 @@ pub(super) async fn handle_request(
     outcome.unwrap_or_else(|failure| error_response(&failure, &path, is_json))
 }
 
+/// Answers a request that matches no route, with the methods that its path has.
 fn list_allowed_methods(method: &Method, path: &[String]) -> Outcome<Response> {
     let allowed = Vec::from_iter(ROUTES.iter().filter(|it| it.match_path(path).is_some()).map(|it| it.method));
     if allowed.is_empty() {
@@ -80,6 +81,7 @@ async fn run_route(
         return Err(invalid!("body-empty", "the request needs a body").into());
     }
     let entity = route.response.entity(call.path("affiliation"));
+    // A change runs in a task of its own, so that a disconnect cannot cancel it between its commands.
     let output =
         if route.method == "GET" { handler(call).await? } else { admin.run_to_completion(handler(call)).await?? };
     Ok(match (entity, &route.response, output) {
@@ -97,7 +99,11 @@ fn accepts_json(headers: &HeaderMap) -> Option<bool> {
     let weight = |format: &str| accept.split(',').filter(|range| range.contains(format)).map(quality).reduce(f32::max);
     let json = weight("json");
     let xml = weight("xml");
-    json.or(xml).map(|_| json >= xml && json > Some(0.0))
+    if json.is_none() && xml.is_none() {
+        return None;
+    }
+    // A format that is not named (`None`) ranks below any weight.
+    Some(json >= xml && json > Some(0.0))
 }
 
 fn xml_response(text: String) -> Response {
@@ -114,6 +120,7 @@ fn entity_response(entity: &'static Entity, value: &Value, is_json: bool) -> Res
 
 fn error_response(failure: &Failure, path: &[String], is_json: bool) -> Response {
     let subject = path.first().map_or("", String::as_str);
+    // The error names the object that the path is about, such as the user in `users/NAME/roster`.
     let resource = if matches!(subject, "system" | "clustering") { path.last() } else { path.get(1).or(path.first()) };
     let resource = resource.filter(|name| command_registry::is_storable_text(name));
     let body =

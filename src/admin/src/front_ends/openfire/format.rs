@@ -67,17 +67,21 @@ pub(super) fn parse_body(entity: &'static Entity, text: &str) -> Result<Value> {
 /// Parses an XML document. Unlike a stanza, it may have comments.
 pub(super) fn parse_xml(mut text: &str) -> Result<Element> {
     let mut kept = String::new();
+    // Remove the comments. A CDATA section is copied as a whole, because it may contain `<!--`.
     while let Some(start) = text.find("<!") {
         let is_comment = text[start..].starts_with("<!--");
         let terminator = if is_comment { "-->" } else { "]]>" };
         let Some(length) = text[start..].find(terminator) else { break };
         let end = start + length + terminator.len();
-        kept.push_str(&text[..if is_comment { start } else { end }]);
+        let kept_end = if is_comment { start } else { end };
+        kept.push_str(&text[..kept_end]);
         text = &text[end..];
     }
     types::parse_xml(&(kept + text))
 }
 
+/// Converts an element to untyped JSON. Attributes and children become fields, and children with the same name become a
+/// list. An element with neither becomes its text.
 fn from_xml(element: &Element) -> Value {
     let mut fields: Map<_, _> = element.attributes().map(|(_, name, value)| (name.to_owned(), value.into())).collect();
     if fields.get("nil").is_some_and(|nil: &Value| *nil == "true") {
@@ -103,6 +107,7 @@ fn decode(name: &str, kind: &Type, value: &Value) -> Result<Value> {
         (Type::Object(_), _) if is_blank => Ok(json!({})),
         (Type::Object(entity), Value::Object(given)) => decode_object(entity, given),
         (Type::Object(_), _) => Err(invalid!("field-not-object", "{name} must be an object", name)),
+        // A list may be an array, a single item, or either of them wrapped in an object under the items' name.
         (Type::List(item_name, item) | Type::Repeated(item_name, item), _) => match (value.get(item_name), value) {
             _ if is_blank => Ok(json!([])),
             (Some(Value::Null), _) => Ok(json!([])),

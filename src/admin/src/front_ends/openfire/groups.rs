@@ -23,9 +23,11 @@ impl Notes {
         for line in strings(&call.run("group.properties", input(call, name)).await?["properties"]) {
             match line.split_once('=') {
                 Some(("description", text)) => notes.description = Some(text.to_owned()),
-                // The importer writes them on one line.
+                // The importer writes all administrators on one line.
                 Some(("administrators", list)) => notes.administrators.extend(split_addresses(list)),
-                Some(("admin", account)) => drop(notes.administrators.insert(account.to_owned())),
+                Some(("admin", account)) => {
+                    notes.administrators.insert(account.to_owned());
+                }
                 _ => notes.other_lines.push(line),
             }
         }
@@ -34,7 +36,9 @@ impl Notes {
 
     async fn save(&self, call: &Call, name: &str) -> Result<()> {
         let mut lines = self.other_lines.clone();
-        lines.extend(self.description.as_ref().map(|text| format!("description={text}")));
+        if let Some(text) = &self.description {
+            lines.push(format!("description={text}"));
+        }
         lines.extend(self.administrators.iter().map(|account| format!("admin={account}")));
         call.run("group.set-properties", json!({ "domain": call.domain, "name": name, "properties": lines }))
             .await
@@ -47,7 +51,11 @@ fn split_addresses(list: &str) -> impl Iterator<Item = String> {
     let mut is_in_domain = false;
     let is_separator = move |it: char| {
         is_in_domain |= it == '@';
-        it == ',' && std::mem::take(&mut is_in_domain)
+        let ends_address = it == ',' && is_in_domain;
+        if ends_address {
+            is_in_domain = false;
+        }
+        ends_address
     };
     list.split_terminator(is_separator).map(|address| address.trim().to_owned())
 }
@@ -116,8 +124,8 @@ pub(super) async fn exists(call: &Call, name: &str) -> Result<bool> {
     Ok(none_if_not_found(call.run("group.get", input(call, name)).await)?.is_some())
 }
 
-/// Whether a name that may be a user's or a group's means the group. An account wins, or a user manager could capture
-/// its rights by creating a group.
+/// Whether a name that may be a user's or a group's means the group. An account takes precedence, because otherwise a
+/// user manager could capture the account's rights by creating a group with its name.
 pub(super) async fn is_meant_by(call: &Call, name: &str) -> Result<bool> {
     if name.contains('@') || !exists(call, name).await? {
         return Ok(false);
@@ -166,13 +174,13 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
     for row in call.list("group.list", json!({ "domain": call.domain })).await? {
         let name = text_of(&row["name"]);
         let notes = Notes::load(call, &name).await?;
+        // Openfire's plug-in lists no administrators here. They are included because release 0.1.1 listed them.
         let mut admins = Vec::new();
         for account in notes.administrators {
             if has_member(call, &name, &account).await? {
                 admins.push(account);
             }
         }
-        // The plug-in's list has no administrators, but that of release 0.1.1 had.
         let is_shared = row["hidden"] == false;
         groups.push(
             json!({ "name": row["name"], "description": notes.description, "shared": is_shared, "admins": admins }),

@@ -11,6 +11,7 @@ use crate::error::Result;
 
 pub(super) async fn invite(call: &Call) -> Outcome<()> {
     let room = services::requested_room(call)?;
+    // This read only checks that the room exists.
     call.run("room.subject", json!({ "room": room })).await?;
     let mut named = BTreeSet::new();
     let mut in_groups = BTreeSet::new();
@@ -22,6 +23,7 @@ pub(super) async fn invite(call: &Call) -> Outcome<()> {
         }
     }
     let mut banned = send(call, &room, &named | &in_groups, call.body["reason"].as_str()).await?;
+    // Only users who were named directly cause an error. Banned members of a group are skipped silently.
     banned.retain(|user| named.contains(user));
     if !banned.is_empty() {
         let users = banned.join(", ");

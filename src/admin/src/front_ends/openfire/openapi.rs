@@ -22,6 +22,7 @@ pub(super) async fn as_yaml(_: PublicCall) -> Response {
 fn to_yaml(value: &Value, indent: &str) -> String {
     let Some(fields) = value.as_object().filter(|fields| !fields.is_empty()) else { return format!(" {value}") };
     let entry = |(key, value): (&String, &Value)| {
+        // Without quotes, YAML would read a key such as the status 200 as a number.
         let quote = if key.starts_with(|it: char| it.is_ascii_digit()) { "\"" } else { "" };
         format!("\n{indent}{quote}{key}{quote}:{}", to_yaml(value, &format!("{indent}  ")))
     };

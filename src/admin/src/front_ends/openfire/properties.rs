@@ -52,14 +52,17 @@ pub(super) async fn load(call: &Call, command: &str, domain: Option<&str>) -> Re
     Ok(rows.iter().map(|row| (text_of(&row["key"]), text_of(&row["value"]))).collect())
 }
 
+/// All properties: the stored ones, and those that stand for settings.
 async fn load_all(call: &Call) -> Result<BTreeMap<String, String>> {
     let mut all = load(call, "property.list", Some(&call.domain)).await?;
     let mut settings = load(call, "setting.list", None).await?;
     settings.extend(load(call, "setting.list", Some(&call.domain)).await?);
     for (property, setting) in DOMAIN_SETTINGS.into_iter().chain(GLOBAL_SETTINGS) {
-        all.extend(
-            settings.remove(setting).filter(|value| !value.is_empty()).map(|value| (property.to_owned(), value)),
-        );
+        if let Some(value) = settings.remove(setting)
+            && !value.is_empty()
+        {
+            all.insert(property.to_owned(), value);
+        }
     }
     if settings.get(SIGN_UP_MODULE_SETTING).is_some_and(|value| value == "false") {
         all.insert(SIGN_UP_PROPERTY.into(), "false".into());
@@ -128,11 +131,14 @@ pub(super) async fn delete(call: &Call) -> Outcome<()> {
 
 /// Sets a property. Without a value, removes it or resets its setting.
 async fn write(call: &Call, key: &str, value: Option<&str>) -> Outcome<()> {
-    let find = |table: &[(&str, &'static str)]| table.iter().find(|(property, _)| *property == key).map(|it| it.1);
+    let find = |table: &[(&str, &'static str)]| {
+        table.iter().find(|(property, _)| *property == key).map(|(_, setting)| *setting)
+    };
     match (find(&DOMAIN_SETTINGS), find(&GLOBAL_SETTINGS)) {
         _ if key == DOMAIN_PROPERTY => Err(Failure::conflict(notice!("name-immutable", "a domain cannot be renamed"))),
         (Some(setting), _) => {
             if key == SIGN_UP_PROPERTY && value.is_none_or(|value| value.eq_ignore_ascii_case("true")) {
+                // Two settings change, so check the second before writing the first.
                 setting_change(call, Some(&call.domain), setting, value).await?;
                 write_setting(call, Some(&call.domain), SIGN_UP_MODULE_SETTING, value).await?;
             }

@@ -51,7 +51,7 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
     let only_public = call.query.text("type") != Some("all");
     let input = json!({ "domain": call.domain, "service": subdomain, "only_public": only_public, "search": search });
     let mut rows = call.list("room.list", input).await?;
-    // Openfire looks for the whole term, and the command for each of its words.
+    // The command matches each word of the term, but Openfire matches the whole term, so filter again.
     rows.retain(|row| matches(search, localpart(&text_of(&row["room"]))) || matches(search, &text_of(&row["title"])));
     let rooms = stream::iter(rows).map(|row| async move { none_if_not_found(details(call, &row).await) });
     let rooms: Vec<_> = rooms.buffered(CONCURRENT_COMMANDS).try_collect().await?;
@@ -182,6 +182,7 @@ pub(super) async fn create_many(call: &Call) -> Outcome<Value> {
     Ok(json!({ "success": successes, "failure": failures, "other": [] }))
 }
 
+/// Updates a room, or creates it if it is missing. If a step fails, the earlier steps are undone.
 pub(super) async fn update(call: &Call) -> Outcome<()> {
     let room = room_address(call, call.path("roomName"))?;
     let fields = &call.body;
@@ -194,24 +195,26 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
     let old = Affiliations::load(call, &room).await?;
     let new = old.with_fields(call, fields).await?;
     let mut input = command_input(&room, fields, None)?;
+    // A room becomes persistent at once, but temporary only at the end of this function.
     input["persistent"] = fields["persistent"].as_bool().filter(|is_persistent| *is_persistent).into();
     let mut previous = json!({ "room": room });
     let saved = call.run("room.get", previous.clone()).await?;
-    // These come last. A room that closes before its new members are listed would remove them, and a password cannot be
-    // read to restore it.
+    // The access settings are saved last. A room that becomes members-only before its new members are listed would
+    // remove them, and a password cannot be read, so a rollback could not restore it.
     let mut access = json!({ "room": room });
     for name in ["members_only", "password_protected", "password"] {
         access[name] = input[name].take();
     }
+    // `previous` becomes the input that undoes the first update.
     for (name, value) in saved.as_object().into_iter().flatten().filter(|(name, _)| !input[name].is_null()) {
         previous[name] = value.clone();
     }
     save(call, "room.update", input).await?;
     let steps = async {
         old.change_to(&new, call, &room).await?;
-        if access["password"].is_null()
-            && ["members_only", "password_protected"].iter().all(|it| access[it].is_null() || access[it] == saved[it])
-        {
+        let is_access_unchanged = access["password"].is_null()
+            && ["members_only", "password_protected"].iter().all(|it| access[it].is_null() || access[it] == saved[it]);
+        if is_access_unchanged {
             return Ok(());
         }
         let Err(error) = save(call, "room.update", access).await else { return Outcome::Ok(()) };
@@ -220,7 +223,7 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
     if let Err(failure) = steps.await {
         return Err(failure.after_rollback(call.run("room.update", previous).await));
     }
-    // An empty room that became temporary would be destroyed at once, with its archive.
+    // Only an occupied room becomes temporary, because an empty one would be destroyed at once, with its archive.
     if fields["persistent"] == false && saved["persistent"] == true && !occupant_rows(call).await?.is_empty() {
         call.run("room.update", json!({ "room": room, "persistent": false })).await?;
     }

@@ -42,14 +42,15 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
     if call.body["subscriptionType"] == REMOVE { delete(call).await } else { save(call, &contact, &old).await }
 }
 
+/// Sets a contact from the body. Omitted fields keep their values from `old`, which is null for a new contact.
 async fn save(call: &Call, contact: &str, old: &Value) -> Outcome<()> {
     let mut input = json!({ "account": call.account()?, "contact": contact });
     if let Some(number) = call.body["subscriptionType"].as_i64() {
         let state = usize::try_from(number).ok().and_then(|index| SUBSCRIPTION_STATES.get(index));
-        input["subscription"] = json!(state.ok_or_else(|| invalid!(
-            "number-out-of-range",
-            "subscriptionType must be 0 to 3, or -1 to remove a contact"
-        ))?);
+        let state = state.ok_or_else(|| {
+            invalid!("number-out-of-range", "subscriptionType must be 0 to 3, or -1 to remove a contact")
+        })?;
+        input["subscription"] = json!(state);
     }
     for (field, name) in [("nickname", "name"), ("groups", "groups")] {
         input[name] = if call.body[field].is_null() { old[name].clone() } else { call.body[field].clone() };

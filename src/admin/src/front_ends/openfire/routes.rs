@@ -39,6 +39,8 @@ pub(super) enum Handler {
     Authenticated(&'static str, fn(Call) -> BoxFuture<'static, Outcome<Value>>),
 }
 
+/// Defines a route. A public one is `METHOD TARGET, RESPONSE, HANDLER`. An authenticated one is `METHOD TARGET, REQUEST
+/// => STATUS RESPONSE, COMMAND, HANDLER`.
 macro_rules! route {
     ($method:ident $target:literal, $response:expr, $handler:path) => {
         route!(@ $method, $target, Empty, 200, $response, Handler::Public(|call| Box::pin($handler(call))))
@@ -151,6 +153,7 @@ impl Route {
     }
 
     pub(super) fn query_parameters(&self) -> impl Iterator<Item = &'static str> {
+        // Every route for rooms also takes `servicename`, which the table leaves out.
         self.target.split(['?', '&']).skip(1).chain(self.target.starts_with("chatrooms").then_some("servicename"))
     }
 

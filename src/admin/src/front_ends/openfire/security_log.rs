@@ -28,6 +28,7 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
     let mut logs = Vec::new();
     let mut cursor = Value::Null;
     let until = (end < u64::from(u32::MAX)).then(|| Time((end + 1) * 1000));
+    // The search also matches other entries, which are dropped below, so a search for a user reads full pages.
     let page_size = if user.is_some() { PAGE_SIZE } else { to_skip.saturating_add(limit).min(PAGE_SIZE - 1) + 1 };
     loop {
         let input = json!({ "search": user, "until": until, "limit": page_size, "cursor": cursor });
@@ -41,17 +42,18 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
             if time > end || user.is_some_and(|user| user != username(call, &actor)) {
                 continue;
             }
-            match to_skip.checked_sub(1) {
-                Some(rest) => to_skip = rest,
-                None => logs.push(json!({
-                    "logId": entry["id"],
-                    "username": username(call, &actor),
-                    "timestamp": time,
-                    "summary": format!("{}: {}", text_of(&entry["command"]), text_of(&entry["outcome"])),
-                    "node": entry["via"],
-                    "details": entry["input"],
-                })),
+            if to_skip > 0 {
+                to_skip -= 1;
+                continue;
             }
+            logs.push(json!({
+                "logId": entry["id"],
+                "username": username(call, &actor),
+                "timestamp": time,
+                "summary": format!("{}: {}", text_of(&entry["command"]), text_of(&entry["outcome"])),
+                "node": entry["via"],
+                "details": entry["input"],
+            }));
         }
         if logs.len() > LIST_ITEMS_MAX {
             let count = LIST_ITEMS_MAX;

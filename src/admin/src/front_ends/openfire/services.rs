@@ -22,7 +22,10 @@ fn find(call: &Call, name: &str) -> Result<Option<BareJid>> {
     let address = address(&call.domain, name)?;
     let main = main_service(&server, &call.domain)?;
     let is_served = services(&server, &call.domain)?.contains(&address);
-    Ok(is_served.then_some(address).or(name.eq_ignore_ascii_case(DEFAULT_NAME).then_some(main)))
+    if is_served {
+        return Ok(Some(address));
+    }
+    Ok(name.eq_ignore_ascii_case(DEFAULT_NAME).then_some(main))
 }
 
 fn requested_name(call: &Call) -> &str {

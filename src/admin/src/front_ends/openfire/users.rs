@@ -111,18 +111,19 @@ pub(super) async fn check_password(call: &Call, account: &str) -> Result<()> {
     }
 }
 
-/// Saves the body's name and email address first, because they may be refused, and a rename ends sessions and tokens
-/// permanently.
+/// Renames an account. The body's name and email address are saved first, because they may be refused, and a rename
+/// ends sessions and tokens permanently. If the rename is refused, they are restored.
 async fn rename(call: &Call, old: &str, new: &str) -> Outcome<()> {
     let user = call.run("user.show", json!({ "account": old })).await?;
     let recovery = call.run("user.recovery-email", json!({ "account": old })).await?;
     call.run("user.update", json!({ "account": old, "name": call.body["name"], "email": call.body["email"] })).await?;
     match call.run("user.rename", json!({ "account": old, "new_name": localpart(new) })).await {
-        // An interrupted rename continues by itself.
+        // An interrupted rename (`Unavailable`) continues by itself, so it is not rolled back.
         Err(error) if error.kind != ErrorKind::Unavailable => {
             let profile = json!({ "account": old, "name": text_of(&user["name"]), "email": text_of(&user["email"]) });
             let mut rollback = call.run("user.update", profile).await;
-            // A client may have written the restored address, so it must not get the reset links.
+            // Restore the recovery address too. A client may have written the profile's address, so that address must
+            // not get the reset links.
             if rollback.is_ok() && recovery["email"] != user["email"] {
                 let input = json!({ "account": old, "email": recovery["email"] });
                 rollback = call.run("user.set-recovery-email", input).await;

@@ -38,6 +38,7 @@ fn has_text(element: &Element) -> bool {
     !element.text().trim().is_empty() || element.children().any(has_text)
 }
 
+/// Stores the vCard. If it has no name or no email address, it gets that of the old vCard.
 async fn save(call: &Call, mut card: Element) -> Outcome<()> {
     let mut old = load(call).await?;
     for name in ["FN", "EMAIL"] {

@@ -44,6 +44,7 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
     Router::new().nest(BASE_PATH, routes.method_not_allowed_fallback(wrong_method).fallback(unknown))
 }
 
+/// Authenticates the request, merges its body, query, path and headers into one input, and runs the command.
 async fn handle_command_request(
     admin: &Arc<Admin>,
     command: &Command,
@@ -58,9 +59,8 @@ async fn handle_command_request(
             .map_err(|cause| invalid!("json-invalid", "the body is not a JSON object: {cause}", cause))?,
     };
     input.extend(command.input_from_text(parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes())));
-    for (name, value) in
-        command.input_from_text(&path.map_err(|_| invalid!("request-not-utf8", "the path is not UTF-8"))?)
-    {
+    let path = path.map_err(|_| invalid!("request-not-utf8", "the path is not UTF-8"))?;
+    for (name, value) in command.input_from_text(&path) {
         let differs =
             |other: &Value| !other.is_null() && text_of(other).to_lowercase() != text_of(&value).to_lowercase();
         // Only `.update` commands refuse a body field that differs from the same parameter in the URL path. Routes from
@@ -87,7 +87,8 @@ fn add_header_fields(command: &Command, headers: &HeaderMap, input: &mut Input) 
             let text = str::from_utf8(value.as_bytes())
                 .map_err(|_| invalid!("request-not-utf8", "{header} is not UTF-8").at(name))?;
             let text = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(text);
-            if input.insert(name.clone(), text.into()).is_some_and(|other| !other.is_null() && other != text) {
+            let previous = input.insert(name.clone(), text.into());
+            if previous.is_some_and(|other| !other.is_null() && other != text) {
                 let error =
                     invalid!("header-differs", "the request has different values for {header} or {name}", header);
                 return Err(error.at(name));

@@ -63,8 +63,15 @@ fn openapi_operation(command: &Command) -> Value {
         json!({ "name": field.name, "in": place, "required": is_required(field), "description": field.description, "schema": field.schema })
     };
     let headers = command.inputs.iter().filter_map(|field| {
-    Some(json!({ "name": field.header()?, "in": "header", "required": false, "description": field.description, "schema": { "type": "string" } }))
-});
+        let header = field.header()?;
+        Some(json!({
+            "name": header,
+            "in": "header",
+            "required": false,
+            "description": field.description,
+            "schema": { "type": "string" },
+        }))
+    });
     let mut operation = json!({
         "operationId": command.name,
         "tags": [command.name.split('.').next()],

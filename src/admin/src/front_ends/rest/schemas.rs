@@ -28,6 +28,8 @@ impl Schemas {
         }
     }
 
+    /// Simplifies a schema and its nested schemas. If it describes an object, moves it into the components under
+    /// `name`, and leaves a reference in its place.
     pub(super) fn add(&mut self, name: &str, schema: &mut Value) {
         let Value::Object(keywords) = schema else { return };
         simplify(keywords);
@@ -41,6 +43,7 @@ impl Schemas {
             self.add(&(name.trim_end_matches("Result").to_owned() + &pascal_case(field)), inner);
         }
         let mut name = name.to_owned();
+        // Equal schemas share a name. A different schema needs a name of its own.
         while self.0.get(&name).is_some_and(|other| other != schema) {
             name += "Other";
         }
@@ -49,13 +52,14 @@ impl Schemas {
     }
 }
 
+/// Rewrites the keywords that client generators handle badly.
 fn simplify(schema: &mut Map<String, Value>) {
     schema.retain(|keyword, value| keyword != "title" && !value.is_null());
     // Generators read an unknown format as 32 bits with a sign.
     if let Some(format) = schema.get_mut("format").filter(|it| it.as_str().is_some_and(|it| it.starts_with("uint"))) {
         *format = "int64".into();
     }
-    // An enum with documented variants would become a wrapper type for each use.
+    // Generators would make a wrapper type for each use of an enum with documented variants, so make it a plain enum.
     let mut description = schema.get("description").and_then(Value::as_str).unwrap_or_default().to_owned();
     if let Some(values) = alternatives(schema, &mut description) {
         let kind = if values.contains(&Value::Null) { json!(["string", "null"]) } else { json!("string") };

@@ -207,9 +207,11 @@ impl Execution<'_> {
 
     /// Executes the commands that count or list users. A session is idle if its presence is `away` or `xa`.
     async fn count_or_list_users(&self, name: &str) -> Result<Field> {
+        // In `get-KIND-users…`, the kind is `registered`, `disabled`, `online`, `active` or `idle`.
         let kind = name.split('-').nth(1).unwrap_or_default();
         let is_about_accounts = matches!(kind, "registered" | "disabled");
-        let sessions = json!({ "domain": self.domain, "away": (kind != "online").then_some(kind == "idle") });
+        let away = if kind == "online" { None } else { Some(kind == "idle") };
+        let sessions = json!({ "domain": self.domain, "away": away });
         if name.ends_with("-num") {
             let counts = if is_about_accounts {
                 self.run_command("user.count", json!({ "domain": self.domain })).await?
@@ -230,6 +232,24 @@ impl Execution<'_> {
         Ok(form_field(&format!("{kind}userjids"), &format!("List of {kind} users"), JidMulti, accounts))
     }
 
+    /// The input of `user.add`. Fails if the password was repeated incorrectly.
+    fn new_user_input(&self) -> Result<Value> {
+        let password = self.field_text("password");
+        let repeated = self.field_text("password-verify");
+        if repeated.is_some() && repeated != password {
+            return Err(invalid!("passwords-differ", "the two passwords differ"));
+        }
+        let name_parts = [self.field_text("given_name"), self.field_text("surname")];
+        let name = name_parts.into_iter().flatten().reduce(|a, b| format!("{a} {b}"));
+        Ok(json!({
+            "account": self.field_text("accountjid"),
+            "password": password,
+            "name": name,
+            "email": self.field_text("email"),
+        }))
+    }
+
+    /// Executes an ad-hoc command that changes something, as a sequence of the registry's commands.
     async fn apply_change(&self, name: &str) -> Result<()> {
         let domain = self.domain;
         let for_each_account = |command, field: &str| {
@@ -239,23 +259,7 @@ impl Execution<'_> {
             vec![("setting.set", json!({ "domain": domain, "key": key, "value": self.field_values(field).join(",") }))]
         };
         let calls: Vec<(&str, Value)> = match name {
-            "add-user"
-                if self
-                    .field_text("password-verify")
-                    .is_some_and(|repeated| Some(repeated) != self.field_text("password")) =>
-            {
-                return Err(invalid!("passwords-differ", "the two passwords differ"));
-            }
-            "add-user" => {
-                let name = [self.field_text("given_name"), self.field_text("surname")]
-                    .into_iter()
-                    .flatten()
-                    .reduce(|a, b| format!("{a} {b}"));
-                vec![(
-                    "user.add",
-                    json!({ "account": self.field_text("accountjid"), "password": self.field_text("password"), "name": name, "email": self.field_text("email") }),
-                )]
-            }
+            "add-user" => vec![("user.add", self.new_user_input()?)],
             "delete-user" => for_each_account("user.remove", "account")?,
             "disable-user" => for_each_account("user.lock", "account")?,
             "reenable-user" => for_each_account("user.unlock", "account")?,
@@ -283,16 +287,14 @@ impl Execution<'_> {
                 let granted = new.iter().filter(|it| !old.contains(it));
                 let granted = granted
                     .map(|it| ("role.grant", json!({ "account": it, "role": "administrator", "domain": domain })));
-                granted
-                    .chain(
-                        old.iter().filter(|it| !new.contains(it)).map(|it| ("role.revoke", json!({ "account": it }))),
-                    )
-                    .collect()
+                let revoked =
+                    old.iter().filter(|it| !new.contains(it)).map(|it| ("role.revoke", json!({ "account": it })));
+                granted.chain(revoked).collect()
             }
+            // Only `restart` and `shutdown` remain.
             _ => {
-                return self
-                    .schedule_stop(if name == "restart" { "cluster.restart" } else { "cluster.shutdown" })
-                    .await;
+                let command = if name == "restart" { "cluster.restart" } else { "cluster.shutdown" };
+                return self.schedule_stop(command).await;
             }
         };
         for (command, input) in calls {

@@ -88,6 +88,7 @@ impl DiscoNodes for ServiceAdministration {
         }
         let Some(admin) = self.admin() else { return Ok(None) };
         let caller = admin.caller_for_account(&request.from.to_bare(), FRONT_END_NAME).await?;
+        // A sender without a role is no caller, and sees no commands.
         let mut commands = caller.iter().flat_map(permitted_commands);
         if is_list {
             let host = request.stanza.to.clone().unwrap_or_else(|| context.account.jid.to_domain().into());
@@ -109,9 +110,9 @@ impl DiscoNodes for ServiceAdministration {
 
 impl DeferredIq for ServiceAdministration {
     fn take(&self, request: &IqRequest<'_>) -> bool {
-        if !request.is_set()
-            || !request.stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::COMMANDS, "command"))
-        {
+        let is_command = request.is_set()
+            && request.stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::COMMANDS, "command"));
+        if !is_command {
             return false;
         }
         let command = request.payload().ok().and_then(|payload| Command::parse(&payload).ok());
@@ -138,6 +139,7 @@ impl DeferredIq for ServiceAdministration {
     }
 }
 
+/// Answers one stage of an ad-hoc command: it cancels, returns the form to fill in, or runs the command.
 async fn execute(
     admin: &Arc<Admin>,
     account: &BareJid,
@@ -148,7 +150,10 @@ async fn execute(
     let caller = admin.caller_for_account(account, FRONT_END_NAME).await?.ok_or_else(forbidden)?;
     let definition = COMMANDS.iter().find(|it| command_name(&command.node) == Some(it.name));
     let definition = definition.ok_or_else(|| not_found!("command-not-found", "there is no such command"))?;
-    permitted_commands(&caller).find(|(name, _)| *name == definition.name).ok_or_else(forbidden)?;
+    let is_permitted = permitted_commands(&caller).any(|(name, _)| name == definition.name);
+    if !is_permitted {
+        return Err(forbidden());
+    }
     let domain = stanza.to.as_ref().map_or(account.domain(), |to| to.domain());
     let submitted = command.form.as_ref().filter(|form| form.kind == FormKind::Submit);
     let execution = Execution { admin, caller: &caller, domain, form: submitted };
@@ -160,9 +165,8 @@ async fn execute(
         return Ok(command.answer(Status::Canceled, None).to_element());
     }
     if submitted.is_none() && !definition.fields.is_empty() {
-        return Ok(command
-            .answer(Status::Executing, Some(form(FormKind::Form, execution.form_fields(definition).await?)))
-            .to_element());
+        let fields = execution.form_fields(definition).await?;
+        return Ok(command.answer(Status::Executing, Some(form(FormKind::Form, fields))).to_element());
     }
     let (fields, roster) = execution.execute(definition.name).await?;
     let mut answer = command.answer(Status::Completed, None).to_element();
