@@ -19,12 +19,18 @@ pub(crate) fn load() -> &'static CommandSet {
         let mut modules = Declarations::default();
         vesta_modules::declare(&mut modules);
         let builtin_count = registry.0.len() + modules.commands.len();
-        EXTENSION_MODULES.get().inspect(|declare| declare(&mut modules));
+        if let Some(declare) = EXTENSION_MODULES.get() {
+            declare(&mut modules);
+        }
         for command in std::mem::take(&mut modules.commands) {
             registry.insert(command, |call: Call| call.to_module_call());
         }
-        EXTENSION_COMMANDS.get().inspect(|register| register(&mut registry));
-        registry.0[..builtin_count].iter_mut().for_each(|command| command.is_builtin = true);
+        if let Some(register) = EXTENSION_COMMANDS.get() {
+            register(&mut registry);
+        }
+        for command in &mut registry.0[..builtin_count] {
+            command.is_builtin = true;
+        }
         registry.find_read_only_fields();
         CommandSet { commands: registry.0, modules }
     })

@@ -95,7 +95,8 @@ fn spellings(text: &str) -> Vec<String> {
     Vec::from_iter(BTreeSet::from(all.map(|it| it.to_ascii_lowercase())))
 }
 
-/// One term per word. It must begin a word of a sentence, so that "locked" does not find "unlocked".
+/// Builds one search term per word of `search`. A term also finds the commands whose sentence in the console has a word
+/// that begins with it. Only the start of a word matches, so that "locked" does not find "unlocked".
 fn sentence_terms(search: &str, language: Language) -> Result<Vec<SearchTerm<'_>>> {
     if search.split_whitespace().count() > SEARCH_TERMS_MAX {
         let count = SEARCH_TERMS_MAX;
@@ -116,6 +117,14 @@ fn sentence_terms(search: &str, language: Language) -> Result<Vec<SearchTerm<'_>
     Ok(terms.collect())
 }
 
+fn entry_of(row: ListedEntry) -> Entry {
+    let ListedEntry { id, recorded_at, actor, interface: via, command, input, outcome, mentioned_accounts } = row;
+    // The annotations hold a failure's code and arguments, and the row holds its English text.
+    let failure = mentioned_accounts.and_then(|it| Annotations::from_stored(&it)?.failure);
+    let outcome = failure.unwrap_or_default().reworded(|_| outcome);
+    Entry { time: Time(recorded_at), actor, via, command, input, outcome, id }
+}
+
 async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
     let AuditSearch { search, language, command, outcome, range, oldest_first, with_total, quick, list } = input;
     let List { domain, paging } = list;
@@ -132,10 +141,12 @@ async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
         Some(tag) => sentence_terms(text, Language::negotiate(&tag))?,
         None => vec![SearchTerm { texts: spellings(text), commands: Vec::new() }],
     };
+    // The filter has a fixed number of slots for terms. The unused slots are `None`.
     let terms = std::array::from_fn(|_| terms.pop());
     let filter = Filter { domain: domain_or_empty(&domain), terms, command, outcome, time: range.milliseconds() };
     let start = if oldest_first && paging.cursor.is_none() { 0 } else { paging.upper_bound()? };
     let mut rows = Vec::new();
+    // The id at which the search continues, or `None` at the end of the log.
     let mut unsearched = Some(start);
     let started = Instant::now();
     while let Some(start) = unsearched {
@@ -152,20 +163,7 @@ async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
     } else {
         None
     };
-    let entry =
-        |ListedEntry { id, recorded_at, actor, interface: via, command, input, outcome, mentioned_accounts }| Entry {
-            time: Time(recorded_at),
-            actor,
-            via,
-            command,
-            input,
-            outcome: mentioned_accounts
-                .and_then(|it| Annotations::from_stored(&it)?.failure)
-                .unwrap_or_default()
-                .reworded(|_| outcome),
-            id,
-        };
-    let entries = rows.into_iter().map(entry).collect();
+    let entries = rows.into_iter().map(entry_of).collect();
     let Page { items, next, .. } = paging.build_page(entries, |entry: &Entry| entry.id.to_string());
     Ok(Page { items, next: next.or(unsearched.map(|id| id.to_string())), total })
 }

@@ -87,6 +87,8 @@ struct RoleList {
     listing: Listing,
 }
 
+/// Lists the administrators of the configuration file, and then the stored roles. `account` and `domain` narrow the
+/// list.
 async fn list_role_assignments(call: &Call, account: Option<&BareJid>, domain: &Option<Domain>) -> Result<Vec<Holder>> {
     let configured =
         call.config.admins.iter().filter(|it| domain.is_none() && account.is_none_or(|account| account == *it));
@@ -100,7 +102,8 @@ async fn list_role_assignments(call: &Call, account: Option<&BareJid>, domain: &
         })
         .collect();
     for assignment in call.roles(account, domain_or_empty(domain)).await? {
-        if domain.is_some() || !call.config.admins.contains(&assignment.account) {
+        let is_listed_from_file = domain.is_none() && call.config.admins.contains(&assignment.account);
+        if !is_listed_from_file {
             let Grant { role, domain } = assignment.grant;
             let provider = Some(assignment.provider).filter(|it| !it.is_empty());
             holders.push(Holder {
@@ -171,7 +174,9 @@ fn check_role_changeable(call: &Call, account: &Account) -> Result<()> {
 async fn grant_role(call: Call, NewRole { account, role, domain }: NewRole) -> Result<Saved<Holder>> {
     require_account(&call, &account).await?;
     check_role_changeable(&call, &account)?;
-    domain.iter().try_for_each(|domain| call.require_host(domain.as_str())).map_err(|error| error.at("domain"))?;
+    if let Some(domain) = &domain {
+        call.require_host(domain.as_str()).map_err(|error| error.at("domain"))?;
+    }
     let domain = domain.map(|it| it.to_string());
     call.change_role(&account, Some(&Grant { role, domain: domain.clone() }), "").await?;
     Ok(saved(Holder { account: account.to_string(), role, domain, source: Source::Database, provider: None }))
@@ -290,7 +295,9 @@ async fn create_token(call: Call, NewToken { name, role, domain, lifetime, mut s
     }
     scopes.sort();
     scopes.dedup();
-    domain.iter().try_for_each(|domain| call.require_host(domain.as_str())).map_err(|error| error.at("domain"))?;
+    if let Some(domain) = &domain {
+        call.require_host(domain.as_str()).map_err(|error| error.at("domain"))?;
+    }
     if !(1..=100).contains(&name.trim().chars().count()) {
         return Err(
             invalid!("token-name-invalid", "the name must have 1 to {count} characters", count = 100).at("name")
@@ -308,11 +315,9 @@ async fn create_token(call: Call, NewToken { name, role, domain, lifetime, mut s
         ));
     }
     let lifetime = lifetime.map_or(90 * DAY_MS, |period| period.as_millis() as u64);
-    let role = StoredRole {
-        role: scopes.iter().fold(role.name().into(), |names: String, it| names + " " + it.name()),
-        ..grant.to_stored()
-    };
-    let secret = call.issue_token_with_role(&call.caller, "api", name.trim(), role, lifetime).await?;
+    let role_with_scopes = scopes.iter().fold(role.name().into(), |names: String, it| names + " " + it.name());
+    let stored_role = StoredRole { role: role_with_scopes, ..grant.to_stored() };
+    let secret = call.issue_token_with_role(&call.caller, "api", name.trim(), stored_role, lifetime).await?;
     Ok(Issued { id: digest(&secret)[..TOKEN_ID_DIGITS].into(), token: secret })
 }
 

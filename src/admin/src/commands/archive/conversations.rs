@@ -60,6 +60,7 @@ struct Conversations {
     indexed: bool,
 }
 
+/// The matching messages of one conversation: their number, the newest id, and the message that is quoted.
 #[derive(Default)]
 struct Tally {
     messages: u64,
@@ -73,11 +74,13 @@ impl Tally {
     fn add(&mut self, message: &Message) {
         self.messages += 1;
         self.last = self.last.max(message.id);
+        // Quote the newest message with text, or the newest message if none has text.
         let rank = (!message.body.is_empty(), message.id);
         if rank > self.quoted {
             self.quoted = rank;
             self.excerpt = message.body.chars().take(EXCERPT_CHARS_MAX).collect();
-            self.excerpt += if self.excerpt.len() < message.body.len() { "…" } else { "" };
+            let is_truncated = self.excerpt.len() < message.body.len();
+            self.excerpt += if is_truncated { "…" } else { "" };
         }
     }
 }
@@ -87,11 +90,13 @@ fn other_participant(message: &Message) -> String {
     if from == message.archive || from.is_empty() { to.into() } else { from.into() }
 }
 
-/// Newest first. Two local users each have a copy of their chat, and the longer one is listed.
+/// Lists the conversations, newest first. Two local users each have a copy of their chat, and only the longer copy is
+/// listed.
 fn without_copies(tallies: BTreeMap<(String, Option<String>), Tally>) -> Vec<Conversation> {
     let mut rows = Vec::from_iter(tallies.into_iter().map(|((archive, with), it)| {
         let time = Time(it.last.arrival_time().0);
-        let position = it.quoted.1.0.to_string();
+        let (_, StoredId(quoted_id)) = it.quoted;
+        let position = quoted_id.to_string();
         Conversation { archive, with, messages: it.messages, time, excerpt: it.excerpt, position }
     }));
     let mut seen = BTreeSet::new();
@@ -120,6 +125,7 @@ async fn list(
         let is_room = selection.room.is_some() || services.iter().any(|it| it.as_str() == domain);
         let with = (!is_room).then(|| other_participant(&message));
         tallies.entry((message.archive.clone(), with)).or_default().add(&message);
+        // Every match counts, so the scan gets no id at which it may stop.
         None
     };
     let stopped_at = Scan::new(&call, query, text.as_deref().unwrap_or_default(), found).run(&selection, owner).await?;

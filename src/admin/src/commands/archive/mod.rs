@@ -146,6 +146,8 @@ fn serialize_id<S: serde::Serializer>(id: &StoredId, serializer: S) -> std::resu
 fn message_row(archive: &str, id: StoredId, stored: &[u8]) -> Message {
     let stanza = Element::parse(stored).unwrap_or_else(|_| Element::new(ns::CLIENT, "message"));
     let is_in_room = stanza.attribute("type") == Some("groupchat");
+    // A room names the real sender in `<item jid>`. Any other message has its sender in `from`, unless an occupant id
+    // shows that it came through a room.
     let sender = match retraction::author(&stanza) {
         _ if is_in_room => {
             stanza.child(ns::MUC_USER, "x").and_then(|it| it.child(ns::MUC_USER, "item")?.attribute("jid"))
@@ -167,6 +169,7 @@ fn message_row(archive: &str, id: StoredId, stored: &[u8]) -> Message {
     }
 }
 
+/// Fills in the sender of each message that an occupant of a local room wrote, from the id of its author.
 async fn name_senders(call: &Call, mut messages: Vec<Message>) -> Result<Vec<Message>> {
     let mut senders = Senders::default();
     for message in &mut messages {
@@ -195,11 +198,12 @@ async fn message_page(call: &Call, paging: &Paging, messages: Vec<Message>) -> R
 async fn search_by_sender(call: &Call, selection: &Selection, text: &str, paging: &Paging) -> Result<Page<Message>> {
     let (owner, mut query) = selection.validate(call)?;
     let mut messages = Vec::new();
-    let end = upper_bound_from_cursor(paging, query.before.unwrap_or(StoredId(u64::MAX)))?;
-    query.before = Some(StoredId(end.0.0.saturating_add(1)));
+    let (end_id, end_archive) = upper_bound_from_cursor(paging, query.before.unwrap_or(StoredId(u64::MAX)))?;
+    query.before = Some(StoredId(end_id.0.saturating_add(1)));
     let wanted = paging.fetch_limit() as usize;
+    // Keep the newest `wanted` matches in order. Once there are that many, the scan needs no older message.
     let found = |message: Message| {
-        if (message.id, &message.archive) < (end.0, &end.1) {
+        if (message.id, &message.archive) < (end_id, &end_archive) {
             let at = messages.partition_point(|it: &Message| (it.id, &it.archive) > (message.id, &message.archive));
             messages.insert(at, message);
             messages.truncate(wanted);
@@ -209,7 +213,7 @@ async fn search_by_sender(call: &Call, selection: &Selection, text: &str, paging
     let stopped_at = Scan::new(call, query, text, found).run(selection, owner).await?;
     messages.retain(|it| stopped_at.is_none_or(|id| it.id >= id));
     let page = message_page(call, paging, messages).await?;
-    // The archive sorts after all others.
+    // If the scan stopped early, the next page begins just below that id. `char::MAX` sorts after every archive's name.
     let rest = stopped_at.map(|id| format!("{} {}", id.0.saturating_sub(1), char::MAX));
     Ok(Page { next: page.next.or(rest), ..page })
 }
@@ -261,7 +265,8 @@ async fn read_archive(
     paging: &Paging,
 ) -> Result<Page<Message>> {
     if paging.cursor.is_some() {
-        query.before = Some(StoredId(upper_bound_from_cursor(paging, StoredId(0))?.0.0.saturating_add(1)));
+        let (StoredId(first_id), _) = upper_bound_from_cursor(paging, StoredId(0))?;
+        query.before = Some(StoredId(first_id.saturating_add(1)));
     }
     query.limit = paging.fetch_limit() as u32;
     message_page(call, paging, read_messages(call, archives, query, text).await?).await
@@ -310,7 +315,9 @@ async fn list_room_history(call: Call, RoomHistoryQuery { room, paging }: RoomHi
     }
     let mut page = read_archive(&call, vec![room.0], ALL_ARCHIVED_QUERY, None, &paging).await?;
     // Only a search, which needs a reason, shows what was retracted.
-    page.items.iter_mut().filter(|it| it.retracted).for_each(|it| it.body.clear());
+    for message in page.items.iter_mut().filter(|it| it.retracted) {
+        message.body.clear();
+    }
     Ok(page)
 }
 
@@ -332,6 +339,7 @@ async fn reindex(call: Call, crate::types::OneDomain { domain }: crate::types::O
     done!("search-index-started", "Indexing has begun. The log says when it is complete.")
 }
 
+/// Adds the archived messages of the domain's accounts or rooms to the search index. Returns their number.
 async fn index_domain(admin: &Admin, domain: &str) -> Result<usize> {
     let mut after = None;
     let mut count = 0;

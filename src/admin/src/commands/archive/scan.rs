@@ -38,7 +38,9 @@ pub(super) struct Scan<'a, F> {
     query: StoredQuery,
     text: &'a str,
     found: F,
+    /// The last result of `found`: messages with lower ids are not needed.
     needed_from: Option<StoredId>,
+    /// The account ids of the selected sender. `None` if the search is for all senders.
     sender_ids: Option<Vec<AccountId>>,
     /// The sender's ids by room and occupant id.
     occupants: BTreeMap<String, BTreeMap<String, AccountId>>,
@@ -59,7 +61,8 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         }
         if let Some(owner) = owner {
             let archives = selection.archives(self.call, owner).await?;
-            let unread = archives.iter().map(|it| (self.bounds().1, it.to_string())).collect();
+            let (_, before) = self.bounds();
+            let unread = archives.iter().map(|it| (before, it.to_string())).collect();
             return self.merge(unread).await;
         }
         let domains = Vec::from_iter(domains.iter().map(|it| it.as_str()));
@@ -78,7 +81,7 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
     ) -> Result<Option<BinaryHeap<(StoredId, String)>>> {
         let (Some(sender), Some(ids)) = (&selection.sender, &self.sender_ids) else { return Ok(None) };
         let store = &*self.call.store;
-        let before = self.bounds().1;
+        let (_, before) = self.bounds();
         let Some(authors) = indexed_authors(store, ids).await? else { return Ok(None) };
         Ok(vesta_management::Database::message_holders(store, &sender.to_bare(), &authors).await?.map(|holders| {
             let rooms = holders.into_iter().filter(|(holder, _)| domains.contains(&holder.domain()));
@@ -112,10 +115,12 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         !self.text.is_empty() && self.call.store.has_search_index()
     }
 
+    /// The exclusive lower and upper bounds of the ids that remain to be searched.
     fn bounds(&self) -> (StoredId, StoredId) {
         (self.query.after.unwrap_or_default(), self.query.before.unwrap_or(StoredId(u64::MAX)))
     }
 
+    /// Searches all archives of these domains. Without an index, the number of archives decides how.
     async fn search_domains(mut self, domains: &[&str]) -> Result<Option<StoredId>> {
         if self.uses_index() {
             return self.search_index(domains).await;
@@ -136,8 +141,8 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         self.merge(unread).await
     }
 
-    /// `unread` has each archive with the id below which it is unread. The next batch comes from the archive with the
-    /// highest id.
+    /// Reads several archives in batches, newest messages first. `unread` has each archive with the id below which it
+    /// is unread. The next batch comes from the archive with the highest such id.
     async fn merge(mut self, mut unread: BinaryHeap<(StoredId, String)>) -> Result<Option<StoredId>> {
         let words = if self.uses_index() { String::new() } else { fold(self.text) };
         for _ in 0..BATCHES_MAX.max(2 * unread.len() as u64) {
@@ -191,6 +196,7 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         Ok(false)
     }
 
+    /// Goes through the newest messages of all archives, until it reaches the limit of matches or of batches.
     async fn search_newest(mut self, domains: &[&str]) -> Result<Option<StoredId>> {
         let (after, before) = self.bounds();
         let words = fold(self.text);
@@ -200,7 +206,9 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
             let (hits, next) = self.call.store.newest_messages(domains, after, start, INDEX_BATCH_SIZE).await?;
             for hit in hits {
                 let message = message_row(&hit.owner, hit.id, &hit.stanza);
-                matches += usize::from(has_words(&message, &words) && self.report(message).await?);
+                if has_words(&message, &words) && self.report(message).await? {
+                    matches += 1;
+                }
             }
             let Some(next) = next else { return Ok(None) };
             start = next;
@@ -214,6 +222,7 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         Ok(Some(StoredId(start.0.0 + 1)))
     }
 
+    /// Searches the full-text index, for at most `INDEX_BATCHES_MAX` batches.
     async fn search_index(mut self, domains: &[&str]) -> Result<Option<StoredId>> {
         let (after, mut before) = self.bounds();
         let mut owner = String::new();

@@ -57,6 +57,8 @@ async fn read(call: Call, TranscriptQuery { selection, position }: TranscriptQue
     let newer = read_messages(&call, archives, query, None).await?;
     let has_older = older.len() > CONTEXT_LENGTH;
     let has_newer = newer.len() > CONTEXT_LENGTH;
+    // Each side was read with one extra message, to learn whether more exist. Both lists are newest first, so the extra
+    // message is the first of `newer` and the last of `older`.
     let messages = newer.into_iter().skip(has_newer.into()).chain(older.into_iter().take(CONTEXT_LENGTH)).collect();
     let messages = super::name_senders(&call, messages).await?.into_iter();
     let items = messages.map(|message| Line { position: message.id.0.to_string(), message }).collect();

@@ -10,6 +10,9 @@ use crate::services::routers::requests::Request;
 use crate::services::statistics;
 use crate::types::{DAY_MS, Day, Domain, Done, OneDomain, Page, now};
 
+/// A refresh measures a domain's storage at most once in this time.
+const STORAGE_INTERVAL_SECONDS: u64 = 600;
+
 pub(crate) fn register(registry: &mut Registry) {
     registry
         .define("analytics.daily", "GET /domains/{domain}/analytics/daily", Viewer, "Daily figures", list_daily_figures)
@@ -116,7 +119,9 @@ async fn refresh_statistics(call: Call, OneDomain { domain }: OneDomain) -> Resu
     call.require_host(domain.as_str())?;
     call.query_all_routers::<()>(Request::FlushStatistics).await?;
     statistics::roll_up(&call, domain.as_str()).await?;
-    if call.increment_counter(&format!("storage of {domain}"), 600).await? == 1 {
+    let refresh_count = call.increment_counter(&format!("storage of {domain}"), STORAGE_INTERVAL_SECONDS).await?;
+    let is_first_in_interval = refresh_count == 1;
+    if is_first_in_interval {
         let admin = call.admin.clone();
         call.router.spawn(async move {
             if let Err(error) = statistics::measure_storage(&admin, &[domain.as_str().into()]).await {

@@ -12,6 +12,8 @@ use crate::error::{Notice, Result};
 use crate::state::nodes::{Load, Order, TimeRange, Warning};
 use crate::types::{Done, Nothing, Page, Paging, Time};
 
+const LISTED_WARNINGS_MAX: usize = 300;
+
 pub(crate) fn register(registry: &mut Registry) {
     registry.define(
         "cluster.load",
@@ -175,10 +177,12 @@ async fn show_health(call: Call, _: Nothing) -> Result<Health> {
         leaderless > 0 || !status.database.reachable || status.routers.iter().any(|it| it.problem.is_some());
     let (messages, logins) = call.nodes.total_outcomes();
     Ok(Health {
-        status: match (is_degraded, status.is_stable()) {
-            (true, _) => "degraded",
-            (false, true) => "healthy",
-            (false, false) => "changing",
+        status: if is_degraded {
+            "degraded"
+        } else if status.is_stable() {
+            "healthy"
+        } else {
+            "changing"
         },
         shards: shard_groups(&status).count(),
         resharding_to: status.resharding.as_ref().map(|it| it.shards),
@@ -247,11 +251,14 @@ async fn list_routers(call: Call, _: Nothing) -> Result<Page<Router>> {
 pub(crate) fn routers(status: &ClusterStatus) -> Vec<Router> {
     let routers = status.routers.iter().map(|it| Router {
         router: it.name.clone(),
-        status: match (it.reachable, it.is_leaving, &it.problem) {
-            (false, ..) => "unreachable",
-            (_, true, _) => "leaving",
-            (.., Some(_)) => "not ready",
-            _ => "ready",
+        status: if !it.reachable {
+            "unreachable"
+        } else if it.is_leaving {
+            "leaving"
+        } else if it.problem.is_some() {
+            "not ready"
+        } else {
+            "ready"
         },
         address: it.address.clone(),
         zone: it.zone.clone(),
@@ -290,7 +297,7 @@ async fn list_shards(call: Call, paging: Paging) -> Result<Page<Shard>> {
 }
 
 async fn list_warnings(call: Call, filter: LogFilter) -> Result<Page<Warning>> {
-    Ok(filter.select(all_warnings(&call).await?).into_iter().take(300).collect())
+    Ok(filter.select(all_warnings(&call).await?).into_iter().take(LISTED_WARNINGS_MAX).collect())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -303,7 +310,8 @@ async fn drain_manager(call: Call, OneManager { manager }: OneManager) -> Result
     if call.nodes.reports().iter().all(|(name, report)| *name == manager || report.is_draining) {
         return Err(failure!(Conflict, "last-manager", "no other connection manager could take the clients"));
     }
-    match call.nodes.queue_order(Some(&manager), Order::Stop) {
+    let ordered_count = call.nodes.queue_order(Some(&manager), Order::Stop);
+    match ordered_count {
         0 => Err(not_found!("manager-not-found", "there is no connection manager {manager:?}", manager).at("manager")),
         _ => done!("manager-draining", "{manager} is being drained.", manager),
     }

@@ -13,7 +13,7 @@ use crate::services::routers::jobs::{Action, JobStatus};
 use crate::services::routers::requests::Request;
 use crate::types::{Nothing, Page};
 
-/// Partitions are created ahead, and expired data must not stay for long.
+/// A postponement is limited, because jobs must create partitions before they are needed, and delete expired data soon.
 const POSTPONEMENT_MINUTES_MAX: u64 = 12 * 60;
 
 pub(crate) fn register(registry: &mut Registry) {

@@ -75,6 +75,7 @@ struct Problem {
 }
 
 impl Kind {
+    /// A problem of this kind. The kinds up to `Plugin` are critical.
     fn of(self, subject: impl Into<String>, detail: impl Into<Notice>) -> Problem {
         let severity = if self <= Kind::Plugin { "critical" } else { "warning" };
         Problem { kind: self, severity, subject: subject.into(), detail: detail.into() }
@@ -83,6 +84,7 @@ impl Kind {
 
 async fn list_problems(call: Call, _: Nothing) -> Result<Page<Problem>> {
     let list = |name: &'static str, check: RowCheck| (name, check_rows(&call, name, check).boxed());
+    // Each check is paired with the command that the caller must be permitted to run.
     let checks = [
         ("cluster.health", check_cluster(&call).boxed()),
         ("cluster.health", check_outcomes(&call).boxed()),
@@ -118,12 +120,13 @@ async fn list_problems(call: Call, _: Nothing) -> Result<Page<Problem>> {
 
 async fn check_cluster(call: &Call) -> Result<Vec<Problem>> {
     let status = call.backend.cluster_status().await?;
-    let mut problems = Vec::from_iter(
-        (!status.database.reachable).then(|| Kind::Database.of("", status.database.description.clone())),
-    );
+    let mut problems = Vec::new();
+    if !status.database.reachable {
+        problems.push(Kind::Database.of("", status.database.description.clone()));
+    }
     for group in status.groups.iter().filter(|group| super::control::working_leader(&status, group).is_none()) {
-        problems
-            .push(Kind::ShardWithoutLeader.of(group.shard.map_or_else(|| "meta".into(), |it| it.0.to_string()), ""));
+        let name: String = group.shard.map_or_else(|| "meta".into(), |it| it.0.to_string());
+        problems.push(Kind::ShardWithoutLeader.of(name, ""));
     }
     for router in status.routers {
         if !router.reachable {
@@ -135,10 +138,14 @@ async fn check_cluster(call: &Call) -> Result<Vec<Problem>> {
         }
     }
     for (node, report) in call.nodes.reports() {
-        problems.extend(report.file_store_problem.map(|problem| Kind::FileStore.of(node, problem)));
+        if let Some(problem) = report.file_store_problem {
+            problems.push(Kind::FileStore.of(node, problem));
+        }
     }
     if !call.router.config.is_single_node() {
-        problems.extend(status.managers.is_empty().then(|| Kind::NoManager.of("", "")));
+        if status.managers.is_empty() {
+            problems.push(Kind::NoManager.of("", ""));
+        }
         problems.extend(call.nodes.lost_managers().into_iter().map(|name| Kind::ManagerLost.of(name, "")));
     }
     Ok(problems)
@@ -150,7 +157,7 @@ async fn check_outcomes(call: &Call) -> Result<Vec<Problem>> {
     Ok(kinds.into_iter().filter_map(|(kind, outcomes)| Some(kind.of("", outcomes.problem()?))).collect())
 }
 
-/// [`Kind::Database`] reports an outage.
+/// Treats a database outage as "nothing found", because [`Kind::Database`] already reports the outage.
 fn none_in_outage<T>(outcome: std::result::Result<Option<T>, StoreError>) -> Result<Option<T>> {
     if matches!(outcome, Err(StoreError::Unavailable(_))) { Ok(None) } else { Ok(outcome?) }
 }
@@ -199,6 +206,7 @@ fn notice_of(field: &Value) -> Notice {
     Notice::deserialize(field).unwrap_or_default()
 }
 
+/// Finds the problem, if any, in one row of a command's list.
 type RowCheck = fn(&Value) -> Option<Problem>;
 
 async fn check_rows(call: &Call, command: &str, check: RowCheck) -> Result<Vec<Problem>> {

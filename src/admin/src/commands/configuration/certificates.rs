@@ -84,7 +84,9 @@ async fn list_certificates(
     call: Call,
     CertificateSearch { domain, listing }: CertificateSearch,
 ) -> Result<Page<Certificate>> {
-    domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
+    if let Some(domain) = &domain {
+        call.require_host(domain.as_str())?;
+    }
     let host = domain.map(|domain| domain.to_string());
     let certificates = call.certificates().into_values().filter(|it| host.is_none() || call.host_of(&it.name) == host);
     listing.searched_page(certificates, |it| it.name.clone())
@@ -118,10 +120,10 @@ async fn upload_certificate(
 ) -> Result<Done> {
     let host = domain.as_str();
     check_may_change(&call, host)?;
-    // A cluster's routers need not have the managers' `hosts.certificate`.
-    if call.deployment(host)?.has_certificate_file
-        || call.certificates().get(host).is_some_and(|it| it.source == CertificateSource::File)
-    {
+    // A cluster's routers need not have the managers' `hosts.certificate`, so the managers' reports count too.
+    let has_certificate_file = call.deployment(host)?.has_certificate_file
+        || call.certificates().get(host).is_some_and(|it| it.source == CertificateSource::File);
+    if has_certificate_file {
         return Err(failure!(
             Conflict,
             "certificate-in-file",
@@ -142,7 +144,8 @@ async fn upload_certificate(
         ));
     }
     call.put_entry(host, UPLOAD_KEY, Some(&pem)).await?;
-    match (wait_for_managers(&call).await, unused_count) {
+    let is_confirmed = wait_for_managers(&call).await;
+    match (is_confirmed, unused_count) {
         (false, _) => done!(
             "certificate-stored",
             "Stored the certificate of {domain}. Not all connection managers have confirmed it yet.",

@@ -73,6 +73,7 @@ struct Item {
 
 async fn show_checklist(call: Call, _: Nothing) -> Result<Page<Item>> {
     let default = &call.config.default_domain;
+    // Prefer a domain that is not local, then the default domain, then the first by name.
     let host = call.hosts().into_iter().min_by_key(|host| (is_local(host), host != default, host.clone()));
     let host = host.unwrap_or_else(|| default.clone());
     let deployment = call.deployment(&host)?;
@@ -92,10 +93,9 @@ async fn show_checklist(call: Call, _: Nothing) -> Result<Page<Item>> {
         Some(Status::SelfSigned | Status::WrongName | Status::NotYetValid) => State::Open,
     };
     let done_if = |is_done| if is_done { State::Done } else { State::Open };
-    let upload = match deployment.offers_uploads {
-        true if call.nodes.reports().iter().any(|(_, report)| report.file_store_problem.is_some()) => State::Attention,
-        is_offered => done_if(is_offered),
-    };
+    let is_file_store_failing =
+        deployment.offers_uploads && call.nodes.reports().iter().any(|(_, report)| report.file_store_problem.is_some());
+    let upload = if is_file_store_failing { State::Attention } else { done_if(deployment.offers_uploads) };
     let pages = call.configuration.account_pages();
     let has_address = match call.configuration.account_policy(&host).url {
         Some(url) => !is_loopback_url(&url),
@@ -132,7 +132,8 @@ fn is_loopback_url(url: &str) -> bool {
     })
 }
 
-/// An identity provider is responsible for the second factor of its single sign-on.
+/// Whether every administrator whose account exists has a second factor. Roles from single sign-on are left out:
+/// an identity provider is responsible for the second factor of its single sign-on.
 async fn administrators_have_second_factor(call: &Call) -> Result<bool> {
     let mut roles = call.roles(None, "").await?;
     roles.retain(|it| it.grant.role == Administrator && it.provider != vesta_identity::oidc::PROVIDER_NAME);
@@ -155,14 +156,16 @@ pub(crate) fn is_backup_skipped(call: &Call) -> bool {
     skipped_steps(call).contains(&Step::Backup)
 }
 
-/// With SQLite, a `record` that is missing or unreadable counts as no backup.
+/// The time of the last backup. With SQLite it is in the file `record`, and a missing or unreadable file counts as no
+/// backup. Without a `record`, it is in the database.
 pub(crate) async fn last_backup(call: &Call, record: Option<&Path>) -> std::result::Result<Option<Time>, StoreError> {
     let Some(record) = record else { return Ok(call.store.last_backup().await?.map(|at| Time(at.0))) };
     let text = tokio::fs::read_to_string(record).await.unwrap_or_default();
     Ok(serde_json::from_value(text.trim().into()).ok())
 }
 
-/// PostgreSQL may have backups that the server cannot see.
+/// The state of the backup step, and the time of the last backup. PostgreSQL may have backups that the server cannot
+/// see, so its state is unknown if no backup is recorded.
 async fn backup_state(call: &Call, record: Option<&Path>) -> Result<(State, Option<Time>)> {
     let time = last_backup(call, record).await?;
     let state = match &time {

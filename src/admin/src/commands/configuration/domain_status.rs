@@ -45,7 +45,9 @@ struct HostStatus {
 }
 
 async fn list_statuses(call: Call, StatusSearch { domain, listing }: StatusSearch) -> Result<Page<HostStatus>> {
-    domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
+    if let Some(domain) = &domain {
+        call.require_host(domain.as_str())?;
+    }
     let (_, entries) = call.settings.get().unwrap_or_default();
     let certificates = call.certificates();
     let rows = BTreeSet::from_iter(entries.iter().map(|it| (it.scope.as_str(), it.key.as_str())));

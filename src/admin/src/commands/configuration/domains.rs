@@ -119,7 +119,7 @@ async fn remove_host(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     }
     let room_services = rooms::claimed_domains(&call.router.engine(), name.as_str());
     for domain in [name.to_string()].into_iter().chain(room_services) {
-        // A room service's own record holds only its defaults.
+        // A room service's own record holds only its defaults, and does not count. Two records suffice to find another.
         let records = call.store.accounts(domain.as_str(), None, 2).await?;
         if let Some(example) = records.iter().map(|record| &record.account).find(|it| it.as_str() != domain) {
             let cause =
@@ -138,7 +138,9 @@ async fn remove_host(call: Call, OneHost { name }: OneHost) -> Result<Done> {
 }
 
 pub(crate) async fn describe_settings(call: &Call, domain: &Option<Domain>) -> Result<Vec<Setting>> {
-    domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
+    if let Some(domain) = domain {
+        call.require_host(domain.as_str())?;
+    }
     let domain = domain.as_ref().map(|domain| domain.as_str());
     let described = call.settings_with(&call.load_setting_entries().await?, domain);
     // If the stored settings are invalid, list the keys as if nothing were stored, so that the invalid settings can
@@ -166,7 +168,7 @@ pub(crate) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &s
     check_setting_change(call, find_setting(&describe_settings(call, domain).await?, key)?, value)?;
     check_data_ownership(call, domain_or_empty(domain), &[(key, value)]).await?;
     call.put_entry(domain_or_empty(domain), key, value).await?;
-    // Not refused, because release 0.1.1 accepts it.
+    // A value that is out of bounds is only logged, because release 0.1.1 accepts it.
     if let Some(Err(cause)) = value.map(|value| call.configuration.check_bounds(key, value)) {
         tracing::warn!(%key, %cause, "a setting may not work as written; correct it");
     }
@@ -200,10 +202,10 @@ pub(crate) fn check_setting_change(call: &Call, setting: &Setting, value: Option
     let mut accounts =
         entries.split(|it: char| it.is_whitespace() || ",[]\"'".contains(it)).filter_map(|it| BareJid::parse(it).ok());
     if let Some(domain) = &call.caller.grant.domain
-        && let Some(account) = accounts.find(|it| {
-            it.domain() != domain
-                && call.require_host(it.domain()).is_ok()
-                && !setting.value.split(", ").any(|known| known == it.as_str())
+        && let Some(account) = accounts.find(|account| {
+            let is_of_other_host = account.domain() != domain && call.require_host(account.domain()).is_ok();
+            let is_already_listed = || setting.value.split(", ").any(|known| known == account.as_str());
+            is_of_other_host && !is_already_listed()
         })
     {
         let text = format!("your role is limited to {domain}, so you cannot give rights to {account}");
@@ -213,7 +215,7 @@ pub(crate) fn check_setting_change(call: &Call, setting: &Setting, value: Option
     for name in list_items(subdomains) {
         super::room_services::address("host", name).map_err(|error| error.at(key))?;
     }
-    // A longer list, as from an import, may stay or shrink.
+    // A list that already exceeds the limit, as after an import, may keep its length or shrink.
     let count = rooms::ADDITIONAL_SERVICES_MAX;
     if list_items(subdomains).count() > count.max(list_items(&setting.value).count()) {
         return Err(invalid!("room-service-limit", "a domain can have {count} additional room services", count).at(key));

@@ -37,8 +37,8 @@ const BASIC_CREDENTIALS_BYTES_MIN: usize = 12;
 
 /// Whether the key suggests a secret, or the value contains credentials.
 pub(crate) fn is_secret(key: &str, value: &str) -> bool {
-    !matches!(value.to_lowercase().as_str(), "" | "true" | "false")
-        && (names_secret(key) || assigns_secret(value) || has_credentials(&value.to_lowercase()))
+    let is_empty_or_flag = matches!(value.to_lowercase().as_str(), "" | "true" | "false");
+    !is_empty_or_flag && (names_secret(key) || assigns_secret(value) || has_credentials(&value.to_lowercase()))
 }
 
 /// Splits a name at punctuation and at camel-case boundaries, into lowercase words.
@@ -53,6 +53,7 @@ fn words(name: &str) -> Vec<String> {
     spaced.split_whitespace().map(str::to_lowercase).collect()
 }
 
+/// Whether a key or a parameter with this name is likely to hold a secret.
 fn names_secret(name: &str) -> bool {
     let words = words(name);
     let joined = words.concat();
@@ -82,8 +83,10 @@ fn has_credentials(value: &str) -> bool {
         ["basic", encoded] => encoded.len() >= BASIC_CREDENTIALS_BYTES_MIN,
         _ => false,
     };
-    is_authorization
-        || value.split("://").skip(1).filter_map(|rest| rest.split(['/', ' ']).next()).any(|it| it.contains('@'))
-        || (value.starts_with("jdbc:") && value.split_once('@').is_some_and(|(login, _)| login.contains('/')))
-        || value.contains("private key-----")
+    let mut authorities = value.split("://").skip(1).filter_map(|rest| rest.split(['/', ' ']).next());
+    let has_url_with_user = authorities.any(|authority| authority.contains('@'));
+    // A JDBC URL may have the form `jdbc:…:user/password@host`.
+    let has_jdbc_login =
+        value.starts_with("jdbc:") && value.split_once('@').is_some_and(|(login, _)| login.contains('/'));
+    is_authorization || has_url_with_user || has_jdbc_login || value.contains("private key-----")
 }

@@ -50,6 +50,7 @@ async fn run(call: &Call, command: &str, input: Value) -> Result<()> {
     call.admin.call_with_json(&call.caller, command, input).await.map(drop)
 }
 
+/// The items of a list setting, in lower case.
 async fn list_setting(call: &Call, domain: &str, key: &str) -> Result<Vec<String>> {
     let rows =
         call.admin.call_list_command(&call.caller, "setting.list", json!({ "domain": domain }), usize::MAX).await?;
@@ -60,9 +61,12 @@ async fn list_setting(call: &Call, domain: &str, key: &str) -> Result<Vec<String
 /// Adds a name to a list setting, or removes it.
 async fn set_listed(call: &Call, domain: &str, key: &str, name: &str, is_listed: bool) -> Result<()> {
     let mut names = list_setting(call, domain, key).await?;
-    if names.iter().any(|it| it == name) != is_listed {
+    let was_listed = names.iter().any(|it| it == name);
+    if was_listed != is_listed {
         names.retain(|it| it != name);
-        names.extend(is_listed.then(|| name.to_owned()));
+        if is_listed {
+            names.push(name.to_owned());
+        }
         run(call, "setting.set", json!({ "domain": domain, "key": key, "value": names.join(",") })).await?;
     }
     Ok(())
@@ -98,6 +102,7 @@ async fn list(call: Call, ListServices { domain, listing }: ListServices) -> Res
         let name = subdomain(domain, &service).to_owned();
         let rooms = rooms::room_count(&server, &service).await?;
         let description = descriptions.remove(&name);
+        // The main service comes first.
         let main = rows.is_empty();
         let hidden = hidden.contains(&name);
         rows.push(ServiceRow { name, address: service.to_string(), description, main, hidden, rooms });
@@ -124,6 +129,7 @@ struct ServiceFields {
     hidden: Option<bool>,
 }
 
+/// Saves the description and the visibility of a service. `None` keeps a value, and an empty description removes it.
 async fn save_details(
     call: &Call,
     domain: &str,
@@ -158,6 +164,7 @@ pub(crate) async fn create(
     let name = subdomain(domain, &address);
     set_listed(call, domain, ADDITIONAL_SERVICES_SETTING, name, true).await?;
     if let Err(error) = save_details(call, domain, name, description, Some(is_hidden)).await {
+        // Remove the service again, so that a failure leaves nothing behind.
         return Err(match set_listed(call, domain, ADDITIONAL_SERVICES_SETTING, name, false).await {
             Ok(()) => error,
             Err(cause) => error.kind.because(notice!(
@@ -192,7 +199,8 @@ pub(crate) async fn remove_if_empty(call: &Call, domain: &str, service: &BareJid
         rooms::remove_defaults(&server, service).await?;
     }
     set_listed(call, domain, ADDITIONAL_SERVICES_SETTING, subdomain(domain, service), false).await?;
-    save_details(call, domain, subdomain(domain, service), Some(""), None).await.map(|()| true)
+    save_details(call, domain, subdomain(domain, service), Some(""), None).await?;
+    Ok(true)
 }
 
 async fn add(call: Call, ServiceFields { service, description, hidden }: ServiceFields) -> Result<Done> {

@@ -14,7 +14,8 @@ use crate::state::setting_details::{HIDDEN, SettingDetail};
 use crate::state::settings::{Entry, Source};
 use crate::types::{Domain, Done, Page};
 
-/// Replaces the cause for a role that is limited to one domain, because the cause may be about another.
+/// The notice that a caller who is limited to one domain gets instead of the real cause, which may be about another
+/// domain.
 fn conflict_without_cause() -> Notice {
     notice!("settings-invalid", "the stored settings are invalid; ask an administrator of all domains")
 }
@@ -50,7 +51,9 @@ struct Description {
 
 async fn describe(call: Call, Selection { domain, topic }: Selection) -> Result<Description> {
     let domain = domain.as_ref().map(|domain| domain.as_str());
-    domain.iter().try_for_each(|domain| call.require_host(domain))?;
+    if let Some(domain) = domain {
+        call.require_host(domain)?;
+    }
     let entries = call.load_setting_entries().await?;
     let mut conflict = call.configuration.list_settings(&entries, None).err();
     let mut items = call.configuration.details(&entries, domain).map_err(|cause| ErrorKind::Invalid.because(cause))?;
@@ -76,7 +79,8 @@ fn limit_to_own_domain(mut setting: SettingDetail) -> Option<SettingDetail> {
     if setting.source != Source::Inherited && setting.inherited.is_some() {
         setting.inherited = Some(HIDDEN.into());
     }
-    Some(setting).filter(|it| it.per_domain && !it.key.ends_with("_file"))
+    let is_visible = setting.per_domain && !setting.key.ends_with("_file");
+    is_visible.then_some(setting)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -129,7 +133,9 @@ async fn checked_values(call: &Call, update: &Update) -> Result<BTreeMap<String,
         let invalid = |cause: Notice| refusal(key, ErrorKind::Invalid.because(cause));
         let value = text.map(|text| call.configuration.parse_value(key, text)).transpose().map_err(invalid)?;
         domains::check_setting_change(call, setting, value.as_deref()).map_err(|cause| refusal(key, cause))?;
-        value.iter().try_for_each(|value| call.configuration.check_bounds(key, value)).map_err(invalid)?;
+        if let Some(value) = &value {
+            call.configuration.check_bounds(key, value).map_err(invalid)?;
+        }
         if values.insert(key.to_owned(), value).is_some() {
             return Err(refusal(key, invalid!("setting-repeated", "a setting can be set or reset only once")));
         }
@@ -154,7 +160,8 @@ async fn attribute_error(call: &Call, before: &[Entry], scope: &str, changes: &[
     for index in 0..changes.len() {
         let others = [&changes[..index], &changes[index + 1..]].concat();
         match check_together(call, before, scope, &others).await {
-            // A check takes milliseconds of CPU time, and may not have awaited anything.
+            // The error remains without this change, so try the next. Yield first, because a check takes milliseconds
+            // of CPU time and may not have awaited anything.
             Err(other) if other == error => tokio::task::yield_now().await,
             _ => return refusal(changes[index].0, error),
         }

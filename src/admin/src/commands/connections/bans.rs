@@ -12,6 +12,10 @@ use crate::error::Result;
 use crate::state::settings::BAN_KEY;
 use crate::types::{Done, Page, Paging, Period, Time, now};
 
+/// For this long, a lifted ban still overrides the connection managers' reports, which lag behind.
+const REPORT_LAG_MS: u64 = 10_000;
+const DEFAULT_BAN_MS: u64 = 3_600_000;
+
 pub(crate) fn register(registry: &mut Registry) {
     registry.define("ban.list", "GET /bans", Viewer, "Banned addresses", list_bans);
     registry.define(
@@ -37,15 +41,14 @@ async fn list_bans(call: Call, paging: Paging) -> Result<Page<Ban>> {
     let mut bans: BTreeMap<_, _> = reported.map(|(network, until)| (network, (until, "automatic"))).collect();
     for entry in call.load_setting_entries().await?.into_iter().filter(|entry| entry.key == BAN_KEY) {
         let until = entry.value.parse().unwrap_or(0);
-        // For 10 s a lifted ban still overrides the connection managers' reports, which lag behind.
-        if until > now() || entry.changed_at + 10_000 > now() {
+        let overrides_reports = until > now() || entry.changed_at + REPORT_LAG_MS > now();
+        if overrides_reports {
             bans.insert(entry.scope, (until, "administrator"));
         }
     }
-    let bans = bans.into_iter().filter(|(_, (until, _))| *until > now());
-    Ok(paging.sort_and_page(bans.map(|(network, (until, source))| Ban { network, until: Time(until), source }), |it| {
-        it.network.clone()
-    }))
+    let active = bans.into_iter().filter(|(_, (until, _))| *until > now());
+    let rows = active.map(|(network, (until, source))| Ban { network, until: Time(until), source });
+    Ok(paging.sort_and_page(rows, |it| it.network.clone()))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -73,11 +76,12 @@ struct NewBan {
 }
 
 async fn ban_network(call: Call, NewBan { network, duration }: NewBan) -> Result<Done> {
-    let until = now() + duration.map_or(3_600_000, |duration| duration.as_millis() as u64);
+    let until = now() + duration.map_or(DEFAULT_BAN_MS, |duration| duration.as_millis() as u64);
     let network = network.ban_until(&call, until).await?;
     done!("ban-added", "Banned {network} until {until}.", network, until = Time(until))
 }
 
 async fn lift_ban(call: Call, network: Network) -> Result<Done> {
+    // A ban is lifted by storing one that ends now.
     done!("ban-lifted", "{network} is not banned.", network = network.ban_until(&call, now()).await?)
 }

@@ -14,9 +14,9 @@ use crate::services::routers::local::{Peer, PeerReport};
 use crate::services::routers::requests::Request;
 use crate::types::{Domain, Page, Paging, matches};
 
-/// The interval at which `federation.test` polls for the outcome of its connection attempt, and the maximum number of
-/// polls.
-const PEER_TEST_POLL_SCHEDULE: (Duration, u32) = (Duration::from_millis(200), 125);
+/// The interval at which `federation.test` polls for the outcome of its connection attempt.
+const PEER_TEST_POLL_INTERVAL: Duration = Duration::from_millis(200);
+const PEER_TEST_POLLS_MAX: u32 = 125;
 
 pub(crate) fn register(registry: &mut Registry) {
     registry
@@ -26,6 +26,8 @@ pub(crate) fn register(registry: &mut Registry) {
     registry.define("federation.test", "POST /federation/tests", Operator, text, test_peer);
 }
 
+/// The peers of all routers, each with the steps of its connection attempt. `dial`, as `LOCAL@PEER`, also starts an
+/// attempt.
 async fn all_peers(call: &Call, dial: Option<String>) -> Result<Vec<(Peer, Vec<Notice>)>> {
     let reports = call.query_all_routers::<Vec<_>>(Request::Peers { dial }).await?;
     Ok(reports.into_iter().flatten().map(PeerReport::into_peer_and_steps).collect())
@@ -41,6 +43,7 @@ struct PeerSearch {
 
 async fn list_peers(call: Call, PeerSearch { search, paging }: PeerSearch) -> Result<Page<Peer>> {
     let mut peers: Vec<_> = all_peers(&call, None).await?.into_iter().map(|(peer, _)| peer).collect();
+    // A configured component that no router reports is not connected, so it is listed as failing.
     for component in call.router.engine().routes().domains(DomainKind::Component) {
         if !peers.iter().any(|it| it.peer == component) {
             let peer = component.into();
@@ -88,8 +91,8 @@ async fn test_peer(call: Call, TestPeer { peer, local }: TestPeer) -> Result<Pag
         _ => Err(invalid!("peer-is-local", "{peer} is a domain of this server", peer).at("peer")),
     }?;
     all_peers(&call, Some(format!("{local}@{peer}"))).await?;
-    for _ in 0..PEER_TEST_POLL_SCHEDULE.1 {
-        tokio::time::sleep(PEER_TEST_POLL_SCHEDULE.0).await;
+    for _ in 0..PEER_TEST_POLLS_MAX {
+        tokio::time::sleep(PEER_TEST_POLL_INTERVAL).await;
         let has_outcome = |it: &Peer| it.peer == peer && it.local.as_ref() == Some(&local) && it.status != "connecting";
         if let Some((_, steps)) = all_peers(&call, None).await?.into_iter().find(|(it, _)| has_outcome(it)) {
             return Ok((1..).zip(steps.into_iter().map(vesta_wire::peers::step_outcome)).map(Step::new).collect());

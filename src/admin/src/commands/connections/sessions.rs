@@ -22,6 +22,10 @@ use crate::services::routers::session_query::{Count, Filter, SortOrder, SortedRo
 use crate::services::routers::session_row::Row;
 use crate::types::{Account, Address, Domain, Done, Page, Paging, Prose};
 
+/// How often a command looks for the clients' answers to a version query.
+const SOFTWARE_POLLS_FOR_LIST: u32 = 2;
+const SOFTWARE_POLLS_FOR_SESSION: u32 = 4;
+
 pub(crate) fn register(registry: &mut Registry) {
     registry.define("session.list", "GET /sessions", Viewer, "Sessions", list);
     registry.define("session.count", "GET /session-count", Viewer, "Count sessions", count_sessions);
@@ -116,7 +120,7 @@ async fn list(
     let Page { items, next, .. } = paging.build_page(rows, SortedRow::cursor);
     let mut rows = Vec::from_iter(items.into_iter().map(|it| it.row));
     if ask_clients {
-        add_software(&call, &mut rows, 2).await?;
+        add_software(&call, &mut rows, SOFTWARE_POLLS_FOR_LIST).await?;
     }
     Ok(Page { items: with_names(&call.to_module_call(), rows).await, next, total: Some(count.sessions) })
 }
@@ -144,6 +148,7 @@ struct Details {
     row: Row,
 }
 
+/// Makes `vesta ctl` print the field `software`, which a list of sessions omits.
 fn print_software(schema: &mut schemars::Schema) {
     if let Some(column) = schema.pointer_mut("/properties/software/x-column") {
         *column = true.into();
@@ -153,7 +158,7 @@ fn print_software(schema: &mut schemars::Schema) {
 async fn show_session(call: Call, OneSession { session }: OneSession) -> Result<Details> {
     let found = find_session(&call, session.as_str()).await?;
     let mut row = found.ok_or_else(|| not_found!("session-not-found", "there is no session {session}", session))?;
-    add_software(&call, std::slice::from_mut(&mut row), 4).await?;
+    add_software(&call, std::slice::from_mut(&mut row), SOFTWARE_POLLS_FOR_SESSION).await?;
     Ok(Details { row })
 }
 
@@ -175,12 +180,11 @@ async fn add_software(call: &Call, rows: &mut [Row], polls: u32) -> Result<()> {
     let module_call = call.to_module_call();
     let mut asked = BTreeSet::new();
     for answer in join_all(Vec::from_iter(accounts.iter().map(|it| module_call.send_json(it, AskClients)))).await {
-        // The module may be disabled, or the account's router not upgraded yet.
-        asked.extend(
-            answer
-                .inspect_err(|error| tracing::debug!(%error, "cannot ask for a client's version"))
-                .unwrap_or_default(),
-        );
+        match answer {
+            Ok(sessions) => asked.extend(sessions),
+            // The module may be disabled, or the account's router may not be upgraded yet.
+            Err(error) => tracing::debug!(%error, "cannot ask for a client's version"),
+        }
     }
     for poll in 0..polls {
         let waiting = Vec::from_iter(rows.iter_mut().filter(|it| it.software.is_none() && asked.contains(&it.session)));
@@ -226,7 +230,9 @@ struct Broadcast {
 }
 
 async fn broadcast(call: Call, Broadcast { body, domain }: Broadcast) -> Result<Done> {
-    domain.iter().try_for_each(|domain| call.require_host(domain.as_str()))?;
+    if let Some(domain) = &domain {
+        call.require_host(domain.as_str())?;
+    }
     let counts = call
         .query_all_routers::<usize>(Request::Broadcast { domain: domain.map(|it| it.to_string()), body: body.0 })
         .await?;

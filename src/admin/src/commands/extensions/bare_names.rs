@@ -10,7 +10,7 @@ use crate::error::Result;
 
 /// Gives the default domain to the user names in `entry`. The addresses that `stored` has already keep their meaning.
 pub(super) async fn complete(call: &Call, entry: &mut Input, stored: &Input) -> Result<()> {
-    // Scripts may name a domain that has no dot.
+    // Only the console completes names, because a script may mean a domain that has no dot.
     if call.caller.front_end != "console" {
         return Ok(());
     }
@@ -29,7 +29,7 @@ pub(super) async fn complete(call: &Call, entry: &mut Input, stored: &Input) -> 
     Ok(())
 }
 
-/// `None` if the name is a domain or a whole address.
+/// The account of the default domain that a bare name stands for. `None` if the name is a domain or a whole address.
 async fn account_named(call: &Call, field: &str, name: &str) -> Result<Option<BareJid>> {
     let domain = &call.config.default_domain;
     let allows_domains = field != "notify";
@@ -37,7 +37,9 @@ async fn account_named(call: &Call, field: &str, name: &str) -> Result<Option<Ba
         return Ok(None);
     }
     let Ok(account) = BareJid::parse(&format!("{name}@{domain}")) else { return Ok(None) };
-    match (call.store.user(&account).await?.is_some(), allows_domains && name.contains('.')) {
+    let is_user = call.store.user(&account).await?.is_some();
+    let may_be_domain = allows_domains && name.contains('.');
+    match (is_user, may_be_domain) {
         (true, false) => Ok(Some(account)),
         (false, true) => Ok(None),
         // Do not prefer the user: whoever registered a domain as their name would then capture the rules for that

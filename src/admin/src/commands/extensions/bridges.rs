@@ -88,6 +88,7 @@ struct BridgeDrops {
     dropped: u64,
 }
 
+/// A bridge's last status report, and the time at which it was stored.
 struct Report {
     bridge: String,
     content: Element,
@@ -109,7 +110,9 @@ fn number(element: &Element, name: &str) -> u64 {
 }
 
 fn last_error(element: &Element) -> (Option<String>, Option<Time>) {
-    element.attribute("error").map(|it| (it.to_owned(), Time(number(element, "error-time").min(now())))).unzip()
+    let Some(error) = element.attribute("error") else { return (None, None) };
+    let time = Time(number(element, "error-time").min(now()));
+    (Some(error.to_owned()), Some(time))
 }
 
 fn drop_counts(element: &Element) -> impl Iterator<Item = (String, u64)> {
@@ -160,7 +163,7 @@ async fn list_links(call: Call, _: Nothing) -> Result<Page<BridgeLink>> {
                 status: report.status_of(link),
                 received: number(link, "received"),
                 sent: number(link, "sent"),
-                dropped: drop_counts(link).map(|it| it.1).fold(0, u64::saturating_add),
+                dropped: drop_counts(link).map(|(_, count)| count).fold(0, u64::saturating_add),
                 description: text(link, "problems"),
                 last_error,
                 last_error_at,
@@ -174,6 +177,7 @@ async fn list_drops(call: Call, _: Nothing) -> Result<Page<BridgeDrops>> {
     let mut rows = Vec::new();
     for report in read_reports(&call).await? {
         let links = report.links().map(|it| (it, text(it, "xmpp"), text(it, "remote")));
+        // The report itself counts the dropped messages that belong to no link.
         for (element, xmpp, remote) in links.chain([(&report.content, String::new(), String::new())]) {
             rows.extend(drop_counts(element).map(|(reason, dropped)| BridgeDrops {
                 bridge: report.bridge.clone(),

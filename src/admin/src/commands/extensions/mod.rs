@@ -122,12 +122,13 @@ async fn add<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<Noti
 async fn update<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<Notice> {
     let (name, fields) = form_to_entry(&form)?;
     let mut entry = require_entry::<L>(call, &name).await?;
-    for (name, value) in fields {
-        if value == "" && entry.get(&name) != Some(&value) {
-            entry.remove(&name)
+    for (field, value) in fields {
+        let is_removal = value == "" && entry.get(&field) != Some(&value);
+        if is_removal {
+            entry.remove(&field);
         } else {
-            entry.insert(name, value)
-        };
+            entry.insert(field, value);
+        }
     }
     save_entry::<L>(call, &name, entry).await?;
     Ok(changed::<L>(&name))
@@ -136,9 +137,8 @@ async fn update<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<N
 /// Replaces a plug-in, webhook or rule. It keeps its secret unless a new one is given, and stays enabled or disabled.
 async fn replace<L: ExtensionList>(call: Call, form: impl Serialize) -> Result<Done> {
     let (name, mut entry) = form_to_entry(&form)?;
-    for (key, value) in
-        require_entry::<L>(&call, &name).await?.into_iter().filter(|(key, _)| key == "secret" || key == "enabled")
-    {
+    let stored = require_entry::<L>(&call, &name).await?;
+    for (key, value) in stored.into_iter().filter(|(key, _)| key == "secret" || key == "enabled") {
         entry.entry(key).or_insert(value);
     }
     save_entry::<L>(&call, &name, entry).await?;

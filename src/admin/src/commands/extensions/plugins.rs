@@ -113,7 +113,13 @@ async fn list(call: Call, _: Nothing) -> Result<Page<PluginRow>> {
         let calls = statuses_by_router().map(|it| it.calls).sum();
         let failures = statuses_by_router().map(|it| it.failures).sum();
         let description = if plugin.enabled { statuses_by_router().find_map(|it| it.error.clone()) } else { None };
-        let status = if plugin.enabled { description.as_ref().map_or("working", |_| "failing") } else { "disabled" };
+        let status = if !plugin.enabled {
+            "disabled"
+        } else if description.is_some() {
+            "failing"
+        } else {
+            "working"
+        };
         let timeout = Period(plugin.timeout.0);
         PluginRow {
             in_file: is_in_file::<PluginList>(&call, &name),

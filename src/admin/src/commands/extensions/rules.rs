@@ -102,6 +102,7 @@ async fn check_groups<A>(call: &Call, form: &Form<A>) -> Result<()> {
             let group = Group { domain: Domain(BareJid::parse(value).map_err(no_domain)?), name: name.into() };
             let missing =
                 || not_found!("group-not-found", "there is no group {name}", name = format!("{name}@{value}"));
+            // The group's sharing is read only to learn whether the group exists.
             none_if_not_found(group.sharing(&call.to_module_call()).await)?.ok_or_else(|| missing().at(field))?;
         }
     }

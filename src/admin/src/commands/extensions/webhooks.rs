@@ -181,7 +181,8 @@ async fn test_webhook(call: Call, Named { name }: Named) -> Result<Page<Step>> {
     let sender = Sender::new(&find_webhook(&call, &name)?, &call.configuration.plugins())
         .map_err(|cause| ErrorKind::Invalid.because(cause))?;
     let body = json!({ "type": "test", "timestamp": Time(now()), "data": {} }).to_string();
-    Ok([Step::new((1, sender.send(&new_delivery_id(now()), &body, now()).await))].into_iter().collect())
+    let outcome = sender.send(&new_delivery_id(now()), &body, now()).await;
+    Ok([Step::new((1, outcome))].into_iter().collect())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -209,6 +210,7 @@ struct Delivery {
 async fn list_deliveries(call: Call, DeliveryQuery { name, paging }: DeliveryQuery) -> Result<Page<Delivery>> {
     find_webhook(&call, &name)?;
     let mut rows = Vec::new();
+    // The list runs from the highest id downwards, and `~` sorts after every id.
     let last = paging.cursor.as_deref().unwrap_or("~");
     for queue in Queue::names(&name) {
         rows.extend(call.store.deliveries(&queue, last, paging.fetch_limit()).await?);

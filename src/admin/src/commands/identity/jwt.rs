@@ -20,6 +20,7 @@ use crate::types::{Account, Domain, Done, OneAccount, Page, Password, now};
 
 const NAME_CHARACTERS_MAX: usize = 256;
 
+/// The text of a test's step: `Ok` if the step passed, and `Err` if it failed.
 type TestStep<T = String> = std::result::Result<T, T>;
 
 pub(crate) fn register(registry: &mut Registry) {
@@ -141,6 +142,7 @@ async fn check_account(call: &Call, identity: &Identity, issued_at: Option<Times
 /// Asks the shard of an existing account about its owner and its revocations.
 async fn check_login(call: &Call, account: &BareJid, issued_at: Option<Timestamp>) -> Result<TestStep<Notice>> {
     Ok(match call.request(account, CheckLogin { provider: PROVIDER_NAME.into(), issued_at }).await? {
+        // A token without the claim `iat` counts as issued at time 0.
         Some(LoginCheck::Revoked) if issued_at == Some(Timestamp(0)) => {
             Err(format!("the tokens of {account} were revoked, so a new one needs the claim \"iat\"").into())
         }
@@ -186,10 +188,12 @@ async fn add_user(call: Call, NewAppUser { account, name }: NewAppUser) -> Resul
             return done!("account-created", "Created {account}.", account);
         };
         // The user's first login may have created the account meanwhile.
-        if error.kind != ErrorKind::Forbidden || call.store.access(&account).await?.is_none() {
+        let was_created_meanwhile = error.kind == ErrorKind::Forbidden && call.store.access(&account).await?.is_some();
+        if !was_created_meanwhile {
             return Err(error);
         }
     }
+    // The account exists already. Report whether it accepts the app's tokens.
     let state =
         check_login(&call, &account, None).await?.map_err(|cause| ErrorKind::Conflict.because(cause).at("account"))?;
     Ok(state.reworded(|state| format!("{state}.")).into())

@@ -66,7 +66,7 @@ pub(super) async fn configure_provider(
     domain: Domain,
     provider: &str,
     form: Value,
-    secret: (&str, Option<Password>),
+    (secret_name, secret): (&str, Option<Password>),
 ) -> Result<Done> {
     require_all_domains(call)?;
     let before = provider_settings(call, &domain, provider)?;
@@ -74,25 +74,27 @@ pub(super) async fn configure_provider(
     let key = |name: &str| {
         format!("authentication.{provider}.{}", if name == "administrators" { "roles.administrator" } else { name })
     };
-    let mut changes =
-        Vec::from_iter(secret.1.map(|value| (key(secret.0), String::from_utf8_lossy(value.expose()).into_owned())));
-    // A new preset would replace a value that is given but not saved.
+    let mut changes = Vec::new();
+    if let Some(secret) = secret {
+        changes.push((key(secret_name), String::from_utf8_lossy(secret.expose()).into_owned()));
+    }
+    // With a new preset, these fields are saved even if they are unchanged, because the preset would replace them.
     let has_new_preset = !form["preset"].is_null() && form["preset"] != before["preset"];
     let overrides_preset = |name: &str| has_new_preset && ["user_filter", "username_attribute"].contains(&name);
-    for (name, value) in form
-        .as_object()
-        .into_iter()
-        .flatten()
-        .filter(|(name, value)| !value.is_null() && (**value != before[name] || overrides_preset(name)))
-    {
+    for (name, value) in form.as_object().into_iter().flatten() {
+        let needs_saving = !value.is_null() && (*value != before[name] || overrides_preset(name));
+        if !needs_saving {
+            continue;
+        }
         changes.push(match (name.as_str(), value) {
             ("logins", _) => {
-                let listed = settings
+                // A provider that is switched on goes first in the list. An empty list falls back to `internal`.
+                let others = settings
                     .iter()
                     .filter(|it| it.key == PROVIDERS_KEY)
                     .flat_map(|it| it.value.split(", "))
                     .filter(|it| *it != provider);
-                let providers: Vec<_> = (value == "on").then_some(provider).into_iter().chain(listed).collect();
+                let providers: Vec<_> = (value == "on").then_some(provider).into_iter().chain(others).collect();
                 (PROVIDERS_KEY.into(), if providers.is_empty() { "internal".into() } else { providers.join(",") })
             }
             ("starttls" | "introspect" | "accept_id_tokens" | "require_audience", _) => {

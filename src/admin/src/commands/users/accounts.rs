@@ -115,12 +115,13 @@ async fn show_user(call: Call, OneAccount { account }: OneAccount) -> Result<Det
     let Profile { name, email, .. } = Profile::load_from_database(&call.to_module_call(), &account).await?;
     let locked_until = if locked { call.lock_end(&account).await? } else { None };
     let offline_messages = call.store.count_offline_messages(&account).await?;
-    let stored = call.roles(Some(&account), "").await?.into_iter().map(|assignment| assignment.grant);
-    let grants = stored.chain(call.config.admins.contains(&account).then_some(Grant::UNRESTRICTED));
+    let stored_grants = call.roles(Some(&account), "").await?.into_iter().map(|assignment| assignment.grant);
+    let grants = stored_grants.chain(call.config.admins.contains(&account).then_some(Grant::UNRESTRICTED));
     let highest = grants.max_by_key(|grant| (grant.role, grant.domain.is_none()));
     let (role, role_domain) = highest.map_or((None, None), |grant| (Some(grant.role), grant.domain));
     let available_providers = providers_of(&call, account.domain());
     let access = call.store.access(&account).await?.unwrap_or_default();
+    // Without a recorded owner, a password makes the account internal. Failing that, a Kerberos link counts.
     let kerberos = Some(Provider::Kerberos.name()).filter(|name| access.provider_link(name).is_some());
     let provider =
         access.owning_provider().or(access.has_password.then_some(INTERNAL_PROVIDER)).or(kerberos).map(str::to_owned);
@@ -166,6 +167,7 @@ async fn add(call: Call, NewUser { account, password, name, email, locked }: New
     let created = call.run_account_action(&account, AccountAction::Create { password: password.0 }).await;
     created.map_err(attribute_to("account", "domain-"))?;
     if let Err(error) = set_up_account(&call, &account, profile, locked).await {
+        // Remove the account again, so that a failure leaves nothing behind.
         call.run_account_action(&account, AccountAction::Remove).await.map_err(|cause| {
             cause.kind.because(notice!(
                 "account-incomplete",
@@ -227,6 +229,7 @@ async fn update(
         set_locked(&call, &account, locked).await?;
     }
     let old = Profile::load_from_database(&call.to_module_call(), &account).await?;
+    // An omitted field keeps its value, and an empty field removes it.
     let merged =
         |new: Option<String>, old: &Option<String>| new.map_or(old.clone(), |it| Some(it).filter(|it| !it.is_empty()));
     let new = Profile { name: merged(name, &old.name), email: merged(email, &old.email), ..old.clone() };
@@ -321,7 +324,9 @@ async fn set_provider(call: Call, NewProvider { account, provider, password }: N
     call.request(&account, request).await.map_err(attribute_to("password", "password-"))?;
     // Revoke the roles that came from the previous provider's groups.
     call.store.set_sso_role(&account, None).await?;
-    if call.store.roles(Some(&account), "").await?.iter().any(|(.., source)| !source.is_empty() && source != provider) {
+    let roles = call.store.roles(Some(&account), "").await?;
+    let has_role_from_other_provider = roles.iter().any(|(.., source)| !source.is_empty() && source != provider);
+    if has_role_from_other_provider {
         call.store.set_role(&account, None, "").await?;
     }
     done!("provider-changed", "{account} belongs to the provider {provider}.", account, provider)
@@ -379,7 +384,7 @@ async fn unlock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> 
 }
 
 async fn remove(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
-    // In the console, "select all" includes the viewer.
+    // In the console, "select all" includes the caller's own account, which could then be removed by accident.
     if call.caller.front_end == "console" && call.caller.account.as_ref() == Some(&account) {
         return Err(invalid!("own-account-removal", "you cannot remove your own account; ask another administrator"));
     }

@@ -50,6 +50,7 @@ struct Conversation {
 
 async fn list(call: Call, ListConversations { account, paging }: ListConversations) -> Result<Page<Conversation>> {
     call.to_module_call().require_account(&account).await?;
+    // The store lists conversations by a hash of the peer, in descending order. The cursor is such a hash.
     let cursor = paging.cursor.as_deref().map_or(Ok(i64::MAX), str::parse);
     let mut hash_max = cursor.map_err(|_| invalid!("cursor-invalid", "invalid cursor").at("cursor"))?;
     let mut items = Vec::new();
@@ -90,7 +91,7 @@ async fn delete(call: Call, OneConversation { account, jid }: OneConversation) -
             "this domain keeps all messages, because modules.archive.retracted_messages is \"keep\""
         ));
     }
-    // The inbox has an entry for each occupant of a room.
+    // The inbox has an entry for each occupant of a room, so the messages are read to find these occupants.
     let is_room = !call.router.engine().routes().is_host(jid.domain());
     let peer = if is_room { jid.0.clone() } else { Jid::from(jid.to_bare()) };
     let mut deleted = 0;
@@ -112,14 +113,17 @@ async fn delete(call: Call, OneConversation { account, jid }: OneConversation) -
             let messages = entries.iter().filter_map(|it| Envelope::read_standalone(&it.stanza).ok());
             let occupants =
                 messages.flat_map(|it| [it.from, it.to]).flatten().filter(|it| it.bare_str() == peer.bare_str());
-            for entry in Vec::from_iter(occupants.chain([peer.clone()]).filter(|it| forgotten.insert(it.clone()))) {
-                forget_conversation(&modules, &account, entry).await?;
+            let inbox_entries = Vec::from_iter(occupants.chain([peer.clone()]));
+            for entry in inbox_entries {
+                if forgotten.insert(entry.clone()) {
+                    forget_conversation(&modules, &account, entry).await?;
+                }
             }
             deleted += call.store.delete_messages(&account, &Vec::from_iter(batch.iter().map(|it| it.id))).await?;
             query.before = Some(oldest.id);
         }
     }
-    // The shard's leader caches the number of offline messages, and the unread total.
+    // The shard's leader caches the number of offline messages and the unread total, which are now out of date.
     call.store.invalidate_caches(&[account.0]).await?;
     Ok(Saved::new(
         notice!("conversation-deleted", "Deleted the user's copy of the one-to-one messages with {jid}.", jid),

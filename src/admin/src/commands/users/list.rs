@@ -18,7 +18,8 @@ use crate::services::routers::session_query::Filter;
 use crate::services::user_index;
 use crate::types::{Domain, Listing, Page};
 
-/// How long a list works on the index after an upgrade or an import, if the index decides its rows or their order.
+/// After an upgrade or an import, the user index is incomplete. A list that needs the index for its search or order
+/// spends up to this long on completing it.
 const SEARCH_INDEXING_TIME: Duration = Duration::from_secs(20);
 /// Keeps a folded search below SQLite's limit for a pattern. It exceeds the length of any JID.
 const SEARCH_BYTES_MAX: usize = 2_048;
@@ -69,6 +70,8 @@ async fn list(call: Call, ListUsers { domain: host, locked, online, listing }: L
     if !search.is_empty() || matches!(sort, "name" | "email") {
         user_index::complete(&call, domain, SEARCH_INDEXING_TIME).await?;
     }
+    // A list of online accounts without other conditions needs only a part of them. Any other use of the online status
+    // needs all of them.
     let is_plain_online_list = online == Some(true) && search.is_empty() && !locked && listing.has_default_order();
     let mut online_accounts = Vec::new();
     if online.is_some() || sort == "online" {
@@ -94,8 +97,8 @@ async fn list(call: Call, ListUsers { domain: host, locked, online, listing }: L
     Ok(Page { items: describe_users(&call, items).await?, next, total: Some(total) })
 }
 
-/// Earlier releases page a sorted list by offset. Such cursors stay valid, and are issued while one of their routers
-/// may get the next request.
+/// Reads one page, from a cursor that is either a sort key or an offset. Earlier releases page a sorted list by offset.
+/// Such cursors stay valid, and are still issued while a router of such a release may get the next request.
 async fn read_page(
     call: &Call,
     query: UserQuery<'_>,
@@ -105,12 +108,13 @@ async fn read_page(
     let paging = &listing.paging;
     let router = &call.router;
     let is_upgraded = router.config.is_single_node() || router.feature_level() >= levels::USER_LIST_CURSORS;
-    if listing.has_default_order()
-        || paging.cursor.as_ref().map_or(is_upgraded, |cursor| order.accepts(query.domain, cursor))
-    {
+    let pages_by_key = listing.has_default_order()
+        || paging.cursor.as_ref().map_or(is_upgraded, |cursor| order.accepts(query.domain, cursor));
+    if pages_by_key {
         let found = call.store.users(query, order, paging.start_key(), paging.fetch_limit()).await?;
         return Ok(paging.build_page(found, |it| it.cursor.clone()));
     }
+    // Skip the accounts before the offset, in steps.
     let mut cursor = String::new();
     let mut remaining = paging.position()?;
     while remaining > 0 {

@@ -53,10 +53,12 @@ async fn diagnose(call: Call, OneAccount { account }: OneAccount) -> Result<Page
     Ok(Page::from_iter(evidence.findings()))
 }
 
+/// Looks the account up in the directory, if the directory owns it. A timeout counts as an unavailable directory.
 async fn ask_directory(account: &BareJid, access: &AccountAccess, policy: &Policy) -> Option<Outcome> {
     if access.owning_provider() != Some(vesta_identity::ldap::PROVIDER_NAME) {
         return None;
     }
     let lookup = tokio::time::timeout(DIRECTORY_TIMEOUT, policy.look_up(account)).await;
-    lookup.map_or(Some(Outcome::Unavailable), |lookup| Some(lookup?.outcome))
+    let Ok(answer) = lookup else { return Some(Outcome::Unavailable) };
+    Some(answer?.outcome)
 }

@@ -24,6 +24,10 @@ use crate::services::erasure::{self, Options, Report};
 use crate::state::Admin;
 use crate::types::{Account, Done, OneAccount};
 
+/// An export is written to the response in parts of this size.
+const PART_BYTES: usize = 64 * 1024;
+const QUEUED_PARTS_MAX: usize = 4;
+
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Export data. Downloads everything about the account, with its messages and files, as a ZIP archive.";
     let command = registry.define("user.export", "GET /users/{account}/export", Administrator, text, export);
@@ -33,6 +37,7 @@ pub(crate) fn register(registry: &mut Registry) {
     registry.define("user.erase", "DELETE /users/{account}/personal-data", Administrator, text, erase);
 }
 
+/// Only checks the account. `export_download_response` builds the archive from this output.
 async fn export(call: Call, OneAccount { account }: OneAccount) -> Result<Value> {
     require_account(&call, &account).await?;
     Ok(json!({ "account": account }))
@@ -57,18 +62,15 @@ fn export_download_response(admin: Arc<Admin>, output: Value) -> Response {
             .into_response();
     };
     let name = account.as_str().replace(|it: char| !it.is_ascii_alphanumeric() && !".@-".contains(it), "_");
-    let (sender, mut parts) = mpsc::channel(4);
+    let (sender, mut parts) = mpsc::channel(QUEUED_PARTS_MAX);
     let runtime = tokio::runtime::Handle::current();
     // The task ends when the response is dropped, because its next write to the channel then fails.
     tokio::task::spawn_blocking(move || {
         let exporter = Exporter { runtime: &runtime, store: &admin.store, dialect: Dialect::Personal };
-        match personal::export(
-            &exporter,
-            &CommandSet::get().modules,
-            &admin.files,
-            &account,
-            BufWriter::with_capacity(1 << 16, BodyWriter(sender.clone())),
-        ) {
+        let writer = BufWriter::with_capacity(PART_BYTES, BodyWriter(sender.clone()));
+        let missing_file_count =
+            personal::export(&exporter, &CommandSet::get().modules, &admin.files, &account, writer);
+        match missing_file_count {
             Ok(0) => {}
             Ok(count) => {
                 tracing::warn!(%account, count, "an export lacks uploaded files; its missing-files.txt says why")
@@ -109,9 +111,8 @@ async fn erase(call: Call, EraseAccount { account, keep_conversations }: EraseAc
             if error.kind == vesta_management::ErrorKind::Unavailable && error.code() != "erasure-interrupted" =>
         {
             let remedy = notice!("erasure-unfinished", "The erasure is incomplete: run the command again.");
-            Err(error
-                .kind
-                .because(error.notice.reworded(|it| format!("{}.", it.trim_end_matches('.'))).followed_by(remedy)))
+            let cause = error.notice.reworded(|it| format!("{}.", it.trim_end_matches('.')));
+            Err(error.kind.because(cause.followed_by(remedy)))
         }
         Err(error) => Err(error),
     }

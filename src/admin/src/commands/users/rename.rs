@@ -19,7 +19,7 @@ use crate::types::{Account, Saved};
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Rename. The account keeps its password, contacts, rooms and messages. Its sessions and tokens end.";
     let command = registry.define("user.rename", "POST /users/{account}/rename", UserManager, text, rename_user);
-    // The rules follow a rename, and it gives no login.
+    // This is safe, because the rules are updated to the new name, and a rename does not let the caller log in.
     command.allows_notified_account = true;
 }
 
@@ -43,6 +43,7 @@ async fn rename_user(call: Call, NewName { account, new_name }: NewName) -> Resu
     })?;
     let rename = Rename { old: account.0.clone(), new: new.to_bare() };
     call.check_may_manage(&call.caller, &rename.new).await?;
+    // A pending rename has passed these checks already, and only needs to be completed.
     if !rename::is_pending(&call, &rename).await? {
         require_account(&call, &account).await?;
         if rename.old == rename.new {
@@ -69,11 +70,13 @@ async fn rename_user(call: Call, NewName { account, new_name }: NewName) -> Resu
     Ok(Saved::new(message, Renamed { account: Account(rename.new) }))
 }
 
+/// Refuses a new name that is taken, and a rename by which the account would gain or lose configured privileges.
 async fn check_names(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
     if call.store.account_exists(new).await? || call.store.pending_rename(new).await?.is_some() {
         return Err(rename::name_taken_error(new));
     }
     call.check_may_assign_name(&call.caller, new).await?;
+    // A rename updates the run-time settings, but cannot update the configuration file.
     let privileges_follow = !call.is_listed_in_file(old) && call.is_listed_at_run_time(old).await?;
     for (name, is_exempt) in [(old, privileges_follow), (new, false)] {
         if call.config.admins.contains(name) || (!is_exempt && call.router.engine().is_privileged(name)) {
@@ -100,14 +103,15 @@ fn check_rules(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
     }
     for rule in call.configuration.plugins().rules {
         let is_in_file = call.configuration.file_plugins().is_some_and(|file| file.rules.contains(&rule));
-        let follows = account_lists::is_permissive(&rule) && !is_in_file;
-        if !follows && (loses_account(&rule.senders) || loses_account(&rule.recipients)) {
+        let follows_rename = account_lists::is_permissive(&rule) && !is_in_file;
+        if !follows_rename && (loses_account(&rule.senders) || loses_account(&rule.recipients)) {
             return Err(refusal(&rule.name));
         }
     }
     Ok(())
 }
 
+/// Refuses an account whose name comes from an identity provider, or that has to wait for unfinished work.
 async fn check_account(call: &Call, account: &Account) -> Result<()> {
     let access = call.store.access(account).await?.unwrap_or_default();
     if access.is_external() || !access.has_password {
