@@ -40,6 +40,7 @@ impl Admin {
     pub(crate) async fn authorize(&self, caller: &Caller, command: &Command, input: &mut Input) -> Result<String> {
         let own_domain = caller.grant.domain.as_ref();
         command.check_permitted_for(caller)?;
+        // An omitted domain is the one that the caller is limited to. Otherwise a required domain is the default one.
         if let Some(field) = command.input("domain")
             && let Some(domain) = own_domain.or(field.is_required.then_some(&self.config.default_domain))
         {
@@ -47,14 +48,18 @@ impl Admin {
         }
         let mut target_host = String::new();
         for (name, value) in input.iter() {
+            // A scope field holds a local address or domain. Its name decides that, unless its schema has `x-scope`.
             let declared_scope = command.input(name).and_then(|field| field.schema["x-scope"].as_bool());
-            if !declared_scope.unwrap_or_else(|| SCOPE_FIELDS.contains(&name.as_str())) {
+            let is_scope_field = declared_scope.unwrap_or_else(|| SCOPE_FIELDS.contains(&name.as_str()));
+            if !is_scope_field {
                 continue;
             }
             let is_account = declared_scope.is_some() || ["account", "session"].contains(&name.as_str());
             let address = value.as_str().and_then(|text| Jid::parse(text.trim()).ok());
             let host = address.as_ref().and_then(|address| self.host_of(address.domain()));
-            if let Some(domain) = own_domain.filter(|own_domain| host.as_ref() != Some(own_domain)) {
+            if let Some(domain) = own_domain
+                && host.as_ref() != Some(domain)
+            {
                 return Err(failure!(Forbidden, "role-limited-to-domain", "your role is limited to {domain}", domain));
             }
             if let Some(address) = address
@@ -82,7 +87,9 @@ impl Admin {
             Grant { role, domain: Some(host.clone()) }
         };
         let mut rights: Vec<_> = self.router.engine().privileges(account).iter().map(as_grant).collect();
-        rights.extend(self.config.admins.contains(account).then_some(Grant::UNRESTRICTED));
+        if self.config.admins.contains(account) {
+            rights.push(Grant::UNRESTRICTED);
+        }
         // Include roles from providers that the host has disabled, because they may be enabled again.
         for (_, role, _) in self.store.roles(Some(account), "").await? {
             rights.push(Grant::from_stored(&role)?);

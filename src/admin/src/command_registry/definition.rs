@@ -97,6 +97,7 @@ impl Registry {
         self.insert(DeclaredCommand::define(name, route, role, text, handler), |call| call)
     }
 
+    /// Registers a declared command. `convert` turns a `Call` into the context that the command's handler takes.
     pub(crate) fn insert<C: Send + 'static>(
         &mut self,
         mut declared: DeclaredCommand<C>,
@@ -148,6 +149,7 @@ impl Registry {
                 _ => path == command.path,
             };
             let fields = objects.iter().filter(|(path, _)| writes_object(path)).flat_map(|(_, fields)| fields);
+            // The result of an update also has a `message`, which a client may write back with the rest.
             let message = command.name.ends_with(".update").then(|| "message".to_owned());
             command.read_only_fields =
                 fields.map(|it| it.name.clone()).chain(message).filter(|name| command.input(name).is_none()).collect();
@@ -192,11 +194,12 @@ impl Command {
 
     /// Whether the caller may run the command with at least one input.
     pub(crate) fn is_permitted_for(&self, caller: &Caller) -> bool {
-        let has_scope = SCOPE_FIELDS.iter().any(|name| self.input(name).is_some());
-        let is_listed = !caller.is_back_end
+        // A caller who is limited to one domain can only run a command whose input names a domain or an address.
+        let has_scope_field = SCOPE_FIELDS.iter().any(|name| self.input(name).is_some());
+        let passes_back_end_limits = !caller.is_back_end
             || (self.back_end != BackEndAccess::Denied
                 && self.back_end_scope.is_none_or(|it| caller.scopes.contains(&it)));
-        is_listed && caller.grant.role >= self.role && (caller.grant.domain.is_none() || has_scope)
+        passes_back_end_limits && caller.grant.role >= self.role && (caller.grant.domain.is_none() || has_scope_field)
     }
 
     /// Builds an input from the text values of a form or query string. An empty value of an optional field counts as
@@ -206,7 +209,10 @@ impl Command {
         for (name, text) in pairs {
             match self.input(name.as_ref()) {
                 Some(field) => field.parse_into(text.as_ref(), &mut input),
-                None => drop(input.insert(name.as_ref().into(), text.as_ref().into())),
+                None => {
+                    // `validate_input` refuses the unknown field later.
+                    input.insert(name.as_ref().into(), text.as_ref().into());
+                }
             }
         }
         input

@@ -40,7 +40,8 @@ pub struct Field {
     pub(crate) schema: Value,
 }
 
-/// Formats a JSON value as text. An array becomes one line per item, a notice its English, and null the empty string.
+/// Formats a JSON value as text. An array becomes one line per item, a notice becomes its English text, and null
+/// becomes the empty string.
 pub fn text_of(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
@@ -51,6 +52,7 @@ pub fn text_of(value: &Value) -> String {
     }
 }
 
+/// The strings that a schema allows through `enum` or `const`, including those of its alternatives.
 fn choices(schema: &Value) -> Vec<String> {
     let list = |key: &str| schema[key].as_array().into_iter().flatten();
     let own = list("enum").chain([&schema["const"]]).filter_map(Value::as_str).map(str::to_owned);
@@ -58,6 +60,7 @@ fn choices(schema: &Value) -> Vec<String> {
 }
 
 impl Field {
+    /// Reads one field from each property of an object's schema.
     pub(super) fn from_schema(object: &Value) -> Vec<Field> {
         let field = |(name, schema): (&String, &Value)| {
             let types = text_of(&schema["type"]);

@@ -9,10 +9,13 @@ use super::fields::{FILE_BYTES_MAX, Field, Kind, text_of};
 use crate::error::{Error, ErrorKind, Result};
 
 const TEXT_BYTES_MAX: usize = 64 * 1024;
+/// The length of the largest file in base64.
+const FILE_BASE64_BYTES_MAX: usize = FILE_BYTES_MAX.div_ceil(3) * 4;
 /// The arguments that can name a missing object, the most specific first.
 const IDENTIFIERS: [&str; 11] =
     ["id", "jid", "key", "node", "session", "router", "subdomain", "name", "account", "room", "domain"];
 
+/// Whether XML forbids the character.
 fn is_forbidden(character: char) -> bool {
     (character < ' ' && !matches!(character, '\t' | '\n' | '\r')) || matches!(character, '\u{fffe}' | '\u{ffff}')
 }
@@ -48,7 +51,7 @@ pub(crate) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
     for (name, value) in input {
         let field = fields.iter().find(|field| field.name == *name);
         let field = field.ok_or_else(|| invalid!("field-unknown", "there is no field {name:?}", name).at(name))?;
-        if field.is_file() && value.as_str().is_some_and(|text| text.len() > FILE_BYTES_MAX.div_ceil(3) * 4) {
+        if field.is_file() && value.as_str().is_some_and(|text| text.len() > FILE_BASE64_BYTES_MAX) {
             return Err(invalid!("file-too-large", "{name} must be at most 512 KiB").at(name));
         }
         match (field.kind, value) {
@@ -65,10 +68,11 @@ pub(crate) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
     Ok(())
 }
 
-/// Adds the field to a handler's error about a missing object or a malformed value. Serde's error gets a specific code
-/// too, and keeps its English.
+/// Adds the field to a handler's error about a missing object or a malformed value. An error from Serde also gets a
+/// specific code, and keeps its English text.
 pub(super) fn locate_error(fields: &[Field], input: &Input, error: Error) -> Error {
     let given = input.iter().filter_map(|(name, value)| Some((fields.iter().find(|it| it.name == *name)?, value)));
+    // Each given value with its field. The items of a list count as separate values.
     let mut values = given.flat_map(|(field, value)| {
         value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice).iter().map(move |item| (field, item))
     });
@@ -77,14 +81,17 @@ pub(super) fn locate_error(fields: &[Field], input: &Input, error: Error) -> Err
         "input-invalid" => {
             let candidates = values.filter_map(|(field, value)| Some(format_error(field, value)?.at(&field.name)));
             // Serde reads flattened fields last, so it has not always stopped at the first of several bad values.
+            // Therefore prefer the candidate whose text equals Serde's (`false` sorts first).
             let found = candidates.min_by_key(|it| it.notice.english() != error.notice.english());
             found.map(|it| error.kind.because(it.notice.reworded(|_| error.to_string())))
         }
         "refused" | "room-setting-invalid" | "configuration-invalid" if error.kind == ErrorKind::Invalid => {
-            values.find(|(field, value)| format_error(field, value).is_some()).map(|it| error.clone().at(&it.0.name))
+            let malformed = values.find(|(field, value)| format_error(field, value).is_some());
+            malformed.map(|(field, _)| error.clone().at(&field.name))
         }
         code if error.kind == ErrorKind::NotFound || code == "domain-not-served" => {
             let missing = IDENTIFIERS.into_iter().find_map(|it| error.notice.argument(it)).map(str::to_lowercase);
+            // A value matches if it is the missing object, or an address in the missing domain.
             let is_missing =
                 |text: String| missing.as_deref().is_some_and(|it| it == text || text.rsplit('@').next() == Some(it));
             let found = values.find(|(_, value)| is_missing(text_of(value).trim().to_lowercase()));
