@@ -15,6 +15,7 @@ impl Command {
         }
         let command = self.name;
         let role = self.role.name();
+        // The caller is refused. The rest of this function only chooses the error that explains why.
         if let Some(scope) = self.back_end_scope.map(|it| it.name())
             && caller.is_back_end
         {
@@ -29,6 +30,7 @@ impl Command {
         if caller.is_back_end {
             return Err(failure!(Forbidden, "back-end-not-allowed", "a back-end token may not run {command}", command));
         }
+        // A caller whose role is high enough was refused because the role is limited to one domain.
         let scope = if caller.grant.role >= self.role { " for all domains" } else { "" };
         Err(failure!(Forbidden, "role-too-low", "{command} needs the role {role}{scope}", command, role))
     }
@@ -36,16 +38,11 @@ impl Command {
 
 impl Admin {
     /// Checks the caller's role and domain, and fills in an omitted domain. Returns the virtual host that the call acts
-    /// on.
+    /// on, or an empty string if the input names none.
     pub(crate) async fn authorize(&self, caller: &Caller, command: &Command, input: &mut Input) -> Result<String> {
-        let own_domain = caller.grant.domain.as_ref();
         command.check_permitted_for(caller)?;
-        // An omitted domain is the one that the caller is limited to. Otherwise a required domain is the default one.
-        if let Some(field) = command.input("domain")
-            && let Some(domain) = own_domain.or(field.is_required.then_some(&self.config.default_domain))
-        {
-            input.entry("domain").or_insert_with(|| domain.as_str().into());
-        }
+        self.fill_in_omitted_domain(caller, command, input);
+
         let mut target_host = String::new();
         for (name, value) in input.iter() {
             // A scope field holds a local address or domain. Its name decides that, unless its schema has `x-scope`.
@@ -54,26 +51,47 @@ impl Admin {
             if !is_scope_field {
                 continue;
             }
-            let is_account = declared_scope.is_some() || ["account", "session"].contains(&name.as_str());
             let address = value.as_str().and_then(|text| Jid::parse(text.trim()).ok());
             let host = address.as_ref().and_then(|address| self.host_of(address.domain()));
-            if let Some(domain) = own_domain
+            if let Some(domain) = caller.grant.domain.as_ref()
                 && host.as_ref() != Some(domain)
             {
                 return Err(failure!(Forbidden, "role-limited-to-domain", "your role is limited to {domain}", domain));
             }
-            if let Some(address) = address
-                && is_account
-                && (caller.is_back_end || !command.is_read())
-            {
-                self.check_may_manage(caller, &address.to_bare()).await?;
-                if command.role == Role::UserManager && !command.allows_notified_account && !command.is_read() {
-                    self.check_may_take_over(caller, &address.to_bare())?;
-                }
+            let names_account = declared_scope.is_some() || ["account", "session"].contains(&name.as_str());
+            if names_account && let Some(address) = address {
+                self.check_may_act_on(caller, command, &address).await?;
             }
             target_host = host.unwrap_or(target_host);
         }
         Ok(target_host)
+    }
+
+    /// Sets an omitted `domain` to the domain that the caller is limited to. For a caller without that limit, sets it
+    /// to the default domain if the command requires one.
+    fn fill_in_omitted_domain(&self, caller: &Caller, command: &Command, input: &mut Input) {
+        let Some(field) = command.input("domain") else { return };
+        let domain = match &caller.grant.domain {
+            Some(own_domain) => own_domain,
+            None if field.is_required => &self.config.default_domain,
+            None => return,
+        };
+        input.entry("domain").or_insert_with(|| domain.as_str().into());
+    }
+
+    /// Fails if the caller must not run the command on the account at `address`. Only a back end is restricted in which
+    /// accounts it reads.
+    async fn check_may_act_on(&self, caller: &Caller, command: &Command, address: &Jid) -> Result<()> {
+        if command.is_read() && !caller.is_back_end {
+            return Ok(());
+        }
+        let account = address.to_bare();
+        self.check_may_manage(caller, &account).await?;
+        let is_change_for_user_managers = command.role == Role::UserManager && !command.is_read();
+        if is_change_for_user_managers && !command.allows_notified_account {
+            self.check_may_take_over(caller, &account)?;
+        }
+        Ok(())
     }
 
     /// All privileges of the account, each expressed as the role with equivalent rights.
@@ -118,16 +136,13 @@ impl Admin {
         }
     }
 
-    /// Fails if a rule sends other users' messages to the account, unless the caller is an administrator. A back end
-    /// cannot obtain a login.
+    /// Fails if a rule sends other users' messages to the account, because a caller who took the account over could
+    /// read them. An administrator and the account itself pass. So does a back end, which cannot obtain a login.
     pub(crate) fn check_may_take_over(&self, caller: &Caller, account: &BareJid) -> Result<()> {
         let is_notified =
             || self.configuration.plugins().rules.iter().any(|it| account_lists::contains(&it.notify, account));
-        if caller.grant.role < Role::Administrator && caller.account.as_ref() != Some(account) && is_notified() {
-            Err(has_more_rights(account))
-        } else {
-            Ok(())
-        }
+        let is_exempt = caller.grant.role >= Role::Administrator || caller.account.as_ref() == Some(account);
+        if !is_exempt && is_notified() { Err(has_more_rights(account)) } else { Ok(()) }
     }
 }
 

@@ -1,12 +1,12 @@
-//! The API token of an app's back end. Each command declares whether the token may run it, because each [`Role`]
-//! includes all those below it.
+//! The API token of an app's back end. Its rights cannot be a [`Role`], because each role includes all those below it.
+//! Instead, each command declares whether the token may run it.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role;
 
-/// The role's name in the database, where its scopes follow after spaces. A router of an earlier release does not know
-/// it, and so refuses the token.
+/// The name of a back end's role in the database. The token's scopes follow the name, separated by spaces. A router of
+/// an earlier release does not know this name, and so refuses the token.
 const STORED_ROLE: &str = "back-end";
 
 /// The rights of an API token.

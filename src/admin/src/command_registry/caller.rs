@@ -21,24 +21,26 @@ impl Grant {
 
     pub(crate) fn from_stored(stored: &StoredRole) -> Result<Self> {
         let role = parse_name(&stored.role)?;
-        Ok(Self { role, domain: Some(stored.domain.clone()).filter(|domain| !domain.is_empty()) })
+        // The database stores "all domains" as an empty string.
+        let domain = if stored.domain.is_empty() { None } else { Some(stored.domain.clone()) };
+        Ok(Self { role, domain })
     }
 
     /// An API token's role and scopes, and the grant that its creator must have.
     pub(crate) fn of_api_token(stored: &StoredRole) -> Result<(TokenRole, Vec<BackEndScope>, Self)> {
+        // The stored text is the role's name followed by the names of the scopes.
         let mut names = stored.role.split(' ');
         let role: TokenRole = parse_name(names.next().unwrap_or_default())?;
-        Ok((
-            role,
-            names.map(parse_name).collect::<Result<_>>()?,
-            Self::from_stored(&StoredRole { role: role.required_role().name().into(), domain: stored.domain.clone() })?,
-        ))
+        let scopes = names.map(parse_name).collect::<Result<Vec<BackEndScope>>>()?;
+        let creator_role = StoredRole { role: role.required_role().name().into(), domain: stored.domain.clone() };
+        Ok((role, scopes, Self::from_stored(&creator_role)?))
     }
 
     pub(crate) fn to_stored(&self) -> StoredRole {
         StoredRole { role: self.role.name().into(), domain: self.domain.clone().unwrap_or_default() }
     }
 
+    /// Whether this grant includes all rights of `other`.
     pub(crate) fn covers(&self, other: &Grant) -> bool {
         self.role >= other.role && (self.domain.is_none() || self.domain == other.domain)
     }
@@ -68,6 +70,7 @@ pub struct Caller {
     pub(crate) session: Option<String>,
     /// Whether the caller is limited to the commands that allow a back end.
     pub(crate) is_back_end: bool,
+    /// The scopes of a back end's token, each of which allows further commands.
     pub(crate) scopes: Vec<BackEndScope>,
 }
 

@@ -109,9 +109,10 @@ impl Registry {
         let output_schema = declared.output_schema.take();
         let (method, path) = route.split_once(' ').expect("a route is a method and a path");
         let (title, details) = description.split_once(". ").unwrap_or((description, ""));
-        let items = output_schema.pointer("/properties/items/items");
-        let outputs = Field::from_schema(items.unwrap_or(&output_schema));
-        let is_list = items.is_some();
+        // A list is an object with an array named `items`. The second `items` is JSON Schema's keyword for an element.
+        let item_schema = output_schema.pointer("/properties/items/items");
+        let outputs = Field::from_schema(item_schema.unwrap_or(&output_schema));
+        let is_list = item_schema.is_some();
         let inputs = Field::from_schema(&declared.input_schema);
         let handler = declared.into_handler();
         self.0.push_mut(Command {
@@ -141,23 +142,40 @@ impl Registry {
     /// Fills in `read_only_fields` for each command that writes an object: a PUT or PATCH of the path that GET reads,
     /// or a POST to its parent.
     pub(crate) fn find_read_only_fields(&mut self) {
-        let readers = self.0.iter().filter(|it| it.method == "GET" && !it.is_list && it.path.ends_with('}'));
-        let objects = Vec::from_iter(readers.map(|it| (it.path, it.outputs.clone())));
+        let readers = self.0.iter().filter(|command| command.reads_one_object());
+        let fields_by_path = Vec::from_iter(readers.map(|reader| (reader.path, reader.outputs.clone())));
         for command in self.0.iter_mut().filter(|it| matches!(it.method, "POST" | "PUT" | "PATCH")) {
-            let writes_object = |path: &str| match command.method {
-                "POST" => path.rsplit_once('/').is_some_and(|(parent, _)| parent == command.path),
-                _ => path == command.path,
-            };
-            let fields = objects.iter().filter(|(path, _)| writes_object(path)).flat_map(|(_, fields)| fields);
+            let mut names = Vec::new();
+            for (object_path, fields) in &fields_by_path {
+                if command.writes_object_at(object_path) {
+                    names.extend(fields.iter().map(|field| field.name.clone()));
+                }
+            }
             // The result of an update also has a `message`, which a client may write back with the rest.
-            let message = command.name.ends_with(".update").then(|| "message".to_owned());
-            command.read_only_fields =
-                fields.map(|it| it.name.clone()).chain(message).filter(|name| command.input(name).is_none()).collect();
+            if command.name.ends_with(".update") {
+                names.push("message".to_owned());
+            }
+            names.retain(|name| command.input(name).is_none());
+            command.read_only_fields = names;
         }
     }
 }
 
 impl Command {
+    /// Whether the command is the GET of a single object, whose path ends in a parameter such as `{account}`.
+    fn reads_one_object(&self) -> bool {
+        self.method == "GET" && !self.is_list && self.path.ends_with('}')
+    }
+
+    /// Whether this POST, PUT or PATCH writes the object that a GET of `object_path` reads.
+    fn writes_object_at(&self, object_path: &str) -> bool {
+        if self.method == "POST" {
+            object_path.rsplit_once('/').is_some_and(|(parent, _)| parent == self.path)
+        } else {
+            object_path == self.path
+        }
+    }
+
     /// Sets the help text for all commands of this subject.
     pub fn describe_group(&mut self, description: &'static str) -> &mut Self {
         self.group_description = Some(description);
@@ -196,10 +214,11 @@ impl Command {
     pub(crate) fn is_permitted_for(&self, caller: &Caller) -> bool {
         // A caller who is limited to one domain can only run a command whose input names a domain or an address.
         let has_scope_field = SCOPE_FIELDS.iter().any(|name| self.input(name).is_some());
-        let passes_back_end_limits = !caller.is_back_end
-            || (self.back_end != BackEndAccess::Denied
-                && self.back_end_scope.is_none_or(|it| caller.scopes.contains(&it)));
-        passes_back_end_limits && caller.grant.role >= self.role && (caller.grant.domain.is_none() || has_scope_field)
+        let passes_domain_limit = caller.grant.domain.is_none() || has_scope_field;
+        let has_required_scope = self.back_end_scope.is_none_or(|scope| caller.scopes.contains(&scope));
+        let is_open_to_token = self.back_end != BackEndAccess::Denied && has_required_scope;
+        let passes_back_end_limits = !caller.is_back_end || is_open_to_token;
+        caller.grant.role >= self.role && passes_domain_limit && passes_back_end_limits
     }
 
     /// Builds an input from the text values of a form or query string. An empty value of an optional field counts as

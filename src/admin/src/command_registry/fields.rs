@@ -54,33 +54,38 @@ pub fn text_of(value: &Value) -> String {
 
 /// The strings that a schema allows through `enum` or `const`, including those of its alternatives.
 fn choices(schema: &Value) -> Vec<String> {
-    let list = |key: &str| schema[key].as_array().into_iter().flatten();
-    let own = list("enum").chain([&schema["const"]]).filter_map(Value::as_str).map(str::to_owned);
-    own.chain(list("oneOf").chain(list("anyOf")).flat_map(choices)).collect()
+    let array_at = |key: &str| schema[key].as_array().into_iter().flatten();
+    let own_choices = array_at("enum").chain([&schema["const"]]).filter_map(Value::as_str).map(str::to_owned);
+    let alternatives = array_at("oneOf").chain(array_at("anyOf"));
+    own_choices.chain(alternatives.flat_map(choices)).collect()
+}
+
+/// The kind of the values that a schema allows. An optional field also has the type `null`, which does not count.
+fn kind_of(schema: &Value) -> Kind {
+    // `type` is a name or an array of names. Either way, its text has one name per line.
+    let types = text_of(&schema["type"]);
+    match types.lines().find(|name| *name != "null") {
+        Some("integer" | "number") => Kind::Number,
+        Some("boolean") => Kind::Flag,
+        Some("array") => Kind::List,
+        _ => Kind::Text,
+    }
 }
 
 impl Field {
     /// Reads one field from each property of an object's schema.
     pub(super) fn from_schema(object: &Value) -> Vec<Field> {
-        let field = |(name, schema): (&String, &Value)| {
-            let types = text_of(&schema["type"]);
-            let kind = match types.lines().find(|it| *it != "null") {
-                Some("integer" | "number") => Kind::Number,
-                Some("boolean") => Kind::Flag,
-                Some("array") => Kind::List,
-                _ => Kind::Text,
-            };
-            Field {
-                name: name.clone(),
-                description: text_of(&schema["description"]).replace('\n', " "),
-                kind,
-                format: text_of(&schema["format"]),
-                choices: choices(schema),
-                is_required: object["required"].as_array().is_some_and(|names| names.iter().any(|it| it == name)),
-                schema: schema.clone(),
-            }
+        let Some(properties) = object["properties"].as_object() else { return Vec::new() };
+        let to_field = |(name, schema): (&String, &Value)| Field {
+            name: name.clone(),
+            description: text_of(&schema["description"]).replace('\n', " "),
+            kind: kind_of(schema),
+            format: text_of(&schema["format"]),
+            choices: choices(schema),
+            is_required: object["required"].as_array().is_some_and(|names| names.iter().any(|it| it == name)),
+            schema: schema.clone(),
         };
-        object["properties"].as_object().into_iter().flatten().map(field).collect()
+        properties.iter().map(to_field).collect()
     }
 
     /// Whether the field holds a file's content, in base64.
@@ -88,7 +93,7 @@ impl Field {
         self.format == "byte"
     }
 
-    /// Whether the field takes any JSON value. Forms and the command line have its text.
+    /// Whether the field takes any JSON value. Forms and the command line pass that value as JSON text.
     pub(crate) fn is_json(&self) -> bool {
         self.schema["x-json"] == true
     }
@@ -145,6 +150,7 @@ impl Field {
             "presence_of" => "Roles whose presence is broadcast".into(),
             "publish_node_full" => "When the node is full".into(),
             "real_addresses_for" => "Who can see real addresses".into(),
+            // This label keeps its lower-case first letter.
             "vcard" => return "vCard".into(),
             name => name.split('_').map(spell).collect::<Vec<_>>().join(" "),
         };
@@ -154,22 +160,37 @@ impl Field {
     /// Parses `text` as this field's type and adds it to `input`. Text that does not parse stays a string, which
     /// `validate_input` refuses later.
     pub(super) fn parse_into(&self, text: &str, input: &mut Input) {
-        let value = match (self.kind, text.trim()) {
-            (Kind::List, _) => {
-                let items = text.lines().map(str::trim).filter(|line| !line.is_empty()).map(Value::from);
-                if let Value::Array(list) = input.entry(&self.name).or_insert(Value::Array(Vec::new())) {
-                    list.extend(items);
-                }
-                return;
+        if self.kind == Kind::List {
+            // A list has one item per line. If the field occurs several times, its items accumulate.
+            let items = text.lines().map(str::trim).filter(|line| !line.is_empty()).map(Value::from);
+            let entry = input.entry(&self.name).or_insert(Value::Array(Vec::new()));
+            if let Value::Array(list) = entry {
+                list.extend(items);
             }
-            (Kind::Text, "") if self.is_kept_if_missing() => "".into(),
-            (_, "") if !self.is_required => return,
-            _ if self.is_json() => serde_json::from_str(text).unwrap_or_else(|_| text.into()),
+            return;
+        }
+        let is_blank = text.trim().is_empty();
+        let clears_text = is_blank && self.kind == Kind::Text && self.is_kept_if_missing();
+        if clears_text {
+            input.insert(self.name.clone(), "".into());
+            return;
+        }
+        let counts_as_omitted = is_blank && !self.is_required;
+        if !counts_as_omitted {
+            input.insert(self.name.clone(), self.parse_single_value(text));
+        }
+    }
+
+    /// Parses the text of a field that is not a list. Text that does not parse stays a string.
+    fn parse_single_value(&self, text: &str) -> Value {
+        if self.is_json() {
+            return serde_json::from_str(text).unwrap_or_else(|_| text.into());
+        }
+        match (self.kind, text.trim()) {
             (Kind::Flag, "true" | "on" | "1") => true.into(),
             (Kind::Flag, "false" | "off" | "0") => false.into(),
             (Kind::Number, number) => number.parse::<i64>().map_or_else(|_| text.into(), Value::from),
             _ => text.into(),
-        };
-        input.insert(self.name.clone(), value);
+        }
     }
 }

@@ -51,55 +51,98 @@ pub(crate) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
     for (name, value) in input {
         let field = fields.iter().find(|field| field.name == *name);
         let field = field.ok_or_else(|| invalid!("field-unknown", "there is no field {name:?}", name).at(name))?;
-        if field.is_file() && value.as_str().is_some_and(|text| text.len() > FILE_BASE64_BYTES_MAX) {
-            return Err(invalid!("file-too-large", "{name} must be at most 512 KiB").at(name));
-        }
-        match (field.kind, value) {
-            _ if field.is_json() => {}
-            (Kind::Text, Value::String(_)) | (Kind::Number, Value::Number(_)) | (Kind::Flag, Value::Bool(_)) => {}
-            (Kind::List, Value::Array(items)) if items.iter().all(Value::is_string) => {}
-            (expected, _) => return Err(wrong_type(name, expected)),
-        }
-        let text = if field.is_json() { value.to_string() } else { text_of(value) };
-        if (!field.is_file() && text.len() > TEXT_BYTES_MAX) || text.contains(is_forbidden) {
-            return Err(unstorable_text(name));
-        }
+        validate_value(field, value)?;
     }
     Ok(())
 }
 
-/// Adds the field to a handler's error about a missing object or a malformed value. An error from Serde also gets a
-/// specific code, and keeps its English text.
+/// Refuses a value that has the wrong type, is too large, or contains characters that XML forbids.
+fn validate_value(field: &Field, value: &Value) -> Result<()> {
+    let name = &field.name;
+    if field.is_file() && value.as_str().is_some_and(|text| text.len() > FILE_BASE64_BYTES_MAX) {
+        return Err(invalid!("file-too-large", "{name} must be at most 512 KiB").at(name));
+    }
+    if !field.is_json() && !is_of_kind(value, field.kind) {
+        return Err(wrong_type(name, field.kind));
+    }
+    let text = if field.is_json() { value.to_string() } else { text_of(value) };
+    let is_too_long = !field.is_file() && text.len() > TEXT_BYTES_MAX;
+    if is_too_long || text.contains(is_forbidden) {
+        return Err(unstorable_text(name));
+    }
+    Ok(())
+}
+
+fn is_of_kind(value: &Value, kind: Kind) -> bool {
+    match kind {
+        Kind::Text => value.is_string(),
+        Kind::Number => value.is_number(),
+        Kind::Flag => value.is_boolean(),
+        Kind::List => value.as_array().is_some_and(|items| items.iter().all(Value::is_string)),
+    }
+}
+
+/// Adds the field to a handler's error about a missing object or a malformed value. Returns any other error unchanged.
 pub(super) fn locate_error(fields: &[Field], input: &Input, error: Error) -> Error {
-    let given = input.iter().filter_map(|(name, value)| Some((fields.iter().find(|it| it.name == *name)?, value)));
-    // Each given value with its field. The items of a list count as separate values.
-    let mut values = given.flat_map(|(field, value)| {
-        value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice).iter().map(move |item| (field, item))
-    });
-    let located = match error.code() {
-        _ if error.notice.field().is_some() => None,
-        "input-invalid" => {
-            let candidates = values.filter_map(|(field, value)| Some(format_error(field, value)?.at(&field.name)));
-            // Serde reads flattened fields last, so it has not always stopped at the first of several bad values.
-            // Therefore prefer the candidate whose text equals Serde's (`false` sorts first).
-            let found = candidates.min_by_key(|it| it.notice.english() != error.notice.english());
-            found.map(|it| error.kind.because(it.notice.reworded(|_| error.to_string())))
-        }
-        "refused" | "room-setting-invalid" | "configuration-invalid" if error.kind == ErrorKind::Invalid => {
-            let malformed = values.find(|(field, value)| format_error(field, value).is_some());
-            malformed.map(|(field, _)| error.clone().at(&field.name))
-        }
-        code if error.kind == ErrorKind::NotFound || code == "domain-not-served" => {
-            let missing = IDENTIFIERS.into_iter().find_map(|it| error.notice.argument(it)).map(str::to_lowercase);
-            // A value matches if it is the missing object, or an address in the missing domain.
-            let is_missing =
-                |text: String| missing.as_deref().is_some_and(|it| it == text || text.rsplit('@').next() == Some(it));
-            let found = values.find(|(_, value)| is_missing(text_of(value).trim().to_lowercase()));
-            found.map(|(field, _)| error.clone().at(&field.name))
-        }
-        _ => None,
+    let is_already_located = error.notice.field().is_some();
+    if is_already_located {
+        return error;
+    }
+    let values = given_values(fields, input);
+    let code = error.code();
+    let is_from_serde = code == "input-invalid";
+    let may_be_about_format = error.kind == ErrorKind::Invalid
+        && matches!(code, "refused" | "room-setting-invalid" | "configuration-invalid");
+    let is_about_missing_object = error.kind == ErrorKind::NotFound || code == "domain-not-served";
+    let located = if is_from_serde {
+        locate_serde_error(&values, &error)
+    } else if may_be_about_format {
+        locate_malformed_value(&values, &error)
+    } else if is_about_missing_object {
+        locate_missing_object(&values, &error)
+    } else {
+        None
     };
     located.unwrap_or(error)
+}
+
+/// Each value of the input with its field. The items of a list count as separate values.
+fn given_values<'a>(fields: &'a [Field], input: &'a Input) -> Vec<(&'a Field, &'a Value)> {
+    let mut values = Vec::new();
+    for (name, value) in input {
+        let Some(field) = fields.iter().find(|field| field.name == *name) else { continue };
+        match value {
+            Value::Array(items) => values.extend(items.iter().map(|item| (field, item))),
+            _ => values.push((field, value)),
+        }
+    }
+    values
+}
+
+/// Finds the value that Serde refused. The result has that value's field and specific code, and Serde's English text.
+fn locate_serde_error(values: &[(&Field, &Value)], error: &Error) -> Option<Error> {
+    let candidates = values.iter().filter_map(|(field, value)| Some(format_error(field, value)?.at(&field.name)));
+    // Serde reads flattened fields last, so it has not always stopped at the first of several bad values. Therefore
+    // prefer the candidate whose text equals Serde's (`false` sorts first).
+    let found = candidates.min_by_key(|candidate| candidate.notice.english() != error.notice.english())?;
+    Some(error.kind.because(found.notice.reworded(|_| error.to_string())))
+}
+
+/// Attributes the error to the first value that does not have its field's format.
+fn locate_malformed_value(values: &[(&Field, &Value)], error: &Error) -> Option<Error> {
+    let (field, _) = values.iter().find(|(field, value)| format_error(field, value).is_some())?;
+    Some(error.clone().at(&field.name))
+}
+
+/// Attributes the error to the first value that names the missing object, or an address in the missing domain.
+fn locate_missing_object(values: &[(&Field, &Value)], error: &Error) -> Option<Error> {
+    let missing = IDENTIFIERS.into_iter().find_map(|it| error.notice.argument(it)).map(str::to_lowercase)?;
+    let (field, _) = values.iter().find(|(_, value)| {
+        let text = text_of(value).trim().to_lowercase();
+        let domain = text.rsplit('@').next();
+        text == missing || domain == Some(missing.as_str())
+    })?;
+    Some(error.clone().at(&field.name))
 }
 
 /// Checks a value, or one item of a list, against the field's format or choices.
@@ -126,8 +169,10 @@ fn format_error(field: &Field, value: &Value) -> Option<Error> {
         "uint64" | "uint" => error_as::<u64>(value).map(out_of_range),
         "int32" => error_as::<i32>(value).map(out_of_range),
         "int64" => error_as::<i64>(value).map(out_of_range),
-        _ if choices.is_empty() || choices.contains(&text) => None,
-        _ => Some(unknown_choice(&field.name, &choices.join(", "))),
+        _ => {
+            let is_allowed = choices.is_empty() || choices.contains(&text);
+            if is_allowed { None } else { Some(unknown_choice(&field.name, &choices.join(", "))) }
+        }
     }
 }
 
