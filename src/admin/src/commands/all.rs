@@ -18,6 +18,7 @@ pub(crate) fn load() -> &'static CommandSet {
         let mut registry = builtin_registry();
         let mut modules = Declarations::default();
         vesta_modules::declare(&mut modules);
+        // The built-in modules' commands are inserted before any extension's, so all built-in commands come first.
         let builtin_count = registry.0.len() + modules.commands.len();
         if let Some(declare) = EXTENSION_MODULES.get() {
             declare(&mut modules);

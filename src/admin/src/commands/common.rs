@@ -29,7 +29,8 @@ pub(super) async fn require_account(call: &Call, account: &Account) -> Result<St
     }
 }
 
-/// Attributes the errors whose code begins with `subject` to an input field, which a shard does not know.
+/// Attributes the errors whose code begins with `subject` to the input field `field`. A shard does not know a command's
+/// fields, so its errors name none.
 pub(super) fn attribute_to(field: &str, subject: &str) -> impl Fn(Error) -> Error {
     move |error| if error.code().starts_with(subject) { error.at(field) } else { error }
 }
@@ -53,6 +54,7 @@ pub(super) struct Step {
 }
 
 impl Step {
+    /// Describes one step of a test, from its number and its outcome.
     pub(super) fn new((step, outcome): (usize, std::result::Result<impl Into<Notice>, impl Into<Notice>>)) -> Self {
         match outcome {
             Ok(text) => Self { step, outcome: "done", description: text.into() },

@@ -23,8 +23,10 @@ impl TimeRange {
     /// Milliseconds since 1970, capped at the last time that a stored message's id can hold.
     pub(super) fn milliseconds(&self) -> Range<u64> {
         const TIME_MAX: u64 = (1 << 43) - 1;
-        let since = self.since.as_deref().copied().or(self.start.as_deref().map(|day| day * DAY_MS));
-        let until = self.until.as_deref().copied().or(self.end.as_deref().map(|day| (day + 1) * DAY_MS));
-        since.unwrap_or(0).min(TIME_MAX)..until.unwrap_or(TIME_MAX).min(TIME_MAX)
+        let start_of_first_day = self.start.as_deref().map(|day| day * DAY_MS);
+        let end_of_last_day = self.end.as_deref().map(|day| (day + 1) * DAY_MS);
+        let since = self.since.as_deref().copied().or(start_of_first_day).unwrap_or(0);
+        let until = self.until.as_deref().copied().or(end_of_last_day).unwrap_or(TIME_MAX);
+        since.min(TIME_MAX)..until.min(TIME_MAX)
     }
 }
