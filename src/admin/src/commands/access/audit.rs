@@ -95,6 +95,17 @@ fn spellings(text: &str) -> Vec<String> {
     Vec::from_iter(BTreeSet::from(all.map(|it| it.to_ascii_lowercase())))
 }
 
+/// The terms for a search text: one per word if the request names a language, and otherwise one for the whole text.
+fn search_terms(text: &str, language_tag: Option<String>) -> Result<Vec<SearchTerm<'_>>> {
+    if text.is_empty() {
+        return Ok(Vec::new());
+    }
+    match language_tag {
+        Some(tag) => sentence_terms(text, Language::negotiate(&tag)),
+        None => Ok(vec![SearchTerm { texts: spellings(text), commands: Vec::new() }]),
+    }
+}
+
 /// Builds one search term per word of `search`. A term also finds the commands whose sentence in the console has a word
 /// that begins with it. Only the start of a word matches, so that "locked" does not find "unlocked".
 fn sentence_terms(search: &str, language: Language) -> Result<Vec<SearchTerm<'_>>> {
@@ -104,17 +115,24 @@ fn sentence_terms(search: &str, language: Language) -> Result<Vec<SearchTerm<'_>
         return Err(error.at("search"));
     }
     let sentence = |name: &str| fold(&language.searchable_text(&format!("audited-{}", name.replace('.', "-"))));
+    // Every sentence and every search word gets a leading space, so that `contains` matches only the start of a word.
     let sentences = Vec::from_iter(audited_names().map(|name| (name, format!(" {}", sentence(name)))));
-    let terms = search.split_whitespace().map(|word| {
+    let mut terms = Vec::new();
+    for word in search.split_whitespace() {
         let text = word.trim_end_matches(',');
-        let start = format!(" {}", fold(text));
-        let matching = sentences.iter().filter(|(_, sentence)| sentence.contains(&start));
-        let is_shown = |id| format!(" {}", fold(&language.text(id, &FluentArgs::new()))).contains(&start);
+        let word_start = format!(" {}", fold(text));
         let mut texts = spellings(text);
-        texts.extend(TRANSLATED_WORDS.into_iter().filter(|(_, id)| is_shown(id)).map(|(word, _)| word.to_owned()));
-        SearchTerm { texts, commands: matching.map(|(name, _)| *name).collect() }
-    });
-    Ok(terms.collect())
+        // A word that the console shows in translation is searched for as it was recorded.
+        for (recorded_word, message_id) in TRANSLATED_WORDS {
+            let translation = format!(" {}", fold(&language.text(message_id, &FluentArgs::new())));
+            if translation.contains(&word_start) {
+                texts.push(recorded_word.to_owned());
+            }
+        }
+        let matching = sentences.iter().filter(|(_, sentence)| sentence.contains(&word_start));
+        terms.push(SearchTerm { texts, commands: matching.map(|(name, _)| *name).collect() });
+    }
+    Ok(terms)
 }
 
 fn entry_of(row: ListedEntry) -> Entry {
@@ -125,10 +143,37 @@ fn entry_of(row: ListedEntry) -> Entry {
     Entry { time: Time(recorded_at), actor, via, command, input, outcome, id }
 }
 
+/// Collects up to `limit` matching entries, beginning at the id `start`. A quick search may run out of time first, and
+/// then also returns the id at which it continues.
+async fn search_log(
+    call: &Call,
+    filter: &Filter<'_>,
+    start: u64,
+    is_oldest_first: bool,
+    limit: u64,
+    is_quick: bool,
+) -> Result<(Vec<ListedEntry>, Option<u64>)> {
+    let mut rows = Vec::new();
+    // The id at which the search continues. `None` once it has reached the limit or the end of the log.
+    let mut unsearched = Some(start);
+    let started = Instant::now();
+    while let Some(id) = unsearched {
+        let (found, next) = call.store.audit_page(filter, id, is_oldest_first, limit - rows.len() as u64).await?;
+        rows.extend(found);
+        unsearched = next;
+        if is_quick && started.elapsed() > QUICK_SEARCH_TIME {
+            break;
+        }
+    }
+    Ok((rows, unsearched))
+}
+
 async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
     let AuditSearch { search, language, command, outcome, range, oldest_first, with_total, quick, list } = input;
     let List { domain, paging } = list;
-    let [text, command, outcome] = [&search, &command, &outcome].map(|it| it.as_deref().unwrap_or_default().trim());
+    let text = search.as_deref().unwrap_or_default().trim();
+    let command = command.as_deref().unwrap_or_default().trim();
+    let outcome = outcome.as_deref().unwrap_or_default().trim();
     if range.milliseconds().is_empty() {
         return Err(invalid!("period-reversed", "the period ends before it begins").at("end"));
     }
@@ -136,28 +181,13 @@ async fn list_entries(call: Call, input: AuditSearch) -> Result<Page<Entry>> {
         let choices = "done, failed, started";
         return Err(invalid!("choice-unknown", "outcome must be done, failed or started", choices).at("outcome"));
     }
-    let mut terms = match language {
-        _ if text.is_empty() => Vec::new(),
-        Some(tag) => sentence_terms(text, Language::negotiate(&tag))?,
-        None => vec![SearchTerm { texts: spellings(text), commands: Vec::new() }],
-    };
+    let mut terms = search_terms(text, language)?;
     // The filter has a fixed number of slots for terms. The unused slots are `None`.
     let terms = std::array::from_fn(|_| terms.pop());
     let filter = Filter { domain: domain_or_empty(&domain), terms, command, outcome, time: range.milliseconds() };
-    let start = if oldest_first && paging.cursor.is_none() { 0 } else { paging.upper_bound()? };
-    let mut rows = Vec::new();
-    // The id at which the search continues, or `None` at the end of the log.
-    let mut unsearched = Some(start);
-    let started = Instant::now();
-    while let Some(start) = unsearched {
-        let (found, next) =
-            call.store.audit_page(&filter, start, oldest_first, paging.fetch_limit() - rows.len() as u64).await?;
-        rows.extend(found);
-        unsearched = next;
-        if quick && started.elapsed() > QUICK_SEARCH_TIME {
-            break;
-        }
-    }
+    // A cursor is the id of the page's first entry. Without one, the page begins at the lowest or the highest id.
+    let start = if oldest_first && paging.cursor.is_none() { u64::MIN } else { paging.upper_bound()? };
+    let (rows, unsearched) = search_log(&call, &filter, start, oldest_first, paging.fetch_limit(), quick).await?;
     let total = if with_total {
         Some(call.totals.get_or_count(&filter, call.store.count_audit_entries(&filter)).await?)
     } else {

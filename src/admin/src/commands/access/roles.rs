@@ -20,6 +20,11 @@ use crate::types::{Account, DAY_MS, Domain, Done, Listing, Nothing, OneAccount, 
 
 /// The length of a token's id, which is a prefix of its hash.
 const TOKEN_ID_DIGITS: usize = 12;
+/// The provider of a role that was granted by command rather than through a provider's groups.
+const NO_PROVIDER: &str = "";
+/// The domain filter that selects every role.
+const ALL_DOMAINS: &str = "";
+const DEFAULT_TOKEN_LIFETIME_MS: u64 = 90 * DAY_MS;
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Roles. Lists the accounts that have an administrative role.";
@@ -90,8 +95,9 @@ struct RoleList {
 /// Lists the administrators of the configuration file, and then the stored roles. `account` and `domain` narrow the
 /// list.
 async fn list_role_assignments(call: &Call, account: Option<&BareJid>, domain: &Option<Domain>) -> Result<Vec<Holder>> {
+    // The file's administrators are not limited to a domain, so a list for one domain omits them.
     let configured =
-        call.config.admins.iter().filter(|it| domain.is_none() && account.is_none_or(|account| account == *it));
+        call.config.admins.iter().filter(|admin| domain.is_none() && account.is_none_or(|account| account == *admin));
     let mut holders: Vec<_> = configured
         .map(|it| Holder {
             account: it.to_string(),
@@ -137,6 +143,7 @@ fn saved(holder: Holder) -> Saved<Holder> {
 async fn highest_role(call: &Call, account: &Account) -> Result<Holder> {
     let is_visible = |it: &Holder| call.caller.grant.domain.is_none() || it.domain == call.caller.grant.domain;
     let holders = list_role_assignments(call, Some(account), &None).await?.into_iter().filter(is_visible);
+    // Of two equal roles, the one for all domains ranks higher.
     holders.max_by_key(|it| (it.role, it.domain.is_none())).ok_or_else(|| no_role(account))
 }
 
@@ -154,6 +161,7 @@ struct NewRole {
     domain: Option<Domain>,
 }
 
+/// Fails if the configuration file gives the account its role, or if the account is the caller's own.
 fn check_role_changeable(call: &Call, account: &Account) -> Result<()> {
     if call.config.admins.contains(account) {
         let error = failure!(
@@ -178,7 +186,7 @@ async fn grant_role(call: Call, NewRole { account, role, domain }: NewRole) -> R
         call.require_host(domain.as_str()).map_err(|error| error.at("domain"))?;
     }
     let domain = domain.map(|it| it.to_string());
-    call.change_role(&account, Some(&Grant { role, domain: domain.clone() }), "").await?;
+    call.change_role(&account, Some(&Grant { role, domain: domain.clone() }), NO_PROVIDER).await?;
     Ok(saved(Holder { account: account.to_string(), role, domain, source: Source::Database, provider: None }))
 }
 
@@ -197,10 +205,12 @@ struct RoleUpdate {
 async fn update_role(call: Call, RoleUpdate { account, role, domain }: RoleUpdate) -> Result<Saved<Holder>> {
     let old = highest_role(&call, &account).await?;
     let domain = domain.or(old.domain.clone()).filter(|domain| !domain.trim().is_empty());
+    // The field is plain text, so that it can be empty. Deserializing it validates it as a domain.
     let domain: Option<Domain> = serde_json::from_value(domain.clone().into())
         .map_err(|error| invalid!("role-domain-invalid", "{error}", text = domain.unwrap_or_default()).at("domain"))?;
     let role = role.unwrap_or(old.role);
-    if role == old.role && domain.as_ref().map(|it| it.as_str()) == old.domain.as_deref() {
+    let is_unchanged = role == old.role && domain.as_ref().map(|it| it.as_str()) == old.domain.as_deref();
+    if is_unchanged {
         return Ok(saved(old));
     }
     grant_role(call, NewRole { account, role, domain }).await
@@ -208,7 +218,7 @@ async fn update_role(call: Call, RoleUpdate { account, role, domain }: RoleUpdat
 
 async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     check_role_changeable(&call, &account)?;
-    let roles = call.store.roles(Some(&account), "").await?;
+    let roles = call.store.roles(Some(&account), ALL_DOMAINS).await?;
     if roles.is_empty() {
         return Err(no_role(&account));
     }
@@ -217,7 +227,7 @@ async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<D
         call.revoke_logins(&account, RevocationCause::Role).await?;
         call.store.set_sso_role(&account, None).await?;
     }
-    call.change_role(&account, None, "").await?;
+    call.change_role(&account, None, NO_PROVIDER).await?;
     let Some((.., provider)) = roles.iter().find(|(.., provider)| !provider.is_empty()) else {
         return done!("role-revoked", "{account} has no role.", account);
     };
@@ -254,6 +264,7 @@ async fn list_tokens(call: Call, List { domain, paging }: List) -> Result<Page<T
             domain,
             creator: stored.account.map(|account| account.to_string()),
             expires: Time(stored.expires_at),
+            // The store has 0 for a token that was never used.
             last_used: Some(stored.last_used_at).filter(|time| *time > 0).map(Time),
         })
     };
@@ -286,6 +297,21 @@ struct Issued {
     token: String,
 }
 
+/// Fails if the caller is an account whose granted role does not cover `grant`. Such a token would be refused at its
+/// first use.
+async fn check_caller_may_issue(call: &Call, grant: &Grant) -> Result<()> {
+    let Some(account) = &call.caller.account else { return Ok(()) };
+    let is_covered = call.grant_of(account).await?.is_some_and(|own| own.covers(grant));
+    if !is_covered {
+        return Err(failure!(
+            Forbidden,
+            "token-needs-granted-role",
+            "a role from single sign-on does not apply to tokens; you need a granted role"
+        ));
+    }
+    Ok(())
+}
+
 async fn create_token(call: Call, NewToken { name, role, domain, lifetime, mut scopes }: NewToken) -> Result<Issued> {
     if !scopes.is_empty() {
         if role != TokenRole::BackEnd {
@@ -304,17 +330,9 @@ async fn create_token(call: Call, NewToken { name, role, domain, lifetime, mut s
         );
     }
     let grant = Grant { role: role.required_role(), domain: domain.map(|domain| domain.to_string()) };
-    // A token with more rights than its account's granted role would be refused at its first use.
-    if let Some(account) = &call.caller.account
-        && !call.grant_of(account).await?.is_some_and(|own| own.covers(&grant))
-    {
-        return Err(failure!(
-            Forbidden,
-            "token-needs-granted-role",
-            "a role from single sign-on does not apply to tokens; you need a granted role"
-        ));
-    }
-    let lifetime = lifetime.map_or(90 * DAY_MS, |period| period.as_millis() as u64);
+    check_caller_may_issue(&call, &grant).await?;
+    let lifetime = lifetime.map_or(DEFAULT_TOKEN_LIFETIME_MS, |period| period.as_millis() as u64);
+    // The stored role is the role's name followed by the scopes' names, separated by spaces.
     let role_with_scopes = scopes.iter().fold(role.name().into(), |names: String, it| names + " " + it.name());
     let stored_role = StoredRole { role: role_with_scopes, ..grant.to_stored() };
     let secret = call.issue_token_with_role(&call.caller, "api", name.trim(), stored_role, lifetime).await?;

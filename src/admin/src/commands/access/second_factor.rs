@@ -13,6 +13,9 @@ use crate::services::access::second_factor::{SecondFactor, new_recovery_codes};
 use crate::support::crypto::random_bytes;
 use crate::types::{Account, Done, OneAccount};
 
+/// The number of random bytes in a `setup`, the value that identifies a new key.
+const SETUP_BYTES: usize = 16;
+
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Second factor. Shows whether the console asks this account for a code.";
     registry
@@ -51,13 +54,15 @@ async fn show(call: Call, OneAccount { account }: OneAccount) -> Result<Status> 
 /// The account's factor. Fails unless the caller is the account's own console session, or `vesta ctl`.
 async fn own_factor(call: &Call, account: &Account) -> Result<Option<SecondFactor>> {
     let is_own = call.caller.account.as_ref() == Some(account) && call.caller.session.is_some();
-    if !is_own && call.caller.front_end != Caller::ctl().front_end {
+    let is_ctl = call.caller.front_end == Caller::ctl().front_end;
+    if !is_own && !is_ctl {
         return Err(failure!(Forbidden, "totp-not-own", "only {account} can do this, in the console", account));
     }
     require_account(call, account).await?;
     call.second_factor(account).await
 }
 
+/// Builds the factor that `setup` identifies, without storing it. Fails if the account already has a factor.
 async fn new_factor(call: &Call, account: &Account, setup: &str) -> Result<SecondFactor> {
     call.require_feature_level(levels::SECOND_FACTOR_AND_TIMED_LOCKS)?;
     match own_factor(call, account).await? {
@@ -91,8 +96,9 @@ struct NewKey {
 }
 
 async fn prepare(call: Call, Preparation { account, setup }: Preparation) -> Result<NewKey> {
-    let setup = setup.unwrap_or(hex::encode(&random_bytes()?[..16]));
-    let generator = call.code_generator(&account, &new_factor(&call, &account, &setup).await?).await?;
+    let setup = setup.unwrap_or(hex::encode(&random_bytes()?[..SETUP_BYTES]));
+    let factor = new_factor(&call, &account, &setup).await?;
+    let generator = call.code_generator(&account, &factor).await?;
     let uri = generator.to_url().map_err(|error| ErrorKind::Unavailable.because(error.to_string()))?;
     Ok(NewKey { key: generator.secret().to_base32(), uri, setup })
 }
@@ -140,7 +146,9 @@ async fn renew(call: Call, Proof { account, code }: Proof) -> Result<RecoveryCod
 }
 
 async fn disable(call: Call, Proof { account, code }: Proof) -> Result<Done> {
-    call.use_code(&account, existing_factor(&call, &account).await?, &code, None).await?;
+    let factor = existing_factor(&call, &account).await?;
+    let no_new_recovery_codes = None;
+    call.use_code(&account, factor, &code, no_new_recovery_codes).await?;
     remove(&call, &account).await
 }
 
