@@ -85,27 +85,35 @@ impl Tally {
     }
 }
 
+/// The bare JID of the participant who does not own the archive. An empty `from` means the owner.
 fn other_participant(message: &Message) -> String {
-    let [from, to] = [&message.from, &message.to].map(|it| it.split('/').next().unwrap_or_default());
-    if from == message.archive || from.is_empty() { to.into() } else { from.into() }
+    let from = message.from.split('/').next().unwrap_or_default();
+    let to = message.to.split('/').next().unwrap_or_default();
+    let is_from_owner = from == message.archive || from.is_empty();
+    if is_from_owner { to.into() } else { from.into() }
 }
 
 /// Lists the conversations, newest first. Two local users each have a copy of their chat, and only the longer copy is
-/// listed.
+/// listed. A key of `tallies` is an archive and the other participant.
 fn without_copies(tallies: BTreeMap<(String, Option<String>), Tally>) -> Vec<Conversation> {
-    let mut rows = Vec::from_iter(tallies.into_iter().map(|((archive, with), it)| {
-        let time = Time(it.last.arrival_time().0);
-        let (_, StoredId(quoted_id)) = it.quoted;
+    let mut copies = Vec::new();
+    for ((archive, with), tally) in tallies {
+        let time = Time(tally.last.arrival_time().0);
+        let (_, StoredId(quoted_id)) = tally.quoted;
         let position = quoted_id.to_string();
-        Conversation { archive, with, messages: it.messages, time, excerpt: it.excerpt, position }
-    }));
+        copies.push(Conversation { archive, with, messages: tally.messages, time, excerpt: tally.excerpt, position });
+    }
+    copies.sort_by_key(|it| Reverse(it.messages));
     let mut seen = BTreeSet::new();
-    rows.sort_by_key(|it| Reverse(it.messages));
-    rows.retain(|it| {
-        let mut participants = [Some(it.archive.clone()), it.with.clone()];
+    let mut rows = Vec::new();
+    for copy in copies {
+        let mut participants = [Some(copy.archive.clone()), copy.with.clone()];
         participants.sort();
-        seen.insert(participants)
-    });
+        let is_first_copy = seen.insert(participants);
+        if is_first_copy {
+            rows.push(copy);
+        }
+    }
     rows.sort_by_key(|it| Reverse(it.time.0));
     rows
 }
@@ -132,7 +140,9 @@ async fn list(
     let mut rows = without_copies(tallies);
     rows.retain(|it| it.with.iter().chain([&it.archive]).any(|name| listing.matches_address(name)));
     Ok(Conversations {
+        // The search was applied to both participants above, so the listing must not apply it again.
         page: Listing { search: None, ..listing }.searched_short_list(rows, |it| &it.archive)?,
+        // The scan may have stopped within a millisecond, so only the following one is known to be complete.
         searched_since: stopped_at.map(|id| Time(id.arrival_time().0 + 1)),
         indexed: call.store.has_search_index(),
     })

@@ -24,6 +24,9 @@ use crate::error::{Error, Result};
 use crate::state::Admin;
 use crate::types::{Account, Address, Domain, Done, Page, Paging, Room, Time};
 
+/// The number of accounts that indexing reads per query.
+const ACCOUNTS_PER_BATCH: u32 = 500;
+
 const ALL_ARCHIVED_QUERY: StoredQuery =
     StoredQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 500, backwards: true };
 
@@ -97,8 +100,10 @@ impl Selection {
             (account, room) => account.or(room).cloned(),
         };
         let time = self.range.milliseconds();
-        let [first, before] = [time.start, time.end].map(|it| StoredId::first_at_or_after(Timestamp(it)));
+        let first = StoredId::first_at_or_after(Timestamp(time.start));
+        let before = StoredId::first_at_or_after(Timestamp(time.end));
         let peer = self.with.as_deref().cloned();
+        // The query's lower bound is exclusive.
         let after = first.0.checked_sub(1).map(StoredId);
         Ok((owner, StoredQuery { peer, after, before: Some(before), ..ALL_ARCHIVED_QUERY }))
     }
@@ -143,24 +148,30 @@ fn serialize_id<S: serde::Serializer>(id: &StoredId, serializer: S) -> std::resu
     serializer.collect_str(&id.0)
 }
 
+/// The real sender's address, if the stanza shows it.
+fn real_sender(stanza: &Element) -> Option<String> {
+    if stanza.attribute("type") == Some("groupchat") {
+        // A room names the real sender in `<item jid>`.
+        let item = stanza.child(ns::MUC_USER, "x")?.child(ns::MUC_USER, "item")?;
+        return item.attribute("jid").map(Into::into);
+    }
+    // Any other message has its sender in `from`, unless an occupant id shows that it came through a room.
+    let (from, _) = retraction::author(stanza);
+    let came_through_room = stanza.child(ns::OCCUPANT_ID, "occupant-id").is_some();
+    if from.is_empty() || came_through_room { None } else { Some(from.into()) }
+}
+
+/// Describes a stored message. One that cannot be parsed is shown as an empty message.
 fn message_row(archive: &str, id: StoredId, stored: &[u8]) -> Message {
     let stanza = Element::parse(stored).unwrap_or_else(|_| Element::new(ns::CLIENT, "message"));
-    let is_in_room = stanza.attribute("type") == Some("groupchat");
-    // A room names the real sender in `<item jid>`. Any other message has its sender in `from`, unless an occupant id
-    // shows that it came through a room.
-    let sender = match retraction::author(&stanza) {
-        _ if is_in_room => {
-            stanza.child(ns::MUC_USER, "x").and_then(|it| it.child(ns::MUC_USER, "item")?.attribute("jid"))
-        }
-        (from, _) => (!from.is_empty() && stanza.child(ns::OCCUPANT_ID, "occupant-id").is_none()).then_some(from),
-    };
+    let sender = real_sender(&stanza);
     Message {
         time: Time(audit::arrival_time(id, &stanza).0),
         from: attribute_or_empty(&stanza, "from"),
         to: stanza.attribute("to").unwrap_or(archive).into(),
         body: audit::body(&stanza).unwrap_or_default(),
         archive: archive.into(),
-        sender: Sender { sender: sender.map(Into::into), sender_removed: false },
+        sender: Sender { sender, sender_removed: false },
         retracted: retraction::is_tombstone(stored),
         id,
         author: audit::author(&stanza),
@@ -181,7 +192,7 @@ async fn name_senders(call: &Call, mut messages: Vec<Message>) -> Result<Vec<Mes
 }
 
 /// Parses the cursor, `ID ARCHIVE`, which names the page's first message. Returns the exclusive upper bound just above
-/// that message.
+/// that message: its id, and its archive's name with a space appended. Without a cursor, the bound is `end`.
 fn upper_bound_from_cursor(paging: &Paging, end: StoredId) -> Result<(StoredId, String)> {
     let Some(cursor) = &paging.cursor else { return Ok((end, String::new())) };
     let parsed =
@@ -190,8 +201,8 @@ fn upper_bound_from_cursor(paging: &Paging, end: StoredId) -> Result<(StoredId, 
 }
 
 async fn message_page(call: &Call, paging: &Paging, messages: Vec<Message>) -> Result<Page<Message>> {
-    Ok(paging
-        .build_page(name_senders(call, messages).await?, |message| format!("{} {}", message.id.0, message.archive)))
+    let messages = name_senders(call, messages).await?;
+    Ok(paging.build_page(messages, |message| format!("{} {}", message.id.0, message.archive)))
 }
 
 /// One user's messages in rooms, newest first. A page is short if the scan has reached its limit.
@@ -199,6 +210,7 @@ async fn search_by_sender(call: &Call, selection: &Selection, text: &str, paging
     let (owner, mut query) = selection.validate(call)?;
     let mut messages = Vec::new();
     let (end_id, end_archive) = upper_bound_from_cursor(paging, query.before.unwrap_or(StoredId(u64::MAX)))?;
+    // Several archives can have a message with `end_id`, so the scan includes that id and `found` compares archives.
     query.before = Some(StoredId(end_id.0.saturating_add(1)));
     let wanted = paging.fetch_limit() as usize;
     // Keep the newest `wanted` matches in order. Once there are that many, the scan needs no older message.
@@ -211,6 +223,7 @@ async fn search_by_sender(call: &Call, selection: &Selection, text: &str, paging
         messages.get(wanted - 1).map(|it| it.id)
     };
     let stopped_at = Scan::new(call, query, text, found).run(selection, owner).await?;
+    // Below the id at which the scan stopped, the matches are incomplete. They belong to the next page.
     messages.retain(|it| stopped_at.is_none_or(|id| it.id >= id));
     let page = message_page(call, paging, messages).await?;
     // If the scan stopped early, the next page begins just below that id. `char::MAX` sorts after every archive's name.
@@ -238,6 +251,7 @@ async fn read_messages(
     text: Option<&str>,
 ) -> Result<Vec<Message>> {
     let mut messages = Vec::new();
+    // The loop takes archives from the end of the list, and a backwards query must begin with the newest.
     if query.backwards {
         archives.reverse();
     }
@@ -245,6 +259,7 @@ async fn read_messages(
         && let Some(archive) = archives.pop()
     {
         if let Some(text) = text {
+            // The ids that were found in the previous archive must not restrict this search.
             query.ids = None;
             query.ids = Some(call.store.log_search(&archive, text, &query).await?.ok_or_else(no_index_error)?);
         }
@@ -265,7 +280,8 @@ async fn read_archive(
     paging: &Paging,
 ) -> Result<Page<Message>> {
     if paging.cursor.is_some() {
-        let (StoredId(first_id), _) = upper_bound_from_cursor(paging, StoredId(0))?;
+        let unused_default = StoredId(0);
+        let (StoredId(first_id), _) = upper_bound_from_cursor(paging, unused_default)?;
         query.before = Some(StoredId(first_id.saturating_add(1)));
     }
     query.limit = paging.fetch_limit() as u32;
@@ -277,27 +293,35 @@ async fn search(call: Call, ArchiveSearch { selection, text, paging }: ArchiveSe
         return search_by_sender(&call, &selection, text.as_deref().unwrap_or_default(), &paging).await;
     }
     let (owner, query) = selection.validate(&call)?;
-    let domain = selection.domain.clone();
-    let after = query.after;
-    let before = query.before;
     match (owner, text) {
         (Some(owner), text) => {
-            read_archive(&call, selection.archives(&call, owner).await?, query, text.as_deref(), &paging).await
+            let archives = selection.archives(&call, owner).await?;
+            read_archive(&call, archives, query, text.as_deref(), &paging).await
         }
+        (None, Some(text)) => search_domain(&call, &selection.domain, query, &text, &paging).await,
         (None, None) => Err(invalid!("archive-search-empty", "specify an account, a room or some text")),
-        _ if !call.store.has_search_index() => Err(no_index_error()),
-        (None, Some(text)) => {
-            let rooms = rooms::services(&call.to_module_call(), domain.as_str())?;
-            let (id, owner) = upper_bound_from_cursor(&paging, before.unwrap_or(StoredId(u64::MAX)))?;
-            let domains = Vec::from_iter(rooms.iter().chain([&domain.0]).map(|it| it.as_str()));
-            let found = call
-                .store
-                .search_domains(&domains, &text, after.unwrap_or_default(), (id, &owner), paging.fetch_limit() as u32)
-                .await?;
-            message_page(&call, &paging, found.iter().map(|it| message_row(&it.owner, it.id, &it.stanza)).collect())
-                .await
-        }
     }
+}
+
+/// Searches the full-text index for the messages of a domain's accounts and rooms, within the bounds of `query`.
+async fn search_domain(
+    call: &Call,
+    domain: &Domain,
+    query: StoredQuery,
+    text: &str,
+    paging: &Paging,
+) -> Result<Page<Message>> {
+    if !call.store.has_search_index() {
+        return Err(no_index_error());
+    }
+    let services = rooms::services(&call.to_module_call(), domain.as_str())?;
+    let (end_id, end_archive) = upper_bound_from_cursor(paging, query.before.unwrap_or(StoredId(u64::MAX)))?;
+    let domains = Vec::from_iter(services.iter().chain([&domain.0]).map(|it| it.as_str()));
+    let after = query.after.unwrap_or_default();
+    let limit = paging.fetch_limit() as u32;
+    let found = call.store.search_domains(&domains, text, after, (end_id, &end_archive), limit).await?;
+    let messages = found.iter().map(|it| message_row(&it.owner, it.id, &it.stanza)).collect();
+    message_page(call, paging, messages).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -344,18 +368,24 @@ async fn index_domain(admin: &Admin, domain: &str) -> Result<usize> {
     let mut after = None;
     let mut count = 0;
     loop {
-        let accounts = admin.store.accounts(domain, after.as_ref(), 500).await?;
+        let accounts = admin.store.accounts(domain, after.as_ref(), ACCOUNTS_PER_BATCH).await?;
         let Some(last) = accounts.last() else { return Ok(count) };
         after = Some(last.account.clone());
         for record in &accounts {
-            let mut query = ALL_ARCHIVED_QUERY;
-            while let messages = admin.store.log_page(&record.account, &query).await?
-                && let Some(first) = messages.first()
-            {
-                admin.store.index_messages(&record.account, &messages).await?;
-                query.before = Some(first.id);
-                count += messages.len();
-            }
+            count += index_archive(admin, &record.account).await?;
         }
+    }
+}
+
+/// Adds one archive's messages to the search index, newest page first. Returns their number.
+async fn index_archive(admin: &Admin, owner: &BareJid) -> Result<usize> {
+    let mut query = ALL_ARCHIVED_QUERY;
+    let mut count = 0;
+    loop {
+        let messages = admin.store.log_page(owner, &query).await?;
+        let Some(oldest) = messages.first() else { return Ok(count) };
+        admin.store.index_messages(owner, &messages).await?;
+        query.before = Some(oldest.id);
+        count += messages.len();
     }
 }

@@ -25,6 +25,8 @@ const SEPARATE_ARCHIVES_MAX: u64 = 500;
 const FEW_ARCHIVES_MAX: u64 = 20;
 /// The search of the newest messages stops after the batch in which it reaches this many matches.
 const NEWEST_MATCHES_MAX: usize = 1_000;
+/// With this owner, a read of the newest messages begins below the id in its start position.
+const NO_OWNER: i64 = 0;
 
 /// Whether a message's body or subject contains each of the folded `words`.
 fn has_words(message: &Message, words: &str) -> bool {
@@ -55,8 +57,12 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
     /// searched.
     pub(super) async fn run(mut self, selection: &Selection, owner: Option<BareJid>) -> Result<Option<StoredId>> {
         let mut domains = rooms::services(&self.call.to_module_call(), selection.domain.as_str())?;
+        // A search by sender covers only the room services. Any other search also covers the domain's accounts.
         match &selection.sender {
-            Some(sender) => self.sender_ids = Some(self.call.store.ids_of_name(&sender.to_bare(), false).await?),
+            Some(sender) => {
+                let only_being_erased = false;
+                self.sender_ids = Some(self.call.store.ids_of_name(&sender.to_bare(), only_being_erased).await?);
+            }
             None => domains.push(selection.domain.0.clone()),
         }
         if let Some(owner) = owner {
@@ -83,10 +89,16 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         let store = &*self.call.store;
         let (_, before) = self.bounds();
         let Some(authors) = indexed_authors(store, ids).await? else { return Ok(None) };
-        Ok(vesta_management::Database::message_holders(store, &sender.to_bare(), &authors).await?.map(|holders| {
-            let rooms = holders.into_iter().filter(|(holder, _)| domains.contains(&holder.domain()));
-            rooms.map(|(room, ids)| (before.min(StoredId(ids.end().0.saturating_add(1))), room.to_string())).collect()
-        }))
+        let holders = vesta_management::Database::message_holders(store, &sender.to_bare(), &authors).await?;
+        let Some(holders) = holders else { return Ok(None) };
+        let mut unread = BinaryHeap::new();
+        for (room, message_ids) in holders {
+            if domains.contains(&room.domain()) {
+                let above_newest = StoredId(message_ids.end().0.saturating_add(1));
+                unread.push((before.min(above_newest), room.to_string()));
+            }
+        }
+        Ok(Some(unread))
     }
 
     /// Reports a message, unless it is another sender's. Returns whether it did.
@@ -95,6 +107,8 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
             if !super::is_local_occupant(self.call.router.engine().routes(), &message.from) {
                 return Ok(false);
             }
+            // A message without a recorded author is attributed by its occupant id. The sender's occupant ids are
+            // loaded once per room.
             if message.author.is_none()
                 && !self.occupants.contains_key(&message.archive)
                 && let Ok(room) = BareJid::parse(&message.archive)
@@ -109,6 +123,11 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         }
         self.needed_from = (self.found)(message);
         Ok(true)
+    }
+
+    /// Whether a search that has come down to `id` has passed every message that `found` needs.
+    fn has_enough_at(&self, id: StoredId) -> bool {
+        self.needed_from.is_some_and(|needed| id < needed)
     }
 
     fn uses_index(&self) -> bool {
@@ -127,13 +146,17 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         }
         let mut archive_count = 0;
         for domain in domains {
-            archive_count += self.call.store.count_users(domain).await?.0;
+            let (accounts, _locked) = self.call.store.count_users(domain).await?;
+            archive_count += accounts;
         }
         if archive_count > SEPARATE_ARCHIVES_MAX {
             return self.search_newest(domains).await;
         }
-        if archive_count > FEW_ARCHIVES_MAX && self.search_while_dense(domains).await? {
-            return Ok(None);
+        if archive_count > FEW_ARCHIVES_MAX {
+            let has_searched_all = self.search_while_dense(domains).await?;
+            if has_searched_all {
+                return Ok(None);
+            }
         }
         let (after, before) = self.bounds();
         let archives = self.call.store.recent_archives(domains, after, before, BATCHES_MAX + 1).await?;
@@ -144,10 +167,12 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
     /// Reads several archives in batches, newest messages first. `unread` has each archive with the id below which it
     /// is unread. The next batch comes from the archive with the highest such id.
     async fn merge(mut self, mut unread: BinaryHeap<(StoredId, String)>) -> Result<Option<StoredId>> {
+        // With an index, the store selects the matches, so no words remain to be checked here.
         let words = if self.uses_index() { String::new() } else { fold(self.text) };
-        for _ in 0..BATCHES_MAX.max(2 * unread.len() as u64) {
+        let batch_limit = BATCHES_MAX.max(2 * unread.len() as u64);
+        for _ in 0..batch_limit {
             let Some((before, archive)) = unread.pop() else { break };
-            if Some(before) <= self.needed_from {
+            if self.needed_from.is_some_and(|needed| before <= needed) {
                 return Ok(Some(before));
             }
             let owner = BareJid::parse(&archive).map_err(|error| ErrorKind::Unavailable.because(error.to_string()))?;
@@ -165,7 +190,8 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
                 }
             }
             if batch.len() == BATCH_SIZE as usize {
-                unread.push((batch[0].id, archive));
+                let oldest_id = batch[0].id;
+                unread.push((oldest_id, archive));
             }
         }
         Ok(unread.pop().map(|(before, _)| before))
@@ -178,7 +204,7 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
         for _ in 0..INDEX_BATCHES_MAX {
             let (after, before) = self.bounds();
             let (mut hits, next) =
-                self.call.store.newest_messages(domains, after, (before, 0), INDEX_BATCH_SIZE).await?;
+                self.call.store.newest_messages(domains, after, (before, NO_OWNER), INDEX_BATCH_SIZE).await?;
             // Several archives can have the same id, so the next query reads all messages with that one.
             hits.retain(|hit| next.is_none_or(|(id, _)| hit.id > id));
             for hit in &hits {
@@ -189,7 +215,8 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
             }
             let Some((id, _)) = next else { return Ok(true) };
             self.query.before = Some(StoredId(id.0 + 1));
-            if hits.len() < BATCH_SIZE as usize || Some(id) < self.needed_from {
+            let is_sparse = hits.len() < BATCH_SIZE as usize;
+            if is_sparse || self.has_enough_at(id) {
                 break;
             }
         }
@@ -200,26 +227,33 @@ impl<'a, F: FnMut(Message) -> Option<StoredId>> Scan<'a, F> {
     async fn search_newest(mut self, domains: &[&str]) -> Result<Option<StoredId>> {
         let (after, before) = self.bounds();
         let words = fold(self.text);
-        let mut start = (before, 0);
+        let mut start = (before, NO_OWNER);
         let mut matches = 0;
         for batch in 1.. {
             let (hits, next) = self.call.store.newest_messages(domains, after, start, INDEX_BATCH_SIZE).await?;
             for hit in hits {
                 let message = message_row(&hit.owner, hit.id, &hit.stanza);
-                if has_words(&message, &words) && self.report(message).await? {
+                if !has_words(&message, &words) {
+                    continue;
+                }
+                let is_reported = self.report(message).await?;
+                if is_reported {
                     matches += 1;
                 }
             }
             let Some(next) = next else { return Ok(None) };
             start = next;
-            // Callers continue at a millisecond, so a search must get past its first one.
-            let has_advanced = start.0.arrival_time().0 + 1 < before.arrival_time().0;
+            let (next_id, _) = next;
+            // A caller continues a stopped search from a time in milliseconds. If this search stopped within its first
+            // millisecond, the next one would repeat it.
+            let has_advanced = next_id.arrival_time().0 + 1 < before.arrival_time().0;
             let is_at_limit = matches >= NEWEST_MATCHES_MAX || batch >= INDEX_BATCHES_MAX;
-            if Some(start.0) < self.needed_from || (is_at_limit && has_advanced) {
+            if self.has_enough_at(next_id) || (is_at_limit && has_advanced) {
                 break;
             }
         }
-        Ok(Some(StoredId(start.0.0 + 1)))
+        let (StoredId(unsearched_id), _) = start;
+        Ok(Some(StoredId(unsearched_id + 1)))
     }
 
     /// Searches the full-text index, for at most `INDEX_BATCHES_MAX` batches.

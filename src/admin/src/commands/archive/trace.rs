@@ -13,6 +13,7 @@ use crate::services::routers::local::Stanza;
 use crate::services::routers::requests::Request;
 use crate::types::{Account, Done, OneAccount, Page, Period};
 
+const DEFAULT_TRACE_DURATION: Duration = Duration::from_secs(600);
 const TRACE_DURATION_MAX: Duration = Duration::from_secs(3600);
 
 pub(super) fn register(registry: &mut Registry) {
@@ -38,11 +39,13 @@ struct StartTrace {
 
 async fn start_trace(call: Call, StartTrace { account, duration }: StartTrace) -> Result<Done> {
     require_account(&call, &account).await?;
-    let duration = duration.map_or(Duration::from_secs(600), |period| period.0);
+    let duration = duration.map_or(DEFAULT_TRACE_DURATION, |period| period.0);
     if duration > TRACE_DURATION_MAX {
         return Err(invalid!("trace-too-long", "a trace may last at most one hour").at("duration"));
     }
-    if call.query_all_routers::<bool>(Request::Trace { account: account.clone(), duration }).await?.contains(&false) {
+    // Each router answers whether it has accepted the trace.
+    let accepted = call.query_all_routers::<bool>(Request::Trace { account: account.clone(), duration }).await?;
+    if accepted.contains(&false) {
         return Err(failure!(Conflict, "trace-limit-reached", "too many accounts are being traced"));
     }
     if duration.is_zero() {

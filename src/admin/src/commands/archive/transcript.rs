@@ -48,13 +48,16 @@ async fn read(call: Call, TranscriptQuery { selection, position }: TranscriptQue
     let position = position.map_or(Ok(u64::MAX), |it| it.parse());
     let position = position.map_err(|_| invalid!("archive-position-invalid", "invalid position").at("position"))?;
     let end = query.before;
+    let no_text_search = None;
+    // Read backwards from just below the position.
     query.before = end.min(Some(StoredId(position)));
     query.limit = CONTEXT_LENGTH as u32 + 1;
-    let older = read_messages(&call, archives.clone(), query.clone(), None).await?;
+    let older = read_messages(&call, archives.clone(), query.clone(), no_text_search).await?;
+    // Read forwards from the position. `after` is exclusive, so it lies one below the position.
     query.after = query.after.max(position.checked_sub(1).map(StoredId));
     query.before = end;
     query.backwards = false;
-    let newer = read_messages(&call, archives, query, None).await?;
+    let newer = read_messages(&call, archives, query, no_text_search).await?;
     let has_older = older.len() > CONTEXT_LENGTH;
     let has_newer = newer.len() > CONTEXT_LENGTH;
     // Each side was read with one extra message, to learn whether more exist. Both lists are newest first, so the extra
