@@ -12,6 +12,8 @@ use crate::types::{DAY_MS, Day, Domain, Done, OneDomain, Page, now};
 
 /// A refresh measures a domain's storage at most once in this time.
 const STORAGE_INTERVAL_SECONDS: u64 = 600;
+const DEFAULT_DAYS: u16 = 30;
+const DAYS_MAX: u16 = 3660;
 
 pub(crate) fn register(registry: &mut Registry) {
     registry
@@ -49,8 +51,11 @@ struct DayRange {
 }
 
 impl DayRange {
+    /// The first day of the range that ends today, in days since the Unix epoch.
     fn first_day(&self) -> u64 {
-        now() / DAY_MS + 1 - u64::from(self.days.unwrap_or(30).clamp(1, 3660))
+        let day_count = self.days.unwrap_or(DEFAULT_DAYS).clamp(1, DAYS_MAX);
+        let today = now() / DAY_MS;
+        today + 1 - u64::from(day_count)
     }
 }
 

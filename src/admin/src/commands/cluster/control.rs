@@ -13,6 +13,8 @@ use crate::state::nodes::{Load, Order, TimeRange, Warning};
 use crate::types::{Done, Nothing, Page, Paging, Time};
 
 const LISTED_WARNINGS_MAX: usize = 300;
+/// An order without a manager's name goes to all managers.
+const ALL_MANAGERS: Option<&str> = None;
 
 pub(crate) fn register(registry: &mut Registry) {
     registry.define(
@@ -233,6 +235,7 @@ pub(crate) struct Router {
     pub(crate) problem: Option<String>,
 }
 
+/// All Raft groups except `meta`.
 fn shard_groups(status: &ClusterStatus) -> impl Iterator<Item = &GroupStatus> {
     status.groups.iter().filter(|group| group.shard.is_some())
 }
@@ -293,6 +296,7 @@ async fn list_shards(call: Call, paging: Paging) -> Result<Page<Shard>> {
         moving_to: group.next_voters.iter().map(name).collect(),
         sessions: group.session_count,
     });
+    // The keys are compared as text, so the numbers are padded with zeros.
     Ok(paging.sort_and_page(shards, |it| format!("{:04}", it.shard)))
 }
 
@@ -307,14 +311,17 @@ struct OneManager {
 }
 
 async fn drain_manager(call: Call, OneManager { manager }: OneManager) -> Result<Done> {
-    if call.nodes.reports().iter().all(|(name, report)| *name == manager || report.is_draining) {
+    let has_other_manager = call.nodes.reports().iter().any(|(name, report)| *name != manager && !report.is_draining);
+    if !has_other_manager {
         return Err(failure!(Conflict, "last-manager", "no other connection manager could take the clients"));
     }
     let ordered_count = call.nodes.queue_order(Some(&manager), Order::Stop);
-    match ordered_count {
-        0 => Err(not_found!("manager-not-found", "there is no connection manager {manager:?}", manager).at("manager")),
-        _ => done!("manager-draining", "{manager} is being drained.", manager),
+    if ordered_count == 0 {
+        return Err(
+            not_found!("manager-not-found", "there is no connection manager {manager:?}", manager).at("manager")
+        );
     }
+    done!("manager-draining", "{manager} is being drained.", manager)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -354,9 +361,11 @@ async fn reshard(call: Call, ShardCount { shards }: ShardCount) -> Result<Done> 
 }
 
 async fn restart(call: Call, _: Nothing) -> Result<Done> {
-    done!("cluster-restarting", "Restarting {count} nodes.", count = call.nodes.queue_order(None, Order::Restart))
+    let ordered_count = call.nodes.queue_order(ALL_MANAGERS, Order::Restart);
+    done!("cluster-restarting", "Restarting {count} nodes.", count = ordered_count)
 }
 
 async fn shutdown(call: Call, _: Nothing) -> Result<Done> {
-    done!("cluster-stopping", "Stopping {count} nodes.", count = call.nodes.queue_order(None, Order::Stop))
+    let ordered_count = call.nodes.queue_order(ALL_MANAGERS, Order::Stop);
+    done!("cluster-stopping", "Stopping {count} nodes.", count = ordered_count)
 }

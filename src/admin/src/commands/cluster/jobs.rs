@@ -64,6 +64,7 @@ async fn postpone(call: Call, Postponement { name, minutes }: Postponement) -> R
     apply(&call, Action::Postpone(name, Duration::from_secs(60 * minutes))).await
 }
 
+/// Sends an action to all routers, and lists the jobs that it has affected.
 async fn apply(call: &Call, action: Action) -> Result<Page<JobStatus>> {
     if !call.router.config.is_single_node() && call.router.feature_level() < levels::JOBS {
         return Err(failure!(Conflict, "jobs-need-upgrade", "jobs can be managed once all routers are upgraded"));

@@ -70,6 +70,7 @@ async fn list_nodes(call: Call, _: Nothing) -> Result<Page<Node>> {
         problem: it.problem,
         ..Node::of(processes.remove(&it.router).unwrap_or_default())
     });
+    // A single process is already listed as a router, so its manager gets no row.
     let reports = if is_single { Default::default() } else { call.nodes.reports() };
     let managers = reports.into_iter().map(|(node, report)| Node {
         node,
@@ -93,6 +94,7 @@ async fn list_log_lines(call: Call, filter: LogFilter) -> Result<Page<LogLine>> 
     Ok(Page::from_iter(filter.select(lines)))
 }
 
+/// The recent warnings and errors of all routers and managers.
 pub(crate) async fn all_warnings(call: &Call) -> Result<Vec<LogLine>> {
     let mut warnings = call.query_all_routers::<Vec<LogLine>>(Request::Warnings).await?.concat();
     for (node, report) in call.nodes.reports() {
@@ -121,16 +123,19 @@ enum Level {
 impl LogFilter {
     /// The matching lines, newest first.
     pub(crate) fn select(&self, mut lines: Vec<LogLine>) -> Vec<LogLine> {
-        lines.retain(|it| {
-            let has_level = self.level.as_ref().is_none_or(|level| match level {
-                Level::Warn => it.level != "info",
-                Level::Error => it.level == "error",
-            });
-            has_level
-                && self.node.as_ref().is_none_or(|node| *node == it.node)
-                && crate::types::matches(self.search.as_deref(), &format!("{} {}", it.node, it.message))
-        });
+        lines.retain(|line| self.accepts(line));
         lines.sort_by_key(|line| std::cmp::Reverse(line.time.0));
         lines
+    }
+
+    fn accepts(&self, line: &LogLine) -> bool {
+        let has_level = match self.level {
+            None => true,
+            Some(Level::Warn) => line.level != "info",
+            Some(Level::Error) => line.level == "error",
+        };
+        has_level
+            && self.node.as_ref().is_none_or(|node| *node == line.node)
+            && crate::types::matches(self.search.as_deref(), &format!("{} {}", line.node, line.message))
     }
 }

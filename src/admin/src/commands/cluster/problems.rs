@@ -24,6 +24,10 @@ const RECENT_ERROR_MS: u64 = 3_600_000;
 const RECENT_ROLLBACK_MS: u64 = 24 * 3_600_000;
 /// The age at which a daily backup has been missed, as in the alert `VestaBackupOverdue`.
 const BACKUP_OVERDUE_MS: u64 = 26 * 3_600_000;
+/// The subject of a problem that affects the whole cluster.
+const NO_SUBJECT: &str = "";
+/// The detail of a problem whose cause is unknown.
+const NO_DETAIL: &str = "";
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Problems. Lists what needs attention, most urgent first.";
@@ -114,6 +118,7 @@ async fn list_problems(call: Call, _: Nothing) -> Result<Page<Problem>> {
     }
     let mut problems = Vec::from_iter(join_all(running).await.into_iter().flatten());
     problems.sort_by_cached_key(|it| (it.kind, it.subject.clone()));
+    // Several managers or log lines can report the same problem, which is listed once.
     problems.dedup_by(|a, b| a.kind == b.kind && a.subject == b.subject);
     Ok(Page::from_iter(problems))
 }
@@ -122,15 +127,15 @@ async fn check_cluster(call: &Call) -> Result<Vec<Problem>> {
     let status = call.backend.cluster_status().await?;
     let mut problems = Vec::new();
     if !status.database.reachable {
-        problems.push(Kind::Database.of("", status.database.description.clone()));
+        problems.push(Kind::Database.of(NO_SUBJECT, status.database.description.clone()));
     }
     for group in status.groups.iter().filter(|group| super::control::working_leader(&status, group).is_none()) {
         let name: String = group.shard.map_or_else(|| "meta".into(), |it| it.0.to_string());
-        problems.push(Kind::ShardWithoutLeader.of(name, ""));
+        problems.push(Kind::ShardWithoutLeader.of(name, NO_DETAIL));
     }
     for router in status.routers {
         if !router.reachable {
-            problems.push(Kind::RouterUnreachable.of(router.name, ""));
+            problems.push(Kind::RouterUnreachable.of(router.name, NO_DETAIL));
         } else if let Some(problem) = router.problem
             && !router.is_leaving
         {
@@ -144,17 +149,24 @@ async fn check_cluster(call: &Call) -> Result<Vec<Problem>> {
     }
     if !call.router.config.is_single_node() {
         if status.managers.is_empty() {
-            problems.push(Kind::NoManager.of("", ""));
+            problems.push(Kind::NoManager.of(NO_SUBJECT, NO_DETAIL));
         }
-        problems.extend(call.nodes.lost_managers().into_iter().map(|name| Kind::ManagerLost.of(name, "")));
+        problems.extend(call.nodes.lost_managers().into_iter().map(|name| Kind::ManagerLost.of(name, NO_DETAIL)));
     }
     Ok(problems)
 }
 
+/// Reports too many failed or slow messages or logins.
 async fn check_outcomes(call: &Call) -> Result<Vec<Problem>> {
     let (messages, logins) = call.nodes.total_outcomes();
     let kinds = [(Kind::Messages, messages), (Kind::Logins, logins)];
-    Ok(kinds.into_iter().filter_map(|(kind, outcomes)| Some(kind.of("", outcomes.problem()?))).collect())
+    let mut problems = Vec::new();
+    for (kind, outcomes) in kinds {
+        if let Some(detail) = outcomes.problem() {
+            problems.push(kind.of(NO_SUBJECT, detail));
+        }
+    }
+    Ok(problems)
 }
 
 /// Treats a database outage as "nothing found", because [`Kind::Database`] already reports the outage.
@@ -162,25 +174,34 @@ fn none_in_outage<T>(outcome: std::result::Result<Option<T>, StoreError>) -> Res
     if matches!(outcome, Err(StoreError::Unavailable(_))) { Ok(None) } else { Ok(outcome?) }
 }
 
+/// Reports unreachable database workers and a recent rollback.
 async fn check_storage(call: &Call) -> Result<Vec<Problem>> {
     let rollback = none_in_outage(call.store.last_rollback().await)?;
-    let time = rollback.map(|it| Time(it.recorded_at.0)).filter(|time| time.0 + RECENT_ROLLBACK_MS > now());
-    let workers = call.store.unreachable_workers().into_iter().map(|it| Kind::DatabaseWorker.of(it, ""));
-    Ok(workers.chain(time.map(|time| Kind::DatabaseRolledBack.of(text_of(&json!(time)), ""))).collect())
+    let rolled_back_at = rollback.map(|it| Time(it.recorded_at.0));
+    let recent_rollback = rolled_back_at.filter(|time| time.0 + RECENT_ROLLBACK_MS > now());
+    let workers = call.store.unreachable_workers();
+    let mut problems = Vec::from_iter(workers.into_iter().map(|it| Kind::DatabaseWorker.of(it, NO_DETAIL)));
+    if let Some(time) = recent_rollback {
+        problems.push(Kind::DatabaseRolledBack.of(text_of(&json!(time)), NO_DETAIL));
+    }
+    Ok(problems)
 }
 
 /// The first backup is a step of the checklist. Only later ones can be overdue.
 async fn check_backup(call: &Call) -> Result<Vec<Problem>> {
     let Some(deployment) = call.configuration.deployment(&call.config.default_domain) else { return Ok(Vec::new()) };
     let time = none_in_outage(checklist::last_backup(call, deployment.backup_record.as_deref()).await)?;
-    let time =
-        time.filter(|time| now().saturating_sub(time.0) > BACKUP_OVERDUE_MS && !checklist::is_backup_skipped(call));
-    Ok(Vec::from_iter(time.map(|time| Kind::BackupOverdue.of(text_of(&json!(time)), ""))))
+    let Some(time) = time else { return Ok(Vec::new()) };
+    let is_overdue = now().saturating_sub(time.0) > BACKUP_OVERDUE_MS;
+    if !is_overdue || checklist::is_backup_skipped(call) {
+        return Ok(Vec::new());
+    }
+    Ok(vec![Kind::BackupOverdue.of(text_of(&json!(time)), NO_DETAIL)])
 }
 
 async fn check_secrets(call: &Call) -> Result<Vec<Problem>> {
-    let problem = none_in_outage(call.store.secrets_problem().await)?;
-    Ok(Vec::from_iter(problem.map(|problem| Kind::SecretsLost.of(call.router.config.name.as_str(), problem))))
+    let Some(problem) = none_in_outage(call.store.secrets_problem().await)? else { return Ok(Vec::new()) };
+    Ok(vec![Kind::SecretsLost.of(call.router.config.name.as_str(), problem)])
 }
 
 async fn check_log(call: &Call) -> Result<Vec<Problem>> {
@@ -197,7 +218,9 @@ async fn check_directories(call: &Call) -> Result<Vec<Problem>> {
         let input = Input::from_iter([("domain".into(), json!(host))]);
         let report = call.admin.run(&call.caller, "ldap.status", input).await?;
         let kind = if report["pending_removal"].is_null() { Kind::DirectorySync } else { Kind::DirectoryRemoval };
-        problems.extend(report["problems"].get(0).map(|first| kind.of(host, notice_of(first))));
+        if let Some(first) = report["problems"].get(0) {
+            problems.push(kind.of(host, notice_of(first)));
+        }
     }
     Ok(problems)
 }
@@ -221,12 +244,12 @@ fn check_certificate(row: &Value) -> Option<Problem> {
         _ if row["self_signed"] == true => Kind::CertificateSelfSigned,
         _ => return None,
     };
-    Some(kind.of(text_of(&row["name"]), ""))
+    Some(kind.of(text_of(&row["name"]), NO_DETAIL))
 }
 
 fn check_domain(row: &Value) -> Option<Problem> {
     matches!(row["certificate"].as_str()?, "wrong-name" | "not-yet-valid")
-        .then(|| Kind::CertificateInvalid.of(text_of(&row["name"]), ""))
+        .then(|| Kind::CertificateInvalid.of(text_of(&row["name"]), NO_DETAIL))
 }
 
 fn check_acme(row: &Value) -> Option<Problem> {
@@ -235,6 +258,7 @@ fn check_acme(row: &Value) -> Option<Problem> {
 }
 
 fn check_peer(row: &Value) -> Option<Problem> {
+    // Only a connection to another server has a local domain.
     let kind = if row["local"].is_null() { Kind::Component } else { Kind::Federation };
     (row["status"] == "failing").then(|| kind.of(text_of(&row["peer"]), notice_of(&row["description"])))
 }
@@ -244,5 +268,5 @@ fn check_plugin(row: &Value) -> Option<Problem> {
 }
 
 fn check_webhook(row: &Value) -> Option<Problem> {
-    (row["enabled"] == true && row["failed"].as_u64()? > 0).then(|| Kind::Webhook.of(text_of(&row["name"]), ""))
+    (row["enabled"] == true && row["failed"].as_u64()? > 0).then(|| Kind::Webhook.of(text_of(&row["name"]), NO_DETAIL))
 }
