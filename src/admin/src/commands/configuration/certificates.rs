@@ -58,11 +58,12 @@ async fn list_expiries(call: Call, paging: Paging) -> Result<Page<Expiry>> {
         let renewed_names = BTreeSet::from_iter(
             report.certificate_details.iter().filter(|it| it.will_be_renewed(now())).map(|it| &it.name),
         );
-        for (name, expires) in report.certificates {
-            let expires = u64::try_from(expires).unwrap_or(0) * 1000;
+        for (name, expires_seconds) in report.certificates {
+            let expires = u64::try_from(expires_seconds).unwrap_or(0) * 1000;
+            let will_be_renewed = renewed_names.contains(&name);
             let status = match expires.checked_sub(now()) {
                 None => "expired",
-                Some(..EXPIRY_WARNING_MS) if !renewed_names.contains(&name) => "expiring",
+                Some(remaining_ms) if remaining_ms < EXPIRY_WARNING_MS && !will_be_renewed => "expiring",
                 Some(_) => "valid",
             };
             let self_signed = self_signed_names.contains(&name);
@@ -133,16 +134,7 @@ async fn upload_certificate(
     }
     let Upload { pem, unused_count } =
         upload::prepare(host, &[("certificate", Some(certificate)), ("private_key", private_key), ("chain", chain)])?;
-    let entries = call.load_setting_entries().await?;
-    let others_bytes: usize =
-        entries.iter().filter(|it| it.key == UPLOAD_KEY && it.scope != host).map(|it| it.value.len()).sum();
-    if others_bytes + pem.len() > ALL_UPLOADS_BYTES_MAX {
-        return Err(failure!(
-            Conflict,
-            "certificate-storage-full",
-            "all uploaded certificates together can have at most 4 MiB"
-        ));
-    }
+    check_room_for_upload(&call, host, pem.len()).await?;
     call.put_entry(host, UPLOAD_KEY, Some(&pem)).await?;
     let is_confirmed = wait_for_managers(&call).await;
     match (is_confirmed, unused_count) {
@@ -161,10 +153,26 @@ async fn upload_certificate(
     }
 }
 
+/// Fails if a new upload for `host`, together with the other hosts' uploads, would exceed the limit.
+async fn check_room_for_upload(call: &Call, host: &str, upload_bytes: usize) -> Result<()> {
+    let entries = call.load_setting_entries().await?;
+    let others_bytes: usize =
+        entries.iter().filter(|it| it.key == UPLOAD_KEY && it.scope != host).map(|it| it.value.len()).sum();
+    if others_bytes + upload_bytes > ALL_UPLOADS_BYTES_MAX {
+        return Err(failure!(
+            Conflict,
+            "certificate-storage-full",
+            "all uploaded certificates together can have at most 4 MiB"
+        ));
+    }
+    Ok(())
+}
+
 async fn remove_certificate(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
     let host = domain.as_str();
     check_may_change(&call, host)?;
-    if !call.load_setting_entries().await?.iter().any(|it| it.key == UPLOAD_KEY && it.scope == host) {
+    let has_upload = call.load_setting_entries().await?.iter().any(|it| it.key == UPLOAD_KEY && it.scope == host);
+    if !has_upload {
         return Err(not_found!(
             "certificate-upload-not-found",
             "there is no uploaded certificate for {domain}",
@@ -186,6 +194,7 @@ async fn retry_acme(call: Call, OneDomain { domain }: OneDomain) -> Result<Done>
     }
     let retries = certificates.iter().map(|it| (it.name.clone(), it.acme_failed_at.as_ref().map(|at| at.0)));
     call.nodes.queue_acme_retries(&retries.collect());
+    // If the CA has rate-limited one of the names, the answer says until when.
     let limited = certificates.iter().find_map(|it| Some((&it.name, it.acme_rate_limited_until.as_ref()?.0)));
     let Some((domain, until)) = limited else {
         return done!("acme-retrying", "Contacting the CA for {domain} now.", domain);
@@ -202,7 +211,8 @@ fn check_may_change(call: &Call, host: &str) -> Result<()> {
     let suffix = format!(".{}", ascii_name(host));
     let is_shared =
         host == call.config.default_domain || shared_names.any(|name| format!(".{name}").ends_with(&suffix));
-    if is_shared && call.caller.grant.domain.is_some() && call.hosts().len() > 1 {
+    let is_domain_administrator = call.caller.grant.domain.is_some();
+    if is_shared && is_domain_administrator && call.hosts().len() > 1 {
         return Err(failure!(
             Forbidden,
             "certificate-shared",
@@ -213,8 +223,9 @@ fn check_may_change(call: &Call, host: &str) -> Result<()> {
     Ok(())
 }
 
-/// Returns whether all connection managers have confirmed the current settings in time. That takes two reports. A
-/// manager of an earlier release ignores uploads, and reports no details.
+/// Returns whether all connection managers have confirmed the current settings in time. A confirmation takes two report
+/// intervals. A manager of an earlier release ignores uploads and reports no certificate details, so a report without
+/// details does not count as a confirmation.
 async fn wait_for_managers(call: &Call) -> bool {
     let is_confirmed = || {
         let (hash, _) = call.settings.get().unwrap_or_default();

@@ -72,27 +72,12 @@ struct Item {
 }
 
 async fn show_checklist(call: Call, _: Nothing) -> Result<Page<Item>> {
-    let default = &call.config.default_domain;
-    // Prefer a domain that is not local, then the default domain, then the first by name.
-    let host = call.hosts().into_iter().min_by_key(|host| (is_local(host), host != default, host.clone()));
-    let host = host.unwrap_or_else(|| default.clone());
+    let host = host_to_check(&call);
     let deployment = call.deployment(&host)?;
     let has_domain = !is_local(&host);
     let (backup, backup_time) = backup_state(&call, deployment.backup_record.as_deref()).await?;
-    let dns = match has_domain.then(|| call.admin.cached_dns_outcome(&host, &deployment)) {
-        None => State::Blocked,
-        Some(Outcome::Unchecked) => State::Unknown,
-        Some(Outcome::Complete) => State::Done,
-        Some(Outcome::Incomplete) => State::Open,
-        Some(Outcome::NoAnswer) => State::Attention,
-    };
-    let certificate = match call.certificates().get(&host).map(|it| it.status) {
-        None => State::Unknown,
-        Some(Status::Valid) => State::Done,
-        Some(Status::Expiring | Status::Expired) => State::Attention,
-        Some(Status::SelfSigned | Status::WrongName | Status::NotYetValid) => State::Open,
-    };
-    let done_if = |is_done| if is_done { State::Done } else { State::Open };
+    let dns = if has_domain { dns_state(call.admin.cached_dns_outcome(&host, &deployment)) } else { State::Blocked };
+    let certificate = certificate_state(&call, &host);
     let is_file_store_failing =
         deployment.offers_uploads && call.nodes.reports().iter().any(|(_, report)| report.file_store_problem.is_some());
     let upload = if is_file_store_failing { State::Attention } else { done_if(deployment.offers_uploads) };
@@ -102,26 +87,66 @@ async fn show_checklist(call: Call, _: Nothing) -> Result<Page<Item>> {
         None => deployment.offers_uploads && !pages.is_enabled,
     };
     let address = if has_domain { done_if(has_address) } else { State::Blocked };
-    let has_long_passwords = call
-        .router
-        .engine()
-        .login_policy(&host)
-        .is_none_or(|it| it.passwords.length_min >= PASSWORD_LENGTH_ADVISED || !it.has(INTERNAL_PROVIDER));
+    let passwords = done_if(has_long_passwords(&call, &host));
     let steps = [
-        (Step::Domain, done_if(has_domain), None),
-        (Step::Dns, dns, None),
-        (Step::Certificate, certificate, None),
-        (Step::Upload, upload, None),
-        (Step::Federation, done_if(call.router.engine().settings().peers.federation.is_some()), None),
-        (Step::Backup, backup, backup_time),
-        (Step::Address, address, None),
-        (Step::Mail, done_if(pages.smtp.is_some()), None),
-        (Step::Passwords, done_if(has_long_passwords), None),
-        (Step::SecondFactor, done_if(administrators_have_second_factor(&call).await?), None),
+        (Step::Domain, done_if(has_domain)),
+        (Step::Dns, dns),
+        (Step::Certificate, certificate),
+        (Step::Upload, upload),
+        (Step::Federation, done_if(call.router.engine().settings().peers.federation.is_some())),
+        (Step::Backup, backup),
+        (Step::Address, address),
+        (Step::Mail, done_if(pages.smtp.is_some())),
+        (Step::Passwords, passwords),
+        (Step::SecondFactor, done_if(administrators_have_second_factor(&call).await?)),
     ];
     let skipped = skipped_steps(&call);
-    let item = |(step, state, time)| Item { step, state, skipped: skipped.contains(&step), domain: host.clone(), time };
+    let item = |(step, state): (Step, State)| Item {
+        step,
+        state,
+        skipped: skipped.contains(&step),
+        domain: host.clone(),
+        time: if step == Step::Backup { backup_time.clone() } else { None },
+    };
     Ok(steps.into_iter().map(item).collect())
+}
+
+/// The host that the checklist describes. Prefers a domain that is not local, then the default domain, then the first
+/// by name.
+fn host_to_check(call: &Call) -> String {
+    let default = &call.config.default_domain;
+    let host = call.hosts().into_iter().min_by_key(|host| (is_local(host), host != default, host.clone()));
+    host.unwrap_or_else(|| default.clone())
+}
+
+fn done_if(is_done: bool) -> State {
+    if is_done { State::Done } else { State::Open }
+}
+
+fn dns_state(outcome: Outcome) -> State {
+    match outcome {
+        Outcome::Unchecked => State::Unknown,
+        Outcome::Complete => State::Done,
+        Outcome::Incomplete => State::Open,
+        Outcome::NoAnswer => State::Attention,
+    }
+}
+
+fn certificate_state(call: &Call, host: &str) -> State {
+    match call.certificates().get(host).map(|it| it.status) {
+        None => State::Unknown,
+        Some(Status::Valid) => State::Done,
+        Some(Status::Expiring | Status::Expired) => State::Attention,
+        Some(Status::SelfSigned | Status::WrongName | Status::NotYetValid) => State::Open,
+    }
+}
+
+/// Whether the host requires passwords of the advised length, or stores no passwords of its own.
+fn has_long_passwords(call: &Call, host: &str) -> bool {
+    call.router
+        .engine()
+        .login_policy(host)
+        .is_none_or(|policy| policy.passwords.length_min >= PASSWORD_LENGTH_ADVISED || !policy.has(INTERNAL_PROVIDER))
 }
 
 fn is_loopback_url(url: &str) -> bool {
@@ -135,7 +160,9 @@ fn is_loopback_url(url: &str) -> bool {
 /// Whether every administrator whose account exists has a second factor. Roles from single sign-on are left out:
 /// an identity provider is responsible for the second factor of its single sign-on.
 async fn administrators_have_second_factor(call: &Call) -> Result<bool> {
-    let mut roles = call.roles(None, "").await?;
+    let any_account = None;
+    let all_domains = "";
+    let mut roles = call.roles(any_account, all_domains).await?;
     roles.retain(|it| it.grant.role == Administrator && it.provider != vesta_identity::oidc::PROVIDER_NAME);
     let accounts = Vec::from_iter(roles.into_iter().map(|it| it.account).chain(call.config.admins.iter().cloned()));
     for account in &accounts {
@@ -186,6 +213,7 @@ struct SkippedSteps {
 
 async fn skip_steps(call: Call, SkippedSteps { steps }: SkippedSteps) -> Result<Done> {
     let value = (!steps.is_empty()).then(|| serde_json::json!(steps).to_string());
-    call.put_entry("", SKIPPED_KEY, value.as_deref()).await?;
+    let global_scope = "";
+    call.put_entry(global_scope, SKIPPED_KEY, value.as_deref()).await?;
     done!("checklist-saved", "The checklist is saved.")
 }

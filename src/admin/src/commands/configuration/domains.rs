@@ -72,6 +72,7 @@ async fn add_host(call: Call, OneHost { name }: OneHost) -> Result<Saved<Host>> 
     if let Some(host) = call.host_of(name.as_str()) {
         return Err(failure!(Conflict, "domain-exists", "{name} is served already, by {host}", name, host).at("name"));
     }
+    // A host is added by storing a row with `HOST_KEY` and an empty value.
     check_data_ownership(&call, name.as_str(), &[(HOST_KEY, Some(""))]).await?;
     call.put_entry(name.as_str(), HOST_KEY, Some("")).await?;
     let host = Host { name: name.to_string(), source: Source::Database };
@@ -86,8 +87,10 @@ pub(crate) async fn check_data_ownership(call: &Call, scope: &str, changes: &[(&
     // If the stored settings are invalid, it is unknown which host owns each domain's data. Allow the change, so that
     // the settings can be corrected.
     let Ok(before) = call.configuration.data_owners(&entries) else { return Ok(()) };
-    let entries = with_changes(&entries, scope, changes);
-    for (domain, host) in call.configuration.data_owners(&entries).map_err(|cause| ErrorKind::Invalid.because(cause))? {
+    let changed_entries = with_changes(&entries, scope, changes);
+    let after = call.configuration.data_owners(&changed_entries).map_err(|cause| ErrorKind::Invalid.because(cause))?;
+    let is_unrestricted = call.caller.grant.domain.is_none();
+    for (domain, host) in after {
         let cause = match before.get(&domain) {
             Some(owner) if *owner == host => continue,
             Some(owner) => notice!(
@@ -97,16 +100,19 @@ pub(crate) async fn check_data_ownership(call: &Call, scope: &str, changes: &[(&
                 owner,
                 host
             ),
-            None if call.caller.grant.domain.is_none() => continue,
+            None if is_unrestricted => continue,
             None => notice!(
                 "domain-has-old-data",
                 "{domain} has stored data of an earlier service; ask an administrator of all domains",
                 domain
             ),
         };
-        if !call.store.accounts(&domain, None, 1).await?.is_empty() {
+        // The change of owner matters only if the domain has at least one account or entity.
+        let has_data = !call.store.accounts(&domain, None, 1).await?.is_empty();
+        if has_data {
             let error = ErrorKind::Conflict.because(cause);
-            return Err(if matches!(changes, [(HOST_KEY, _)]) { error.at("name") } else { error });
+            let adds_or_removes_host = matches!(changes, [(HOST_KEY, _)]);
+            return Err(if adds_or_removes_host { error.at("name") } else { error });
         }
     }
     Ok(())
@@ -114,7 +120,9 @@ pub(crate) async fn check_data_ownership(call: &Call, scope: &str, changes: &[(&
 
 async fn remove_host(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     call.require_host(name.as_str())?;
-    if !call.load_setting_entries().await?.iter().any(|entry| entry.key == HOST_KEY && entry.scope == name.as_str()) {
+    let is_in_database =
+        call.load_setting_entries().await?.iter().any(|entry| entry.key == HOST_KEY && entry.scope == name.as_str());
+    if !is_in_database {
         return Err(failure!(Conflict, "domain-in-file", "{name} is in the configuration file; remove it there", name));
     }
     let room_services = rooms::claimed_domains(&call.router.engine(), name.as_str());
@@ -164,12 +172,16 @@ async fn list_settings(call: Call, SettingSearch { domain, search, paging }: Set
     Ok(paging.sort_and_page(found, |it| it.key.clone()))
 }
 
+/// Checks and stores a setting's new value, or resets the setting if `value` is `None`.
 pub(crate) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &str, value: Option<&str>) -> Result<()> {
-    check_setting_change(call, find_setting(&describe_settings(call, domain).await?, key)?, value)?;
+    let settings = describe_settings(call, domain).await?;
+    check_setting_change(call, find_setting(&settings, key)?, value)?;
     check_data_ownership(call, domain_or_empty(domain), &[(key, value)]).await?;
     call.put_entry(domain_or_empty(domain), key, value).await?;
     // A value that is out of bounds is only logged, because release 0.1.1 accepts it.
-    if let Some(Err(cause)) = value.map(|value| call.configuration.check_bounds(key, value)) {
+    if let Some(value) = value
+        && let Err(cause) = call.configuration.check_bounds(key, value)
+    {
         tracing::warn!(%key, %cause, "a setting may not work as written; correct it");
     }
     Ok(())
@@ -195,36 +207,52 @@ pub(crate) fn check_setting_change(call: &Call, setting: &Setting, value: Option
     if key.starts_with("authentication.") {
         require_all_domains(call)?;
     }
-    // An account that is listed in an `.administrators` or `.notify` setting is shielded from its own domain's
-    // administrators, so another domain's administrator must not add it there.
-    let lists_accounts = key.ends_with(".administrators") || key.ends_with(".notify");
-    let entries = if lists_accounts { value.unwrap_or_default() } else { "" };
-    let mut accounts =
-        entries.split(|it: char| it.is_whitespace() || ",[]\"'".contains(it)).filter_map(|it| BareJid::parse(it).ok());
-    if let Some(domain) = &call.caller.grant.domain
-        && let Some(account) = accounts.find(|account| {
-            let is_of_other_host = account.domain() != domain && call.require_host(account.domain()).is_ok();
-            let is_already_listed = || setting.value.split(", ").any(|known| known == account.as_str());
-            is_of_other_host && !is_already_listed()
-        })
-    {
-        let text = format!("your role is limited to {domain}, so you cannot give rights to {account}");
-        return Err(failure!(Forbidden, "setting-grants-foreign-rights", "{text}", domain, account).at(key));
+    let new_text = value.unwrap_or_default();
+    if key.ends_with(".administrators") || key.ends_with(".notify") {
+        check_listed_accounts(call, setting, new_text)?;
     }
-    let subdomains = if key == rooms::ADDITIONAL_SERVICES_SETTING { value.unwrap_or_default() } else { "" };
-    for name in list_items(subdomains) {
-        super::room_services::address("host", name).map_err(|error| error.at(key))?;
-    }
-    // A list that already exceeds the limit, as after an import, may keep its length or shrink.
-    let count = rooms::ADDITIONAL_SERVICES_MAX;
-    if list_items(subdomains).count() > count.max(list_items(&setting.value).count()) {
-        return Err(invalid!("room-service-limit", "a domain can have {count} additional room services", count).at(key));
+    if key == rooms::ADDITIONAL_SERVICES_SETTING {
+        check_room_services(setting, new_text)?;
     }
     if setting.source == Source::File && value.is_some() {
         return Err(set_in_file(key));
     }
     if value.is_some_and(|it| it.contains(HIDDEN)) && (is_secret_key(key) || is_url_key(key)) {
         return Err(invalid!("setting-part-hidden", "the hidden part of the value must be entered again").at(key));
+    }
+    Ok(())
+}
+
+/// Fails if a caller who is limited to one domain adds another host's account to a list of accounts. An account in an
+/// `.administrators` or `.notify` setting is shielded from its own domain's administrators, so another domain's
+/// administrator must not add it there.
+fn check_listed_accounts(call: &Call, setting: &Setting, list: &str) -> Result<()> {
+    let Some(domain) = &call.caller.grant.domain else { return Ok(()) };
+    let key = setting.key.as_str();
+    let is_separator = |it: char| it.is_whitespace() || ",[]\"'".contains(it);
+    for account in list.split(is_separator).filter_map(|it| BareJid::parse(it).ok()) {
+        let is_of_other_host = account.domain() != domain && call.require_host(account.domain()).is_ok();
+        let is_already_listed = || setting.value.split(", ").any(|known| known == account.as_str());
+        if is_of_other_host && !is_already_listed() {
+            let text = format!("your role is limited to {domain}, so you cannot give rights to {account}");
+            return Err(failure!(Forbidden, "setting-grants-foreign-rights", "{text}", domain, account).at(key));
+        }
+    }
+    Ok(())
+}
+
+/// Fails if the new list of additional room services has an invalid subdomain, or too many.
+fn check_room_services(setting: &Setting, subdomains: &str) -> Result<()> {
+    let key = setting.key.as_str();
+    // Only the subdomain's syntax is checked, so any domain will do.
+    let any_domain = "host";
+    for name in list_items(subdomains) {
+        super::room_services::address(any_domain, name).map_err(|error| error.at(key))?;
+    }
+    // A list that already exceeds the limit, as after an import, may keep its length or shrink.
+    let count = rooms::ADDITIONAL_SERVICES_MAX;
+    if list_items(subdomains).count() > count.max(list_items(&setting.value).count()) {
+        return Err(invalid!("room-service-limit", "a domain can have {count} additional room services", count).at(key));
     }
     Ok(())
 }

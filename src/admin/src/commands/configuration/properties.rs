@@ -35,6 +35,7 @@ pub(crate) fn description_key(service: &str) -> String {
     format!("chatservice.{service}.description")
 }
 
+/// The inverse of `description_key`. `None` for any other key.
 fn described_service(key: &str) -> Option<&str> {
     key.strip_prefix("chatservice.")?.strip_suffix(".description")
 }
@@ -42,9 +43,13 @@ fn described_service(key: &str) -> Option<&str> {
 /// The descriptions of a domain's room services, by subdomain.
 pub(crate) async fn service_descriptions(admin: &Admin, domain: &str) -> Result<BTreeMap<String, String>> {
     let entries = admin.load_setting_entries().await?.into_iter().filter(|entry| entry.scope == domain);
-    Ok(entries
-        .filter_map(|it| Some((described_service(it.key.strip_prefix(PROPERTY_KEY_PREFIX)?)?.to_owned(), it.value)))
-        .collect())
+    let mut descriptions = BTreeMap::new();
+    for entry in entries {
+        if let Some(service) = entry.key.strip_prefix(PROPERTY_KEY_PREFIX).and_then(described_service) {
+            descriptions.insert(service.to_owned(), entry.value);
+        }
+    }
+    Ok(descriptions)
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -97,7 +102,8 @@ async fn set(call: Call, NewValue { target: OneProperty { domain, key }, value }
             invalid!("property-size-invalid", "a key has 1 to {count} bytes, and a value at most {max}", count, max);
         return Err(error.at(if value.len() > max { "value" } else { "key" }));
     }
-    if load(&call, &domain).await?.iter().filter(|it| it.key != key).count() >= PROPERTIES_PER_DOMAIN_MAX {
+    let other_count = load(&call, &domain).await?.iter().filter(|it| it.key != key).count();
+    if other_count >= PROPERTIES_PER_DOMAIN_MAX {
         return Err(invalid!(
             "property-limit",
             "a domain can have {count} properties",
@@ -111,7 +117,8 @@ async fn set(call: Call, NewValue { target: OneProperty { domain, key }, value }
 }
 
 async fn remove(call: Call, OneProperty { domain, key }: OneProperty) -> Result<Done> {
-    if load(&call, &domain).await?.iter().all(|it| it.key != key) {
+    let exists = load(&call, &domain).await?.iter().any(|it| it.key == key);
+    if !exists {
         return Err(not_found!("property-not-found", "there is no property {key:?}", key));
     }
     call.put_entry(domain.as_str(), &format!("{PROPERTY_KEY_PREFIX}{key}"), None).await?;

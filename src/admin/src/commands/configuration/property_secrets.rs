@@ -72,8 +72,15 @@ fn names_secret(name: &str) -> bool {
 /// Whether the value has a parameter such as `apikey=…`, or a JSON field such as `"token":…`.
 fn assigns_secret(value: &str) -> bool {
     let is_separator = |it: char| !it.is_alphanumeric() && !"._-".contains(it);
-    let before_signs = ["=", "\":"].into_iter().flat_map(|sign| value.rsplit(sign).skip(1));
-    before_signs.filter_map(|text| text.trim_end().rsplit(is_separator).next()).any(names_secret)
+    for sign in ["=", "\":"] {
+        // Every piece except the last is followed by the sign, and so ends with a name.
+        let pieces = value.rsplit(sign).skip(1);
+        let mut names = pieces.filter_map(|piece| piece.trim_end().rsplit(is_separator).next());
+        if names.any(names_secret) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Whether a lowercase value is a URL with a user, an HTTP authorization or a private key.

@@ -46,6 +46,7 @@ fn subdomain<'a>(domain: &str, service: &'a BareJid) -> &'a str {
     service.as_str().strip_suffix(domain).unwrap_or_default().trim_end_matches('.')
 }
 
+/// Runs another command as the same caller, and discards its result.
 async fn run(call: &Call, command: &str, input: Value) -> Result<()> {
     call.admin.call_with_json(&call.caller, command, input).await.map(drop)
 }
@@ -56,6 +57,16 @@ async fn list_setting(call: &Call, domain: &str, key: &str) -> Result<Vec<String
         call.admin.call_list_command(&call.caller, "setting.list", json!({ "domain": domain }), usize::MAX).await?;
     let value = rows.iter().find(|row| row["key"] == key).map(|row| text_of(&row["value"])).unwrap_or_default();
     Ok(value.split_terminator(", ").map(str::to_lowercase).collect())
+}
+
+async fn add_to_services(call: &Call, domain: &str, name: &str) -> Result<()> {
+    let is_listed = true;
+    set_listed(call, domain, ADDITIONAL_SERVICES_SETTING, name, is_listed).await
+}
+
+async fn remove_from_services(call: &Call, domain: &str, name: &str) -> Result<()> {
+    let is_listed = false;
+    set_listed(call, domain, ADDITIONAL_SERVICES_SETTING, name, is_listed).await
 }
 
 /// Adds a name to a list setting, or removes it.
@@ -162,10 +173,10 @@ pub(crate) async fn create(
     let address = address(domain, name)?;
     let permit = CHANGE.acquire().await;
     let name = subdomain(domain, &address);
-    set_listed(call, domain, ADDITIONAL_SERVICES_SETTING, name, true).await?;
+    add_to_services(call, domain, name).await?;
     if let Err(error) = save_details(call, domain, name, description, Some(is_hidden)).await {
         // Remove the service again, so that a failure leaves nothing behind.
-        return Err(match set_listed(call, domain, ADDITIONAL_SERVICES_SETTING, name, false).await {
+        return Err(match remove_from_services(call, domain, name).await {
             Ok(()) => error,
             Err(cause) => error.kind.because(notice!(
                 "room-service-incomplete",
@@ -191,15 +202,19 @@ pub(crate) async fn remove_if_empty(call: &Call, domain: &str, service: &BareJid
         return Ok(false);
     }
     if server.database().account_exists(service).await? {
-        // Only a running service can delete its defaults. Saving the list unchanged fails first if the configuration
-        // file sets it.
+        // The service has a record with its defaults. Only a running service can delete them, so that must happen
+        // before it is removed from the list. If the configuration file sets the list, that removal would fail after
+        // the defaults are gone. Saving the unchanged list first detects this case in time.
         let value = list_setting(call, domain, ADDITIONAL_SERVICES_SETTING).await?.join(",");
         run(call, "setting.set", json!({ "domain": domain, "key": ADDITIONAL_SERVICES_SETTING, "value": value }))
             .await?;
         rooms::remove_defaults(&server, service).await?;
     }
-    set_listed(call, domain, ADDITIONAL_SERVICES_SETTING, subdomain(domain, service), false).await?;
-    save_details(call, domain, subdomain(domain, service), Some(""), None).await?;
+    let name = subdomain(domain, service);
+    remove_from_services(call, domain, name).await?;
+    let remove_description = Some("");
+    let keep_visibility = None;
+    save_details(call, domain, name, remove_description, keep_visibility).await?;
     Ok(true)
 }
 
@@ -207,6 +222,7 @@ async fn add(call: Call, ServiceFields { service, description, hidden }: Service
     let server = call.admin.unrestricted_module_call();
     let domain = service.domain.as_str();
     let address = address(domain, &service.name)?;
+    // This fails if the domain has no main room service.
     rooms::main_service(&server, domain)?;
     if rooms::services(&server, domain)?.contains(&address) {
         let name = &service.name;
@@ -232,7 +248,8 @@ async fn remove(call: Call, OneService { domain, name }: OneService) -> Result<D
     if address == rooms::main_service(&server, domain)? {
         return Err(failure!(Conflict, "room-service-is-main", "the main room service cannot be removed"));
     }
-    if !remove_if_empty(&call, domain, &address).await? {
+    let is_removed = remove_if_empty(&call, domain, &address).await?;
+    if !is_removed {
         return Err(failure!(Conflict, "room-service-used", "{address} still has rooms; destroy them first", address));
     }
     done!("room-service-removed", "Removed the room service {address}.", address)

@@ -136,13 +136,15 @@ async fn checked_values(call: &Call, update: &Update) -> Result<BTreeMap<String,
         if let Some(value) = &value {
             call.configuration.check_bounds(key, value).map_err(invalid)?;
         }
-        if values.insert(key.to_owned(), value).is_some() {
+        let earlier_value = values.insert(key.to_owned(), value);
+        if earlier_value.is_some() {
             return Err(refusal(key, invalid!("setting-repeated", "a setting can be set or reset only once")));
         }
     }
     Ok(values)
 }
 
+/// Checks the settings that result from applying all `changes` to the stored rows `before`.
 async fn check_together(call: &Call, before: &[Entry], scope: &str, changes: &[Change<'_>]) -> Result<()> {
     call.check_entries(before, scope, changes)?;
     domains::check_data_ownership(call, scope, changes).await
@@ -150,20 +152,23 @@ async fn check_together(call: &Call, before: &[Entry], scope: &str, changes: &[C
 
 /// Finds the change that causes `error`: the one that it names, or else the first without which it does not occur.
 async fn attribute_error(call: &Call, before: &[Entry], scope: &str, changes: &[Change<'_>], error: Error) -> Error {
+    // If the stored settings were already invalid, the cause may concern a domain that the caller must not see.
     if call.caller.grant.domain.is_some() && call.configuration.list_settings(before, None).is_err() {
         return ErrorKind::Conflict.because(conflict_without_cause());
     }
     let named = changes.iter().find(|(key, _)| error.notice.argument("key") == Some(key));
-    if let Some(((key, _), reason)) = named.zip(error.notice.arguments().get("reason")) {
+    if let Some((key, _)) = named
+        && let Some(reason) = error.notice.arguments().get("reason")
+    {
         return refusal(key, error.kind.because(reason.clone()));
     }
-    for index in 0..changes.len() {
+    for (index, (key, _)) in changes.iter().enumerate() {
         let others = [&changes[..index], &changes[index + 1..]].concat();
         match check_together(call, before, scope, &others).await {
             // The error remains without this change, so try the next. Yield first, because a check takes milliseconds
             // of CPU time and may not have awaited anything.
             Err(other) if other == error => tokio::task::yield_now().await,
-            _ => return refusal(changes[index].0, error),
+            _ => return refusal(key, error),
         }
     }
     error
