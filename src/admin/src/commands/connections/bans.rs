@@ -36,6 +36,7 @@ struct Ban {
     source: &'static str,
 }
 
+/// Merges the managers' automatic bans with the stored ones, which take precedence.
 async fn list_bans(call: Call, paging: Paging) -> Result<Page<Ban>> {
     let reported = call.nodes.reports().into_iter().flat_map(|(_, report)| report.bans);
     let mut bans: BTreeMap<_, _> = reported.map(|(network, until)| (network, (until, "automatic"))).collect();
@@ -58,6 +59,7 @@ struct Network {
 }
 
 impl Network {
+    /// Stores a ban that ends at `until`, in milliseconds since the Unix epoch. Returns the banned network.
     async fn ban_until(&self, call: &Call, until: u64) -> Result<IpAddr> {
         let error =
             || invalid!("ip-address-invalid", "{text:?} is not an IP address", text = self.network).at("network");
@@ -83,5 +85,6 @@ async fn ban_network(call: Call, NewBan { network, duration }: NewBan) -> Result
 
 async fn lift_ban(call: Call, network: Network) -> Result<Done> {
     // A ban is lifted by storing one that ends now.
-    done!("ban-lifted", "{network} is not banned.", network = network.ban_until(&call, now()).await?)
+    let network = network.ban_until(&call, now()).await?;
+    done!("ban-lifted", "{network} is not banned.", network)
 }

@@ -17,6 +17,8 @@ use crate::types::{Domain, Page, Paging, matches};
 /// The interval at which `federation.test` polls for the outcome of its connection attempt.
 const PEER_TEST_POLL_INTERVAL: Duration = Duration::from_millis(200);
 const PEER_TEST_POLLS_MAX: u32 = 125;
+/// Lists the peers without starting a connection attempt.
+const NO_DIAL: Option<String> = None;
 
 pub(crate) fn register(registry: &mut Registry) {
     registry
@@ -42,7 +44,7 @@ struct PeerSearch {
 }
 
 async fn list_peers(call: Call, PeerSearch { search, paging }: PeerSearch) -> Result<Page<Peer>> {
-    let mut peers: Vec<_> = all_peers(&call, None).await?.into_iter().map(|(peer, _)| peer).collect();
+    let mut peers: Vec<_> = all_peers(&call, NO_DIAL).await?.into_iter().map(|(peer, _)| peer).collect();
     // A configured component that no router reports is not connected, so it is listed as failing.
     for component in call.router.engine().routes().domains(DomainKind::Component) {
         if !peers.iter().any(|it| it.peer == component) {
@@ -73,6 +75,19 @@ struct TestPeer {
     local: Option<Domain>,
 }
 
+/// Fails unless `local` belongs to this server and `peer` is a permitted remote domain. A domain without a kind is one
+/// that the federation settings exclude.
+fn check_domains(local: &str, local_kind: Option<DomainKind>, peer: &str, peer_kind: Option<DomainKind>) -> Result<()> {
+    if matches!(local_kind, None | Some(DomainKind::Remote)) {
+        return Err(invalid!("domain-not-local", "{local} is not a domain of this server", local).at("local"));
+    }
+    match peer_kind {
+        Some(DomainKind::Remote) => Ok(()),
+        None => Err(invalid!("peer-denied", "federation.allow or federation.deny excludes {peer}", peer).at("peer")),
+        Some(_) => Err(invalid!("peer-is-local", "{peer} is a domain of this server", peer).at("peer")),
+    }
+}
+
 async fn test_peer(call: Call, TestPeer { peer, local }: TestPeer) -> Result<Page<Step>> {
     let engine = call.router.engine().clone();
     let peer = peer.to_string();
@@ -80,22 +95,16 @@ async fn test_peer(call: Call, TestPeer { peer, local }: TestPeer) -> Result<Pag
     if engine.settings().peers.federation.is_none() {
         return Err(invalid!("federation-disabled", "federation is off; set federation.starttls"));
     }
-    match (engine.routes().kind(&local), engine.routes().kind(&peer)) {
-        (None | Some(DomainKind::Remote), _) => {
-            Err(invalid!("domain-not-local", "{local} is not a domain of this server", local).at("local"))
-        }
-        (_, None) => {
-            Err(invalid!("peer-denied", "federation.allow or federation.deny excludes {peer}", peer).at("peer"))
-        }
-        (_, Some(DomainKind::Remote)) => Ok(()),
-        _ => Err(invalid!("peer-is-local", "{peer} is a domain of this server", peer).at("peer")),
-    }?;
+    check_domains(&local, engine.routes().kind(&local), &peer, engine.routes().kind(&peer))?;
+    // Start the connection attempt. The loop below polls for its outcome.
     all_peers(&call, Some(format!("{local}@{peer}"))).await?;
     for _ in 0..PEER_TEST_POLLS_MAX {
         tokio::time::sleep(PEER_TEST_POLL_INTERVAL).await;
         let has_outcome = |it: &Peer| it.peer == peer && it.local.as_ref() == Some(&local) && it.status != "connecting";
-        if let Some((_, steps)) = all_peers(&call, None).await?.into_iter().find(|(it, _)| has_outcome(it)) {
-            return Ok((1..).zip(steps.into_iter().map(vesta_wire::peers::step_outcome)).map(Step::new).collect());
+        if let Some((_, steps)) = all_peers(&call, NO_DIAL).await?.into_iter().find(|(it, _)| has_outcome(it)) {
+            let outcomes = steps.into_iter().map(vesta_wire::peers::step_outcome);
+            let numbered_outcomes = (1..).zip(outcomes);
+            return Ok(numbered_outcomes.map(Step::new).collect());
         }
     }
     let notice = notice!(

@@ -22,7 +22,7 @@ use crate::services::routers::session_query::{Count, Filter, SortOrder, SortedRo
 use crate::services::routers::session_row::Row;
 use crate::types::{Account, Address, Domain, Done, Page, Paging, Prose};
 
-/// How often a command looks for the clients' answers to a version query.
+/// How many times a command looks for the clients' answers to a version query.
 const SOFTWARE_POLLS_FOR_LIST: u32 = 2;
 const SOFTWARE_POLLS_FOR_SESSION: u32 = 4;
 
@@ -102,6 +102,7 @@ fn check_supported(call: &Call, filter: &Filter, order: SortOrder) -> Result<()>
     ))
 }
 
+/// Merges one page of sessions from each router into a single page.
 async fn list(
     call: Call,
     ListSessions { filter, order, paging, ask_clients }: ListSessions,
@@ -168,6 +169,7 @@ fn account_of(session: &str) -> Option<BareJid> {
 
 async fn find_session(call: &Call, session: &str) -> Result<Option<Row>> {
     let filter = Filter { account: account_of(session).map(Account), ..Filter::default() };
+    // In the default order, a page that begins at the session's address has that session first, if it exists.
     let request = Request::Sessions { filter, order: SortOrder::default(), from: session.into(), limit: 1 };
     Ok(call.query_all_routers::<Vec<Row>>(request).await?.into_iter().flatten().find(|row| row.session == session))
 }
@@ -175,17 +177,7 @@ async fn find_session(call: &Call, session: &str) -> Result<Option<Row>> {
 /// Asks the clients that have not been asked yet, and looks for their answers up to `polls` times, with growing pauses.
 async fn add_software(call: &Call, rows: &mut [Row], polls: u32) -> Result<()> {
     const FIRST_PAUSE: Duration = Duration::from_millis(80);
-    let accounts =
-        BTreeSet::from_iter(rows.iter().filter(|it| it.software.is_none()).filter_map(|it| account_of(&it.session)));
-    let module_call = call.to_module_call();
-    let mut asked = BTreeSet::new();
-    for answer in join_all(Vec::from_iter(accounts.iter().map(|it| module_call.send_json(it, AskClients)))).await {
-        match answer {
-            Ok(sessions) => asked.extend(sessions),
-            // The module may be disabled, or the account's router may not be upgraded yet.
-            Err(error) => tracing::debug!(%error, "cannot ask for a client's version"),
-        }
-    }
+    let asked = ask_for_software(call, rows).await;
     for poll in 0..polls {
         let waiting = Vec::from_iter(rows.iter_mut().filter(|it| it.software.is_none() && asked.contains(&it.session)));
         if !waiting.is_empty() {
@@ -196,6 +188,24 @@ async fn add_software(call: &Call, rows: &mut [Row], polls: u32) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Sends a version query to the clients of each account that has a row without software. Returns the sessions that were
+/// asked.
+async fn ask_for_software(call: &Call, rows: &[Row]) -> BTreeSet<String> {
+    let accounts =
+        BTreeSet::from_iter(rows.iter().filter(|it| it.software.is_none()).filter_map(|it| account_of(&it.session)));
+    let module_call = call.to_module_call();
+    let requests = Vec::from_iter(accounts.iter().map(|it| module_call.send_json(it, AskClients)));
+    let mut asked = BTreeSet::new();
+    for answer in join_all(requests).await {
+        match answer {
+            Ok(sessions) => asked.extend(sessions),
+            // The module may be disabled, or the account's router may not be upgraded yet.
+            Err(error) => tracing::debug!(%error, "cannot ask for a client's version"),
+        }
+    }
+    asked
 }
 
 async fn close(call: Call, OneSession { session }: OneSession) -> Result<Done> {
