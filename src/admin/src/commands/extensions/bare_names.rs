@@ -8,7 +8,8 @@ use vesta_xmpp::BareJid;
 use crate::command_registry::{Call, Input};
 use crate::error::Result;
 
-/// Gives the default domain to the user names in `entry`. The addresses that `stored` has already keep their meaning.
+/// Appends the default domain to the bare user names in `entry`. `stored` is the entry's previous version: an item that
+/// it already lists is left unchanged.
 pub(super) async fn complete(call: &Call, entry: &mut Input, stored: &Input) -> Result<()> {
     // Only the console completes names, because a script may mean a domain that has no dot.
     if call.caller.front_end != "console" {
@@ -16,9 +17,10 @@ pub(super) async fn complete(call: &Call, entry: &mut Input, stored: &Input) -> 
     }
     for field in ["senders", "recipients", "notify"] {
         let Some(Value::Array(items)) = entry.get_mut(field) else { continue };
-        let known = BTreeSet::from_iter(
-            stored.get(field).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str),
-        );
+        let known: BTreeSet<&str> = match stored.get(field) {
+            Some(Value::Array(stored_items)) => stored_items.iter().filter_map(Value::as_str).collect(),
+            _ => BTreeSet::new(),
+        };
         for item in items {
             let Some(name) = item.as_str().filter(|it| !known.contains(it)) else { continue };
             if let Some(account) = account_named(call, field, name.trim()).await? {

@@ -100,6 +100,7 @@ impl Report {
         self.content.children().filter(|it| it.is(NAMESPACE, "link"))
     }
 
+    /// The status of the bridge or of one of its links, or `silent` if this report is outdated.
     fn status_of(&self, element: &Element) -> String {
         if now().saturating_sub(self.time) > REPORT_TIMEOUT_MS { "silent".into() } else { text(element, "status") }
     }
@@ -109,12 +110,14 @@ fn number(element: &Element, name: &str) -> u64 {
     element.attribute(name).and_then(|it| it.parse().ok()).unwrap_or(0)
 }
 
+/// The text and time of the last error of a bridge or link. A time in the future is shown as now.
 fn last_error(element: &Element) -> (Option<String>, Option<Time>) {
     let Some(error) = element.attribute("error") else { return (None, None) };
     let time = Time(number(element, "error-time").min(now()));
     (Some(error.to_owned()), Some(time))
 }
 
+/// The number of dropped messages for each reason.
 fn drop_counts(element: &Element) -> impl Iterator<Item = (String, u64)> {
     element.children().filter(|it| it.is(NAMESPACE, "dropped")).map(|it| (text(it, "reason"), number(it, "count")))
 }

@@ -28,6 +28,7 @@ trait ExtensionList {
     /// The English noun, which also selects a notice's translation.
     const KIND: &str;
 
+    /// Whether this list in `config` has an entry called `name`.
     fn is_configured(config: &vesta_plugins::Config, name: &str) -> bool;
 }
 
@@ -44,6 +45,7 @@ struct Switch {
     enabled: Option<bool>,
 }
 
+/// The scope of the settings row that stores the entry called `name`.
 fn entry_scope<L: ExtensionList>(name: &str) -> String {
     format!("{}/{name}", L::SETTINGS_KEY)
 }
@@ -71,7 +73,8 @@ fn changed<L: ExtensionList>(name: &str) -> Notice {
     notice!("extension-changed", "Changed the {kind} {name}.", name, kind = L::KIND)
 }
 
-/// The stored settings of the plug-in, webhook or rule called `name`, if there are any.
+/// The stored settings of the plug-in, webhook or rule called `name`, if there are any. Fails if only the
+/// configuration file defines it.
 async fn stored_entry<L: ExtensionList>(call: &Call, name: &str) -> Result<Option<Input>> {
     call.refresh_settings().await?;
     let scope = entry_scope::<L>(name);
@@ -87,6 +90,7 @@ async fn require_entry<L: ExtensionList>(call: &Call, name: &str) -> Result<Inpu
     stored_entry::<L>(call, name).await?.ok_or_else(|| missing_error::<L>(name))
 }
 
+/// Completes the bare user names in an entry, and stores it.
 async fn save_entry<L: ExtensionList>(call: &Call, name: &str, mut entry: Input) -> Result<()> {
     // The file's entry overrides a stored one of the same name, which can then only be removed.
     if is_in_file::<L>(call, name) {
@@ -104,7 +108,8 @@ fn form_to_entry(form: &impl Serialize) -> Result<(String, Input)> {
         return Err(invalid!("input-invalid", "{rest}", rest = "the input is not an object"));
     };
     entry.retain(|_, value| !value.is_null());
-    Ok((entry.get("name").and_then(Value::as_str).unwrap_or_default().to_owned(), entry))
+    let name = entry.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();
+    Ok((name, entry))
 }
 
 async fn add<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<Notice> {

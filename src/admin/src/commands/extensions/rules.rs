@@ -47,12 +47,13 @@ impl ExtensionList for RuleList {
     }
 }
 
+// `ActionField` is `Action` where the action is required, and `Option<Action>` in an update, which may omit it.
 #[derive(Serialize, Deserialize, JsonSchema)]
-struct Form<A = Action> {
+struct Form<ActionField = Action> {
     /// Its name, of lower-case letters, digits, - and _. Rules apply in the order of their names.
     name: String,
     /// The action for a matching stanza.
-    action: A,
+    action: ActionField,
     /// A regular expression, searched in any letter case in all text that a user can see.
     pattern: Option<String>,
     /// message (the default), chat, groupchat, presence, subscribe or iq.
@@ -78,12 +79,14 @@ struct RuleUpdate {
 
 async fn add_rule(call: Call, form: Form) -> Result<Saved<Row>> {
     check_groups(&call, &form).await?;
-    Ok(Saved::new(add::<RuleList>(&call, &form).await?, find_rule(&call, &form.name)?))
+    let outcome = add::<RuleList>(&call, &form).await?;
+    Ok(Saved::new(outcome, find_rule(&call, &form.name)?))
 }
 
 async fn update_rule(call: Call, RuleUpdate { form }: RuleUpdate) -> Result<Saved<Row>> {
     check_groups(&call, &form).await?;
-    Ok(Saved::new(update::<RuleList>(&call, &form).await?, find_rule(&call, &form.name)?))
+    let outcome = update::<RuleList>(&call, &form).await?;
+    Ok(Saved::new(outcome, find_rule(&call, &form.name)?))
 }
 
 async fn replace_rule(call: Call, form: Form) -> Result<Done> {
@@ -92,19 +95,27 @@ async fn replace_rule(call: Call, form: Form) -> Result<Done> {
 }
 
 /// Checks that the groups named in a rule exist. A rule with a mistyped group would silently match nobody.
-async fn check_groups<A>(call: &Call, form: &Form<A>) -> Result<()> {
+async fn check_groups<ActionField>(call: &Call, form: &Form<ActionField>) -> Result<()> {
     for (field, parties) in [("senders", &form.senders), ("recipients", &form.recipients)] {
         for party in parties.as_deref().unwrap_or_default() {
-            let Some((name, value)) = party.trim().strip_prefix("group:").and_then(|it| it.rsplit_once('@')) else {
-                continue;
-            };
-            let no_domain = |_| invalid!("setting-not-domain", "{value:?} is not a domain", value).at(field);
-            let group = Group { domain: Domain(BareJid::parse(value).map_err(no_domain)?), name: name.into() };
-            let missing =
-                || not_found!("group-not-found", "there is no group {name}", name = format!("{name}@{value}"));
-            // The group's sharing is read only to learn whether the group exists.
-            none_if_not_found(group.sharing(&call.to_module_call()).await)?.ok_or_else(|| missing().at(field))?;
+            let Some(group) = party.trim().strip_prefix("group:") else { continue };
+            if let Some((name, domain)) = group.rsplit_once('@') {
+                require_group(call, field, name, domain).await?;
+            }
         }
+    }
+    Ok(())
+}
+
+/// Fails unless the domain `value` has a group called `name`. The error is attributed to the form's `field`.
+async fn require_group(call: &Call, field: &str, name: &str, value: &str) -> Result<()> {
+    let no_domain = |_| invalid!("setting-not-domain", "{value:?} is not a domain", value).at(field);
+    let group = Group { domain: Domain(BareJid::parse(value).map_err(no_domain)?), name: name.into() };
+    // The group's sharing is read only to learn whether the group exists.
+    let exists = none_if_not_found(group.sharing(&call.to_module_call()).await)?.is_some();
+    if !exists {
+        let error = not_found!("group-not-found", "there is no group {name}", name = format!("{name}@{value}"));
+        return Err(error.at(field));
     }
     Ok(())
 }

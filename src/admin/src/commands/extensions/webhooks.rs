@@ -1,4 +1,7 @@
 //! Commands that manage webhooks and their deliveries.
+//!
+//! Each webhook has two queues, one for message events and one for all others. Each has its own capacity, so messages
+//! cannot crowd out other events. The commands here cover both queues.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -76,12 +79,13 @@ impl ExtensionList for WebhookList {
     }
 }
 
+// `UrlField` is `String` where the URL is required, and `Option<String>` in an update, which may omit it.
 #[derive(Serialize, Deserialize, JsonSchema)]
-struct Form<U = String> {
+struct Form<UrlField = String> {
     /// Its name, of lower-case letters, digits, - and _.
     name: String,
     /// Where events are posted.
-    url: U,
+    url: UrlField,
     /// By default account.created, login, message.offline, room.created and report. Further ones are message.direct,
     /// message.room, message.read, room.affiliation, room.subscription, user.offline and user.resumed.
     events: Option<Vec<String>>,
@@ -103,6 +107,7 @@ struct Created {
     webhook: Row,
 }
 
+/// Adds a webhook, and generates its secret unless the form has one.
 async fn create(call: Call, form: Form) -> Result<Created> {
     let name = form.name.clone();
     let generated = form.secret.is_none().then(new_secret);
@@ -122,8 +127,14 @@ struct WebhookUpdate {
 }
 
 async fn update_webhook(call: Call, WebhookUpdate { mut form }: WebhookUpdate) -> Result<Saved<Row>> {
-    form.secret.take_if(|secret| secret.expose() == SECRET_PLACEHOLDER.as_bytes());
-    Ok(Saved::new(update::<WebhookList>(&call, &form).await?, get(call, Named { name: form.name }).await?))
+    let sends_placeholder = form.secret.as_ref().is_some_and(|it| it.expose() == SECRET_PLACEHOLDER.as_bytes());
+    if sends_placeholder {
+        // An omitted secret keeps its value.
+        form.secret = None;
+    }
+    let outcome = update::<WebhookList>(&call, &form).await?;
+    let webhook = get(call, Named { name: form.name }).await?;
+    Ok(Saved::new(outcome, webhook))
 }
 
 async fn delete(call: Call, Named { name }: Named) -> Result<Done> {
@@ -182,7 +193,9 @@ async fn test_webhook(call: Call, Named { name }: Named) -> Result<Page<Step>> {
         .map_err(|cause| ErrorKind::Invalid.because(cause))?;
     let body = json!({ "type": "test", "timestamp": Time(now()), "data": {} }).to_string();
     let outcome = sender.send(&new_delivery_id(now()), &body, now()).await;
-    Ok([Step::new((1, outcome))].into_iter().collect())
+    // The test consists of a single step.
+    let step_number = 1;
+    Ok([Step::new((step_number, outcome))].into_iter().collect())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -207,6 +220,7 @@ struct Delivery {
     id: String,
 }
 
+/// Merges one page from each of the webhook's queues into a single page.
 async fn list_deliveries(call: Call, DeliveryQuery { name, paging }: DeliveryQuery) -> Result<Page<Delivery>> {
     find_webhook(&call, &name)?;
     let mut rows = Vec::new();
