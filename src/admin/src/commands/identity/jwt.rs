@@ -109,8 +109,11 @@ async fn test(call: Call, JwtTest { domain, token }: JwtTest) -> Result<Page<Ste
     let (mut steps, identity) = provider.run_diagnostics(token.as_deref()).await;
     if let Err(error) = require_provider(&call, domain.as_str()) {
         steps.0.push(Err(error.to_string()));
-    } else if let Some((identity, token)) = identity.zip(token) {
-        steps.0.push(check_account(&call, &identity, provider.token_issued_at(&token)).await?);
+    } else if let Some(identity) = identity
+        && let Some(token) = token
+    {
+        let account_step = check_account(&call, &identity, provider.token_issued_at(&token)).await?;
+        steps.0.push(account_step);
     }
     Ok(numbered_steps(steps))
 }
@@ -119,7 +122,7 @@ fn handover_remedy(account: &BareJid) -> String {
     format!("if it is this user's, run `vesta ctl user set-provider {account} jwt`")
 }
 
-/// Whether the account admits a valid token.
+/// The test's step that says whether the account admits a valid token.
 async fn check_account(call: &Call, identity: &Identity, issued_at: Option<Timestamp>) -> Result<TestStep> {
     let account = &identity.account;
     Ok(match call.store.access(account).await? {
@@ -178,32 +181,39 @@ async fn add_user(call: Call, NewAppUser { account, name }: NewAppUser) -> Resul
             invalid!("jwt-name-invalid", "name must be one line of at most {count} characters", count).at("name")
         );
     }
-    if call.store.access(&account).await?.is_none() {
-        call.check_may_assign_name(&call.caller, &account).await?;
-        call.end_retirement(&account).await?;
-        let profile = Vec::from_iter(name.map(|name| ("FN".to_owned(), name)));
-        let identity = Identity { profile, ..Identity::new(PROVIDER_NAME, BareJid::clone(&account)) };
-        let lookup = policy.look_up(&account).await;
-        let Err(error) = call.provision_account(&identity, lookup.as_ref()).await else {
+    let exists = call.store.access(&account).await?.is_some();
+    if !exists {
+        let is_created = create_account(&call, &account, name, &policy).await?;
+        if is_created {
             return done!("account-created", "Created {account}.", account);
-        };
-        // The user's first login may have created the account meanwhile.
-        let was_created_meanwhile = error.kind == ErrorKind::Forbidden && call.store.access(&account).await?.is_some();
-        if !was_created_meanwhile {
-            return Err(error);
         }
     }
     // The account exists already. Report whether it accepts the app's tokens.
-    let state =
-        check_login(&call, &account, None).await?.map_err(|cause| ErrorKind::Conflict.because(cause).at("account"))?;
+    let no_issue_time = None;
+    let step = check_login(&call, &account, no_issue_time).await?;
+    let state = step.map_err(|cause| ErrorKind::Conflict.because(cause).at("account"))?;
     Ok(state.reworded(|state| format!("{state}.")).into())
+}
+
+/// Creates an account for the app's user. Returns `false` if the user's first login has created it meanwhile.
+async fn create_account(call: &Call, account: &Account, full_name: Option<String>, policy: &Policy) -> Result<bool> {
+    call.check_may_assign_name(&call.caller, account).await?;
+    call.end_retirement(account).await?;
+    // `FN` is the vCard field for the full name.
+    let profile = Vec::from_iter(full_name.map(|name| ("FN".to_owned(), name)));
+    let identity = Identity { profile, ..Identity::new(PROVIDER_NAME, BareJid::clone(account)) };
+    let lookup = policy.look_up(account).await;
+    let Err(error) = call.provision_account(&identity, lookup.as_ref()).await else { return Ok(true) };
+    let was_created_meanwhile = error.kind == ErrorKind::Forbidden && call.store.access(account).await?.is_some();
+    if was_created_meanwhile { Ok(false) } else { Err(error) }
 }
 
 async fn revoke(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     require_provider(&call, account.domain())?;
     require_account(&call, &account).await?;
     // A revocation spares the tokens of its own second, so wait for the next one.
-    tokio::time::sleep(Duration::from_millis(1000 - now() % 1000)).await;
+    let until_next_second = Duration::from_millis(1000 - now() % 1000);
+    tokio::time::sleep(until_next_second).await;
     call.request(&account, RevokeTokens {}).await?;
     done!("jwt-revoked", "Ended the sessions of {account}, and revoked its tokens. A new one needs \"iat\".", account)
 }

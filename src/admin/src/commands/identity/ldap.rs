@@ -120,7 +120,8 @@ fn require_directory(call: &Call, domain: &Domain) -> Result<()> {
 
 async fn synchronize(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {
     require_directory(&call, &domain)?;
-    directory::synchronize(&call.admin, domain.as_str(), None).await
+    let no_confirmed_removal = None;
+    directory::synchronize(&call.admin, domain.as_str(), no_confirmed_removal).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -140,7 +141,8 @@ async fn confirm_removal(call: Call, Confirmation { domain, id }: Confirmation) 
     let pending = directory::load_state(&call, domain.as_str()).await?.report.pending_removal;
     let pending =
         pending.ok_or_else(|| failure!(Conflict, "ldap-nothing-pending", "no removal waits for confirmation"))?;
-    let report = directory::synchronize(&call.admin, domain.as_str(), Some(&id.unwrap_or(pending.id))).await?;
+    let confirmed_id = id.unwrap_or(pending.id);
+    let report = directory::synchronize(&call.admin, domain.as_str(), Some(&confirmed_id)).await?;
     if report.pending_removal.is_some() {
         let remedy = "the directory has changed or is unavailable; review the removal again";
         return Err(failure!(Conflict, "ldap-removal-changed", "{remedy}"));

@@ -88,8 +88,10 @@ async fn test_oidc(call: Call, OidcTest { domain, token }: OidcTest) -> Result<P
     require_all_domains(&call)?;
     let oidc = Oidc::new(&call.identity_settings(domain.as_str())?.oidc, domain.as_str()).map_err(misconfigured)?;
     let (mut steps, user) = oidc.run_diagnostics(token.as_deref(), &redirect_uri(&call)).await;
-    if let Some(user) = user {
-        steps.0.extend(check_account(&call, &user.identity).await?);
+    if let Some(user) = user
+        && let Some(account_step) = check_account(&call, &user.identity).await?
+    {
+        steps.0.push(account_step);
     }
     if !call.hosts_with_provider(oidc::PROVIDER_NAME).contains(&domain.to_string()) {
         steps.0.push(Ok("logins with the provider are off; add \"oidc\" to authentication.providers".into()));
@@ -97,28 +99,40 @@ async fn test_oidc(call: Call, OidcTest { domain, token }: OidcTest) -> Result<P
     Ok(numbered_steps(steps))
 }
 
-/// The test's step about an existing account that refuses, or may refuse, a valid token.
+/// The test's step about an existing account that refuses, or may refuse, a valid token: `Err` for a failed step, and
+/// `Ok` for a warning. `None` if there is nothing to report.
 async fn check_account(call: &Call, identity: &Identity) -> Result<Option<std::result::Result<String, String>>> {
     let account = &identity.account;
     let Some(access) = call.store.access(account).await? else { return Ok(None) };
     let remedy = format!("if it is this user's, run `vesta ctl user set-provider {account} oidc`");
     let has_role = call.grant_of(account).await?.is_some();
-    Ok(Some(match access.provider_link(oidc::PROVIDER_NAME) {
-        _ if access.is_locked => Err(format!("{account} is locked; run `vesta ctl user unlock {account}`")),
-        _ if access.is_disabled() => Err(format!("{account} is disabled; enable the user in the directory")),
-        Some(link) if identity.matches_link(link) => return Ok(None),
-        Some(_) => Err(format!(
+    if access.is_locked {
+        return Ok(Some(Err(format!("{account} is locked; run `vesta ctl user unlock {account}`"))));
+    }
+    if access.is_disabled() {
+        return Ok(Some(Err(format!("{account} is disabled; enable the user in the directory"))));
+    }
+    if let Some(link) = access.provider_link(oidc::PROVIDER_NAME) {
+        if identity.matches_link(link) {
+            return Ok(None);
+        }
+        return Ok(Some(Err(format!(
             "{account} belongs to another subject; {remedy}, or set subject_claim if \"sub\" differs between their tokens"
-        )),
-        None if access.owning_provider() == Some(vesta_identity::jwt::PROVIDER_NAME) => {
-            Err(format!("{account} belongs to the provider jwt; {remedy}"))
-        }
-        None if access.is_external() => return Ok(None),
-        None if has_role => Err(format!("{account} has a role, so no login takes it over; {remedy}")),
-        None if access.is_self_registered() => Err(format!("a user has registered {account}; {remedy}")),
-        None if access.has_password || access.owning_provider() == Some(INTERNAL_PROVIDER) => {
-            Ok(format!("{account} is an internal account, which may refuse single sign-on; {remedy}"))
-        }
-        None => return Ok(None),
-    }))
+        ))));
+    }
+    // The account is not linked to this provider yet, so a login would have to take it over.
+    let step = if access.owning_provider() == Some(vesta_identity::jwt::PROVIDER_NAME) {
+        Some(Err(format!("{account} belongs to the provider jwt; {remedy}")))
+    } else if access.is_external() {
+        None
+    } else if has_role {
+        Some(Err(format!("{account} has a role, so no login takes it over; {remedy}")))
+    } else if access.is_self_registered() {
+        Some(Err(format!("a user has registered {account}; {remedy}")))
+    } else if access.has_password || access.owning_provider() == Some(INTERNAL_PROVIDER) {
+        Some(Ok(format!("{account} is an internal account, which may refuse single sign-on; {remedy}")))
+    } else {
+        None
+    };
+    Ok(step)
 }
