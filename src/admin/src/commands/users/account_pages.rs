@@ -54,6 +54,7 @@ async fn create_reset_link(call: Call, OneAccount { account }: OneAccount) -> Re
     }
     let config = call.configuration.account_pages();
     let url = call.configuration.account_policy(account.domain()).url;
+    // Without a URL, the error names the setting that is missing.
     let key = if config.is_enabled { "web.public_url" } else { "account_pages.enabled" };
     let url = url.ok_or_else(|| refused(notice!("reset-link-needs-setting", "set {key}", key)))?;
     let origin = ResetOrigin::Administrator(&call.caller);
@@ -114,9 +115,12 @@ async fn send_test_email(call: Call, TestEmail { recipient }: TestEmail) -> Resu
     let smtp = smtp.ok_or_else(|| {
         failure!(Conflict, "mail-server-unset", "no mail server is configured; set smtp.host and smtp.from")
     })?;
-    let [subject, body] = ["mail-test-email.subject", "mail-test-email"].map(|id| {
-        Language::ENGLISH.text(id, &FluentArgs::from_iter([("name", pages.operator_name(&call.config.default_domain))]))
-    });
+    let text = |id: &str| {
+        let name = pages.operator_name(&call.config.default_domain);
+        Language::ENGLISH.text(id, &FluentArgs::from_iter([("name", name)]))
+    };
+    let subject = text("mail-test-email.subject");
+    let body = text("mail-test-email");
     smtp.send(&address, &subject, &body).await?;
     done!("mail-test-sent", "The mail server has accepted an email to {address}.", address)
 }
@@ -138,6 +142,7 @@ async fn remove_logo(call: Call, _: Nothing) -> Result<Done> {
     done!("logo-removed", "Removed the logo.")
 }
 
+/// Stores the logo in base64, or removes it. Fails if the configuration file sets a logo.
 async fn save_logo(call: &Call, value: Option<&str>) -> Result<()> {
     let keys = call.configuration.details(&[], None).map_err(|cause| ErrorKind::Unavailable.because(cause))?;
     if keys.iter().any(|it| it.key == "account_pages.logo" && it.source == Source::File) {
@@ -147,5 +152,6 @@ async fn save_logo(call: &Call, value: Option<&str>) -> Result<()> {
             "the configuration file sets account_pages.logo; remove it there first"
         ));
     }
-    call.put_entry("", LOGO_KEY, value).await
+    let global_scope = "";
+    call.put_entry(global_scope, LOGO_KEY, value).await
 }

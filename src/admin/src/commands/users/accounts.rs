@@ -21,6 +21,11 @@ use crate::types::{
     now,
 };
 
+/// The domain filter that selects every role.
+const ALL_DOMAINS: &str = "";
+/// The end of a lock that lasts until the account is unlocked.
+const NO_END: Option<u64> = None;
+
 pub(crate) fn register(registry: &mut Registry) {
     registry.define("user.count", "GET /domains/{domain}/user-count", Viewer, "Count users", count_users);
     registry.define("user.add", "POST /users", UserManager, "Create user", add).allow_back_end();
@@ -108,6 +113,32 @@ struct Details {
     available_providers: Vec<&'static str>,
 }
 
+/// The account's highest role, from the database or the configuration file. Of two equal roles, the one for all domains
+/// ranks higher.
+async fn highest_grant(call: &Call, account: &Account) -> Result<Option<Grant>> {
+    let assignments = call.roles(Some(account), ALL_DOMAINS).await?;
+    let mut grants = Vec::from_iter(assignments.into_iter().map(|assignment| assignment.grant));
+    if call.config.admins.contains(account) {
+        grants.push(Grant::UNRESTRICTED);
+    }
+    Ok(grants.into_iter().max_by_key(|grant| (grant.role, grant.domain.is_none())))
+}
+
+/// The name of the provider that is shown as the account's owner.
+async fn owner_of(call: &Call, account: &Account) -> Result<Option<String>> {
+    let access = call.store.access(account).await?.unwrap_or_default();
+    if let Some(owner) = access.owning_provider() {
+        return Ok(Some(owner.to_owned()));
+    }
+    // Without a recorded owner, a password makes the account internal. Failing that, a Kerberos link counts.
+    if access.has_password {
+        return Ok(Some(INTERNAL_PROVIDER.to_owned()));
+    }
+    let kerberos = Provider::Kerberos.name();
+    let has_kerberos_link = access.provider_link(kerberos).is_some();
+    Ok(has_kerberos_link.then(|| kerberos.to_owned()))
+}
+
 async fn show_user(call: Call, OneAccount { account }: OneAccount) -> Result<Details> {
     let stored = require_account(&call, &account).await?;
     let locked = stored.is_locked;
@@ -115,16 +146,12 @@ async fn show_user(call: Call, OneAccount { account }: OneAccount) -> Result<Det
     let Profile { name, email, .. } = Profile::load_from_database(&call.to_module_call(), &account).await?;
     let locked_until = if locked { call.lock_end(&account).await? } else { None };
     let offline_messages = call.store.count_offline_messages(&account).await?;
-    let stored_grants = call.roles(Some(&account), "").await?.into_iter().map(|assignment| assignment.grant);
-    let grants = stored_grants.chain(call.config.admins.contains(&account).then_some(Grant::UNRESTRICTED));
-    let highest = grants.max_by_key(|grant| (grant.role, grant.domain.is_none()));
-    let (role, role_domain) = highest.map_or((None, None), |grant| (Some(grant.role), grant.domain));
+    let (role, role_domain) = match highest_grant(&call, &account).await? {
+        Some(grant) => (Some(grant.role), grant.domain),
+        None => (None, None),
+    };
     let available_providers = providers_of(&call, account.domain());
-    let access = call.store.access(&account).await?.unwrap_or_default();
-    // Without a recorded owner, a password makes the account internal. Failing that, a Kerberos link counts.
-    let kerberos = Some(Provider::Kerberos.name()).filter(|name| access.provider_link(name).is_some());
-    let provider =
-        access.owning_provider().or(access.has_password.then_some(INTERNAL_PROVIDER)).or(kerberos).map(str::to_owned);
+    let provider = owner_of(&call, &account).await?;
     let sessions =
         sessions::count_in_cluster(&call, Filter { account: Some(account), ..Filter::default() }).await?.sessions;
     Ok(Details {
@@ -183,9 +210,10 @@ async fn add(call: Call, NewUser { account, password, name, email, locked }: New
     Ok(Saved::new(message, show_user(call, OneAccount { account }).await?))
 }
 
+/// Gives a newly created account its lock and its profile.
 async fn set_up_account(call: &Call, account: &Account, profile: Profile, locked: bool) -> Result<()> {
     if locked {
-        set_locked(call, account, true).await?;
+        lock_until(call, account, NO_END).await?;
     }
     if profile != Profile::default() {
         let call = call.to_module_call();
@@ -214,6 +242,15 @@ struct UserUpdate {
     password: Option<Password>,
 }
 
+/// A profile field after an update. An omitted field keeps its value, and an empty field removes it.
+fn updated_field(new: Option<String>, old: &Option<String>) -> Option<String> {
+    match new {
+        None => old.clone(),
+        Some(text) if text.is_empty() => None,
+        Some(text) => Some(text),
+    }
+}
+
 async fn update(
     call: Call,
     UserUpdate { account, name, email, locked, password }: UserUpdate,
@@ -225,14 +262,13 @@ async fn update(
     if let Some(password) = password {
         call.run_account_action(&account, AccountAction::SetPassword { password: password.0 }).await?;
     }
-    if let Some(locked) = locked.filter(|locked| *locked != is_locked) {
-        set_locked(&call, &account, locked).await?;
+    match locked {
+        Some(true) if !is_locked => lock_until(&call, &account, NO_END).await?,
+        Some(false) if is_locked => remove_lock(&call, &account).await?,
+        _ => {}
     }
     let old = Profile::load_from_database(&call.to_module_call(), &account).await?;
-    // An omitted field keeps its value, and an empty field removes it.
-    let merged =
-        |new: Option<String>, old: &Option<String>| new.map_or(old.clone(), |it| Some(it).filter(|it| !it.is_empty()));
-    let new = Profile { name: merged(name, &old.name), email: merged(email, &old.email), ..old.clone() };
+    let new = Profile { name: updated_field(name, &old.name), email: updated_field(email, &old.email), ..old.clone() };
     if new != old {
         profiles::save_profile(&call.to_module_call(), &account, new).await?;
     }
@@ -278,6 +314,7 @@ impl Provider {
     }
 }
 
+/// The providers that the domain has enabled.
 fn providers_of(call: &Call, domain: &str) -> Vec<&'static str> {
     let engine = call.router.engine();
     let names =
@@ -324,14 +361,16 @@ async fn set_provider(call: Call, NewProvider { account, provider, password }: N
     call.request(&account, request).await.map_err(attribute_to("password", "password-"))?;
     // Revoke the roles that came from the previous provider's groups.
     call.store.set_sso_role(&account, None).await?;
-    let roles = call.store.roles(Some(&account), "").await?;
+    let roles = call.store.roles(Some(&account), ALL_DOMAINS).await?;
     let has_role_from_other_provider = roles.iter().any(|(.., source)| !source.is_empty() && source != provider);
     if has_role_from_other_provider {
-        call.store.set_role(&account, None, "").await?;
+        let no_provider = "";
+        call.store.set_role(&account, None, no_provider).await?;
     }
     done!("provider-changed", "{account} belongs to the provider {provider}.", account, provider)
 }
 
+/// Locks the account until `end`, in milliseconds since the Unix epoch, and ends its sessions and tokens.
 async fn lock_until(call: &Call, account: &Account, end: Option<u64>) -> Result<()> {
     if call.caller.account.as_ref() == Some(account) {
         return Err(invalid!("own-account-lock", "you cannot lock your own account"));
@@ -342,10 +381,9 @@ async fn lock_until(call: &Call, account: &Account, end: Option<u64>) -> Result<
     call.run_account_action(account, AccountAction::CloseSessions { resource: None }).await.map(drop)
 }
 
-async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> {
-    if locked {
-        lock_until(call, account, None).await?;
-    } else if call.store.is_locked(account).await? {
+/// Unlocks the account, if it is locked.
+async fn remove_lock(call: &Call, account: &Account) -> Result<()> {
+    if call.store.is_locked(account).await? {
         call.check_may_unlock(&call.caller, account).await?;
         // An earlier release or an import may have locked the account without ending its sessions and tokens, so end
         // them now.
@@ -369,7 +407,7 @@ async fn lock(call: Call, NewLock { account, duration }: NewLock) -> Result<Done
         return Err(invalid!("lock-too-short", "a lock lasts at least a second").at("duration"));
     }
     let Some(end) = duration.map(|it| now() + it.as_millis() as u64) else {
-        lock_until(&call, &account, None).await?;
+        lock_until(&call, &account, NO_END).await?;
         return done!("account-locked", "Locked {account}.", account);
     };
     call.require_feature_level(vesta_wire::levels::SECOND_FACTOR_AND_TIMED_LOCKS)?;
@@ -379,7 +417,7 @@ async fn lock(call: Call, NewLock { account, duration }: NewLock) -> Result<Done
 
 async fn unlock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     require_account(&call, &account).await?;
-    set_locked(&call, &account, false).await?;
+    remove_lock(&call, &account).await?;
     done!("account-unlocked", "Unlocked {account}.", account)
 }
 

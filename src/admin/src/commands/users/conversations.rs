@@ -81,6 +81,14 @@ struct Deleted {
     deleted: u64,
 }
 
+/// The sender and the recipient of a stored message, as far as they are addresses in `room`.
+fn occupants_in(stanza: &[u8], room: &Jid) -> Vec<Jid> {
+    let Ok(message) = Envelope::read_standalone(stanza) else { return Vec::new() };
+    let addresses = [message.from, message.to].into_iter().flatten();
+    addresses.filter(|address| address.bare_str() == room.bare_str()).collect()
+}
+
+/// Deletes the conversation's offline and archived messages in batches, each after its inbox entries.
 async fn delete(call: Call, OneConversation { account, jid }: OneConversation) -> Result<Saved<Deleted>> {
     let modules = call.to_module_call();
     modules.require_account(&account).await?;
@@ -106,20 +114,24 @@ async fn delete(call: Call, OneConversation { account, jid }: OneConversation) -
             limit: BATCH_SIZE,
             backwards: true,
         };
-        while let batch = call.store.log_page(&account, &query).await?
-            && let Some(oldest) = batch.first()
-        {
-            let entries = if is_room { &batch[..] } else { &[] };
-            let messages = entries.iter().filter_map(|it| Envelope::read_standalone(&it.stanza).ok());
-            let occupants =
-                messages.flat_map(|it| [it.from, it.to]).flatten().filter(|it| it.bare_str() == peer.bare_str());
-            let inbox_entries = Vec::from_iter(occupants.chain([peer.clone()]));
+        loop {
+            let batch = call.store.log_page(&account, &query).await?;
+            let Some(oldest) = batch.first() else { break };
+            let mut inbox_entries = Vec::new();
+            if is_room {
+                for stored in &batch {
+                    inbox_entries.extend(occupants_in(&stored.stanza, &peer));
+                }
+            }
+            inbox_entries.push(peer.clone());
             for entry in inbox_entries {
-                if forgotten.insert(entry.clone()) {
+                let is_new_entry = forgotten.insert(entry.clone());
+                if is_new_entry {
                     forget_conversation(&modules, &account, entry).await?;
                 }
             }
-            deleted += call.store.delete_messages(&account, &Vec::from_iter(batch.iter().map(|it| it.id))).await?;
+            let ids = Vec::from_iter(batch.iter().map(|it| it.id));
+            deleted += call.store.delete_messages(&account, &ids).await?;
             query.before = Some(oldest.id);
         }
     }

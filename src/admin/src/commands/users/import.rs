@@ -48,6 +48,7 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
     let is_allowed = |domain: &str| {
         call.caller.grant.domain.as_ref().is_none_or(|own| own == domain) && call.require_host(domain).is_ok()
     };
+    // The password rules of a domain, or `None` if the caller cannot import users with passwords into it.
     let rules = |domain: &str| {
         let policy = engine.login_policy(domain).filter(|policy| is_allowed(domain) && policy.has("internal"))?;
         Some(policy.passwords.clone())
@@ -73,6 +74,7 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
     while let Some((outcome, user)) = outcomes.next().await {
         match outcome {
             Ok(is_new) => {
+                // An overwritten account does not count as imported.
                 report.record_imported(ItemKind::Accounts, is_new.into());
                 user.report_changes(is_new, &mut report);
             }
@@ -92,18 +94,22 @@ async fn import_user(call: &Call, input: &Import, user: &User) -> Result<bool> {
     if has_profile {
         check_enabled(&call.to_module_call(), user.account.domain())?;
     }
-    if !input.dry_run {
-        if is_new {
-            create_account(call, user).await?;
-        } else {
-            update_access(call, user).await?;
-        }
-        if has_profile && let Some(card) = user.vcard(Some(fetch_vcard(&call.to_module_call(), &user.account).await?)) {
+    if input.dry_run {
+        return Ok(is_new);
+    }
+    if is_new {
+        create_account(call, user).await?;
+    } else {
+        update_access(call, user).await?;
+    }
+    if has_profile {
+        let current_card = fetch_vcard(&call.to_module_call(), &user.account).await?;
+        if let Some(card) = user.vcard(Some(current_card)) {
             call.request(&user.account, SetAsOwner { query: card }).await?;
         }
-        if let Some(email) = &user.email {
-            call.to_module_call().database().set_default_recovery_email(&user.account, email).await?;
-        }
+    }
+    if let Some(email) = &user.email {
+        call.to_module_call().database().set_default_recovery_email(&user.account, email).await?;
     }
     Ok(is_new)
 }

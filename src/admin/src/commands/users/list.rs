@@ -25,8 +25,11 @@ const SEARCH_INDEXING_TIME: Duration = Duration::from_secs(20);
 const SEARCH_BYTES_MAX: usize = 2_048;
 /// The number of accounts per query on the way to an offset.
 const SEEK_ACCOUNTS: u64 = 2_000;
-/// More than the largest page. A longer list of online accounts is fetched in parts.
+/// The number of online accounts that an unfiltered list of them fetches at once. It exceeds the largest page size, so
+/// one fetch always fills a page.
 const ONLINE_ACCOUNTS_MAX: usize = 2_000;
+/// The start key that sorts before every account.
+const FROM_FIRST_ACCOUNT: &str = "";
 
 pub(crate) fn register(registry: &mut Registry) {
     let text = "Users. The search covers user names, full names and email addresses, and ignores case and accents.";
@@ -59,6 +62,7 @@ struct ListedUser {
     online: Option<bool>,
 }
 
+/// Lists one page of the matching accounts, with their total number.
 async fn list(call: Call, ListUsers { domain: host, locked, online, listing }: ListUsers) -> Result<Page<ListedUser>> {
     let domain = host.as_str();
     let search = listing.search.as_deref().unwrap_or_default().trim();
@@ -67,34 +71,55 @@ async fn list(call: Call, ListUsers { domain: host, locked, online, listing }: L
         return Err(invalid!("user-search-too-long", "search must be at most {SEARCH_BYTES_MAX} bytes").at("search"));
     }
     let sort = listing.sorted_field::<ListedUser>()?.unwrap_or("account");
-    if !search.is_empty() || matches!(sort, "name" | "email") {
+    let needs_user_index = !search.is_empty() || matches!(sort, "name" | "email");
+    if needs_user_index {
         user_index::complete(&call, domain, SEARCH_INDEXING_TIME).await?;
     }
-    // A list of online accounts without other conditions needs only a part of them. Any other use of the online status
-    // needs all of them.
     let is_plain_online_list = online == Some(true) && search.is_empty() && !locked && listing.has_default_order();
-    let mut online_accounts = Vec::new();
-    if online.is_some() || sort == "online" {
-        let limit = if is_plain_online_list { ONLINE_ACCOUNTS_MAX } else { usize::MAX };
-        online_accounts = online_users::page(&call, domain, "", limit).await?;
-    }
-    let is_partial = is_plain_online_list && online_accounts.len() == ONLINE_ACCOUNTS_MAX;
-    if is_partial && !listing.paging.start_key().is_empty() {
-        online_accounts = online_users::page(&call, domain, listing.paging.start_key(), ONLINE_ACCOUNTS_MAX).await?;
-    }
-    let query = UserQuery { domain, search, only_locked: locked, online, online_accounts: &online_accounts };
+    let needs_online_status = online.is_some() || sort == "online";
+    let online_accounts = if is_plain_online_list {
+        online_accounts_for_page(&call, domain, listing.paging.start_key()).await?
+    } else if needs_online_status {
+        let accounts = online_users::page(&call, domain, FROM_FIRST_ACCOUNT, usize::MAX).await?;
+        OnlineAccounts { accounts, is_partial: false }
+    } else {
+        OnlineAccounts::default()
+    };
+    let query = UserQuery { domain, search, only_locked: locked, online, online_accounts: &online_accounts.accounts };
     let order = UserOrder { field: sort, is_descending: listing.descending };
     let Page { items, next, .. } = read_page(&call, query, order, &listing).await?;
     let is_only_page = listing.paging.start_key().is_empty() && next.is_none();
     let total = if is_only_page {
         items.len() as u64
-    } else if is_partial {
+    } else if online_accounts.is_partial {
         let filter = Filter { domain: Some(host.clone()), ..Filter::default() };
         count_in_cluster(&call, filter).await?.users
     } else {
-        call.store.count_matching_users(query, next.is_some()).await?
+        // While more pages follow, an upper bound may stand in for a total that is expensive to count.
+        let accepts_upper_bound = next.is_some();
+        call.store.count_matching_users(query, accepts_upper_bound).await?
     };
     Ok(Page { items: describe_users(&call, items).await?, next, total: Some(total) })
+}
+
+/// The online accounts that the database query filters or sorts by.
+#[derive(Default)]
+struct OnlineAccounts {
+    accounts: Vec<String>,
+    /// Whether `accounts` may lack some online accounts, so that the total cannot be counted from it.
+    is_partial: bool,
+}
+
+/// Fetches enough online accounts for the page that begins at `start_key`, in a list without other conditions.
+async fn online_accounts_for_page(call: &Call, domain: &str, start_key: &str) -> Result<OnlineAccounts> {
+    // In a domain with few online accounts, this fetch returns all of them, which serves every page and the total.
+    let mut accounts = online_users::page(call, domain, FROM_FIRST_ACCOUNT, ONLINE_ACCOUNTS_MAX).await?;
+    let is_partial = accounts.len() == ONLINE_ACCOUNTS_MAX;
+    if is_partial && !start_key.is_empty() {
+        // A later page may lie beyond the first fetch, so a second fetch begins at that page.
+        accounts = online_users::page(call, domain, start_key, ONLINE_ACCOUNTS_MAX).await?;
+    }
+    Ok(OnlineAccounts { accounts, is_partial })
 }
 
 /// Reads one page, from a cursor that is either a sort key or an offset. Earlier releases page a sorted list by offset.
@@ -106,35 +131,64 @@ async fn read_page(
     listing: &Listing,
 ) -> Result<Page<FoundUser>> {
     let paging = &listing.paging;
-    let router = &call.router;
-    let is_upgraded = router.config.is_single_node() || router.feature_level() >= levels::USER_LIST_CURSORS;
-    let pages_by_key = listing.has_default_order()
-        || paging.cursor.as_ref().map_or(is_upgraded, |cursor| order.accepts(query.domain, cursor));
-    if pages_by_key {
+    if pages_by_key(call, query.domain, order, listing) {
         let found = call.store.users(query, order, paging.start_key(), paging.fetch_limit()).await?;
         return Ok(paging.build_page(found, |it| it.cursor.clone()));
     }
-    // Skip the accounts before the offset, in steps.
+    let Some(cursor) = cursor_at_offset(call, query, order, paging.position()?).await? else {
+        return Ok(Page::from_iter([]));
+    };
+    let found = call.store.users(query, order, &cursor, paging.fetch_limit()).await?;
+    // The caller counts the real total.
+    let placeholder_total = 0;
+    paging.page_at_position(found, placeholder_total)
+}
+
+/// Whether this request's cursors are sort keys rather than offsets.
+fn pages_by_key(call: &Call, domain: &str, order: UserOrder<'_>, listing: &Listing) -> bool {
+    if listing.has_default_order() {
+        return true;
+    }
+    let router = &call.router;
+    match &listing.paging.cursor {
+        // A later page continues with the kind of cursor that the client has sent.
+        Some(cursor) => order.accepts(domain, cursor),
+        // The first page issues a sort key only if every router understands it.
+        None => router.config.is_single_node() || router.feature_level() >= levels::USER_LIST_CURSORS,
+    }
+}
+
+/// Finds the sort key of the account at `offset`, by skipping accounts in steps. `None` if the list ends before it.
+async fn cursor_at_offset(
+    call: &Call,
+    query: UserQuery<'_>,
+    order: UserOrder<'_>,
+    offset: u64,
+) -> Result<Option<String>> {
     let mut cursor = String::new();
-    let mut remaining = paging.position()?;
+    let mut remaining = offset;
     while remaining > 0 {
         let step = remaining.min(SEEK_ACCOUNTS);
+        // A query includes the account at its cursor, so the account after the skipped ones provides the next cursor.
         let skipped = call.store.users(query, order, &cursor, step + 1).await?;
-        let Some(next) = skipped.into_iter().nth(step as usize) else { return Ok(Page::from_iter([])) };
+        let Some(next) = skipped.into_iter().nth(step as usize) else { return Ok(None) };
         cursor = next.cursor;
         remaining -= step;
     }
-    paging.page_at_position(call.store.users(query, order, &cursor, paging.fetch_limit()).await?, 0)
+    Ok(Some(cursor))
 }
 
+/// Adds each account's full name, email address and online status.
 async fn describe_users(call: &Call, found: Vec<FoundUser>) -> Result<Vec<ListedUser>> {
     let accounts = found.iter().map(|it| it.user.account.clone()).collect();
     let online = online_users::among(call, accounts).await?;
     let accounts = Vec::from_iter(found.iter().map(|it| it.user.account.as_str()));
-    let mut profiles = user_index::profiles(call, &accounts, None).await?;
+    let no_deadline = None;
+    let mut profiles = user_index::profiles(call, &accounts, no_deadline).await?;
     let row = |FoundUser { user, .. }| {
         let profile = profiles.remove(&user.account).unwrap_or_default();
-        let [name, email] = [profile.name, profile.email].map(|text| Some(text).filter(|it| !it.is_empty()));
+        let name = Some(profile.name).filter(|it| !it.is_empty());
+        let email = Some(profile.email).filter(|it| !it.is_empty());
         ListedUser {
             online: online.as_ref().map(|online| online.contains(&user.account)),
             user: user_row(user),

@@ -23,9 +23,13 @@ pub(crate) fn register(registry: &mut Registry) {
     registry.define("user.diagnose", "GET /users/{account}/login-diagnosis", Viewer, text, diagnose);
 }
 
+/// The account's access data and its host's login policy. Fails if the account or the host does not exist.
 async fn load_account(call: &Call, account: &BareJid) -> Result<(AccountAccess, Policy)> {
     let policy = call.router.engine().login_policy(account.domain()).cloned();
-    call.store.access(account).await?.zip(policy).ok_or_else(|| no_account(account))
+    match (call.store.access(account).await?, policy) {
+        (Some(access), Some(policy)) => Ok((access, policy)),
+        _ => Err(no_account(account)),
+    }
 }
 
 async fn list_logins(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Login>> {

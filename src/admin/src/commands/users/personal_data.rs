@@ -18,7 +18,7 @@ use vesta_xmpp::BareJid;
 use crate::command_registry::Role::Administrator;
 use crate::command_registry::{Call, CommandSet, Effect, Registry, text_of};
 use crate::commands::common::require_account;
-use crate::error::{Notice, Result};
+use crate::error::{Error, Notice, Result};
 use crate::services::audit::pseudonyms::ErasureScope;
 use crate::services::erasure::{self, Options, Report};
 use crate::state::Admin;
@@ -56,6 +56,7 @@ impl Write for BodyWriter {
     }
 }
 
+/// Streams the account's ZIP archive, which a blocking task writes while the client downloads it.
 fn export_download_response(admin: Arc<Admin>, output: Value) -> Response {
     let Ok(account) = BareJid::parse(&text_of(&output["account"])) else {
         return not_found!("account-not-found", "there is no such account", account = output["account"])
@@ -107,9 +108,7 @@ async fn erase(call: Call, EraseAccount { account, keep_conversations }: EraseAc
     let options = Options { keep_conversations, audit_scope: ErasureScope::for_caller(&call.caller) };
     match erasure::erase(&call, &account, options).await {
         Ok(report) => Ok(describe_erasure(&account, &report).into()),
-        Err(error)
-            if error.kind == vesta_management::ErrorKind::Unavailable && error.code() != "erasure-interrupted" =>
-        {
+        Err(error) if needs_retry_advice(&error) => {
             let remedy = notice!("erasure-unfinished", "The erasure is incomplete: run the command again.");
             let cause = error.notice.reworded(|it| format!("{}.", it.trim_end_matches('.')));
             Err(error.kind.because(cause.followed_by(remedy)))
@@ -118,6 +117,12 @@ async fn erase(call: Call, EraseAccount { account, keep_conversations }: EraseAc
     }
 }
 
+/// Whether an outage has stopped the erasure. The error `erasure-interrupted` is passed on with its own text.
+fn needs_retry_advice(error: &Error) -> bool {
+    error.kind == vesta_management::ErrorKind::Unavailable && error.code() != "erasure-interrupted"
+}
+
+/// Says what was erased, followed by one sentence for each kind of data that remains.
 fn describe_erasure(account: &BareJid, report: &Report) -> Notice {
     let Erasure { deleted_file_count: files, deleted_message_count: messages, .. } = report.erasure;
     let entries = report.roster_entry_count;
@@ -134,16 +139,19 @@ fn describe_erasure(account: &BareJid, report: &Report) -> Notice {
             messages
         )
     };
-    if let count @ 1.. = report.erasure.remaining_file_count {
+    if report.erasure.remaining_file_count > 0 {
+        let count = report.erasure.remaining_file_count;
         let next =
             notice!("erasure-files-left", "A connection manager deletes {count} more files at its next sweep.", count);
         text = text.followed_by(next);
     }
-    if let count @ 1.. = report.erasure.refused_request_count {
+    if report.erasure.refused_request_count > 0 {
+        let count = report.erasure.refused_request_count;
         let remedy = "enable the modules or finish the upgrade, and run the command again";
         text = text.followed_by(notice!("erasure-partly-refused", "{count} deletions were refused: {remedy}.", count));
     }
-    if let count @ 1.. = report.remaining_audit_entry_count {
+    if report.remaining_audit_entry_count > 0 {
+        let count = report.remaining_audit_entry_count;
         let cause = "they record the account's own actions or are outside your domain";
         text = text.followed_by(notice!(
             "erasure-audit-entries-left",

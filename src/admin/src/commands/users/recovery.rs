@@ -28,6 +28,7 @@ pub(crate) fn register(registry: &mut Registry) {
         .describe_group("Manage virtual hosts at run time");
 }
 
+/// The account's access data. Fails if there is no such account on a virtual host.
 pub(crate) async fn require_access(call: &Call, account: &Account) -> Result<AccountAccess> {
     let access = call.store.access(account).await?;
     let access = if call.require_host(account.domain()).is_ok() { access } else { None };
@@ -67,7 +68,9 @@ async fn set(call: Call, NewRecoveryEmail { account, email }: NewRecoveryEmail) 
     if email.as_ref().is_some_and(|it| it.parse::<lettre::Address>().is_err()) {
         return Err(invalid!("recovery-email-invalid", "the recovery email is not an email address").at("email"));
     }
-    if email != call.store.recovery_email(&account).await?.map(|it| it.email) {
+    let current = call.store.recovery_email(&account).await?.map(|it| it.email);
+    // An unchanged address is not saved again, so it stays confirmed if the user has confirmed it.
+    if email != current {
         call.replace_recovery_email(&account, email.map(|email| RecoveryEmail { email, is_confirmed: false })).await?;
     }
     done!("recovery-email-saved", "Saved the recovery email of {account}.", account)

@@ -6,12 +6,12 @@ use vesta_engine::Store;
 use vesta_engine::rename::Rename;
 use vesta_engine::store::UNFINISHED_IMPORT_KEY;
 use vesta_wire::levels;
-use vesta_xmpp::Jid;
+use vesta_xmpp::{BareJid, Jid};
 
 use crate::command_registry::Role::UserManager;
 use crate::command_registry::{Call, Registry};
 use crate::commands::common::require_account;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::services::rename;
 use crate::state::account_lists;
 use crate::types::{Account, Saved};
@@ -78,17 +78,25 @@ async fn check_names(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
     call.check_may_assign_name(&call.caller, new).await?;
     // A rename updates the run-time settings, but cannot update the configuration file.
     let privileges_follow = !call.is_listed_in_file(old) && call.is_listed_at_run_time(old).await?;
-    for (name, is_exempt) in [(old, privileges_follow), (new, false)] {
-        if call.config.admins.contains(name) || (!is_exempt && call.router.engine().is_privileged(name)) {
-            return Err(failure!(
-                Forbidden,
-                "rename-privileged",
-                "the configuration gives {name} privileges; remove the name there before the rename",
-                name
-            ));
-        }
+    let loses_privileges =
+        call.config.admins.contains(old) || (!privileges_follow && call.router.engine().is_privileged(old));
+    if loses_privileges {
+        return Err(privileged_name_error(old));
+    }
+    let gains_privileges = call.config.admins.contains(new) || call.router.engine().is_privileged(new);
+    if gains_privileges {
+        return Err(privileged_name_error(new));
     }
     Ok(())
+}
+
+fn privileged_name_error(name: &BareJid) -> Error {
+    failure!(
+        Forbidden,
+        "rename-privileged",
+        "the configuration gives {name} privileges; remove the name there before the rename",
+        name
+    )
 }
 
 /// Refuses a rename that would take the account out of a filter rule, or out of the configuration file's blocked
@@ -103,6 +111,7 @@ fn check_rules(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
     }
     for rule in call.configuration.plugins().rules {
         let is_in_file = call.configuration.file_plugins().is_some_and(|file| file.rules.contains(&rule));
+        // A rename updates the permissive rules in the database by itself. Any other rule would keep the old name.
         let follows_rename = account_lists::is_permissive(&rule) && !is_in_file;
         if !follows_rename && (loses_account(&rule.senders) || loses_account(&rule.recipients)) {
             return Err(refusal(&rule.name));

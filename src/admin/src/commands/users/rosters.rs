@@ -49,7 +49,9 @@ async fn list_contacts(call: Call, RosterSearch { account, listing }: RosterSear
     let contacts = Roster::parse(&roster)?.items.into_iter().map(|Item { jid, name, subscription, groups, .. }| {
         Contact { contact: jid.to_string(), name, subscription: subscription.name().into(), groups }
     });
-    let is_match = |it: &Contact| [&it.contact].into_iter().chain(&it.name).any(|text| listing.matches_search(text));
+    let is_match = |row: &Contact| {
+        listing.matches_search(&row.contact) || row.name.as_ref().is_some_and(|name| listing.matches_search(name))
+    };
     listing.sorted_page(contacts.filter(is_match), |it| it.contact.clone())
 }
 
