@@ -95,9 +95,12 @@ fn account_with_password(account: &BareJid, password: &Secret) -> Result<Value> 
 
 /// Copies a request's elements and attributes without their text, which may contain a room's password.
 fn without_text(element: &Element) -> Element {
-    let attributes = element.attributes().filter(|(namespace, ..)| namespace.is_empty());
-    let copy = attributes
-        .fold(Element::new(element.namespace(), element.name()), |copy, (_, name, value)| copy.with(name, value));
+    let mut copy = Element::new(element.namespace(), element.name());
+    for (namespace, name, value) in element.attributes() {
+        if namespace.is_empty() {
+            copy = copy.with(name, value);
+        }
+    }
     copy.with_children(element.children().map(without_text))
 }
 
@@ -123,7 +126,7 @@ impl Administration for Service {
             AccountAction::Trace { .. } => {
                 self.run_action("trace", json!({ "account": account.as_str() }), command).await
             }
-            // Only an older `vesta ctl` sends IQs.
+            // Only an older `vesta ctl` sends IQs. A `get` changes nothing, so only a `set` gets an audit entry.
             AccountAction::SendIq { is_set: false, .. } => self.0.backend.run_account_command(command).await,
             AccountAction::SendIq { payload, .. } => {
                 let request = without_text(payload).to_bytes("");

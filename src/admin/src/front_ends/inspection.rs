@@ -28,9 +28,18 @@ impl InspectionHandler for Admin {
             self.login_buffer.add_batch(logins);
             return Bytes::from_static(b"{}");
         }
+        self.handle_status_report(manager, report)
+    }
+}
+
+impl Admin {
+    /// Stores a connection manager's status, and returns the encoded `Directive` that answers it. An unreadable report
+    /// counts as an empty one.
+    fn handle_status_report(&self, manager: &str, report: &[u8]) -> Bytes {
         let on_parse_error = |error: &_| tracing::debug!(manager, %error, "cannot read a connection manager's report");
         let extended: ExtendedReport = serde_json::from_slice(report).inspect_err(on_parse_error).unwrap_or_default();
         let (settings_hash, entries) = self.settings.get().unwrap_or_default();
+        // The manager gets the settings only if this router has loaded them, and the manager's copy differs.
         let needs_settings = !settings_hash.is_empty() && settings_hash != extended.report.settings_hash;
         let settings = needs_settings.then(|| entries.iter().filter_map(Entry::redacted_for_managers).collect());
         let is_rebalancing = extended.report.rebalancing.is_some();
@@ -42,9 +51,7 @@ impl InspectionHandler for Admin {
             .to_string()
             .into()
     }
-}
 
-impl Admin {
     /// The load reports of the other linked connection managers. The links decide, because a dead manager's link ends
     /// before its last report expires.
     fn load_reports_except(&self, manager: &str) -> Vec<Value> {
