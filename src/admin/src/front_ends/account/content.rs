@@ -1,6 +1,6 @@
 //! The page on which users delete their conversations and files.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use vesta_engine::Store;
 use vesta_modules::xep0313_archive::RetractedMessages;
 
@@ -47,18 +47,27 @@ pub(super) async fn show(visit: &Visit, user: &User) -> PageResult {
     user.render(visit, "content", page)
 }
 
+/// The name and the input of the command that deletes each row that the user has selected.
+fn commands_for_selected_rows(visit: &Visit, user: &User) -> Vec<(&'static str, Value)> {
+    let mut commands = Vec::new();
+    for List { name, delete_command, key_field, .. } in LISTS {
+        // The checkbox of a selected row is named `LIST:KEY`.
+        let selected_keys = visit.form.keys().filter_map(|checkbox| checkbox.strip_prefix(name)?.strip_prefix(':'));
+        for key in selected_keys {
+            commands.push((delete_command, json!({ "account": user.account.as_str(), key_field: key })));
+        }
+    }
+    commands
+}
+
+/// Deletes the selected conversations and files. A row that no longer exists is not an error.
 pub(super) async fn delete(visit: &Visit, user: &User) -> PageResult {
     if !may_delete(visit, user).await? {
         return Err(PageError::NOT_ALLOWED);
     }
-    let mut commands = Vec::new();
-    for List { name, delete_command, key_field, .. } in LISTS {
-        // The checkbox of a selected row is named `LIST:KEY`.
-        let selected = visit.form.keys().filter_map(|it| it.strip_prefix(name)?.strip_prefix(':'));
-        commands
-            .extend(selected.map(|it| (delete_command, json!({ "account": user.account.as_str(), key_field: it }))));
-    }
-    if !(1..=LISTS.len() * ROWS_PER_LIST).contains(&commands.len()) {
+    let commands = commands_for_selected_rows(visit, user);
+    let rows_on_page_max = LISTS.len() * ROWS_PER_LIST;
+    if commands.is_empty() || commands.len() > rows_on_page_max {
         return Err(PageError::invalid("content", "no-content-selected"));
     }
     user.confirm_identity(visit).await?;

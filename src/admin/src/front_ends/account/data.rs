@@ -15,6 +15,7 @@ pub(super) fn show(visit: &Visit, user: &User) -> PageResult {
     user.render(visit, "data", json!({}))
 }
 
+/// Sends the user's data as a download. The exports in progress and those per hour are both limited.
 pub(super) async fn export(visit: &Visit, user: &User) -> PageResult {
     let admin = &visit.admin;
     user.confirm_identity(visit).await?;

@@ -9,6 +9,7 @@ use super::visit::{Visit, redirect_with_notice};
 use crate::command_registry::text_of;
 use crate::error::none_if_not_found;
 
+/// All rows that a list command returns for the user's account.
 async fn list(visit: &Visit, user: &User, command: &str) -> PageResult<Vec<Value>> {
     let input = json!({ "account": user.account.as_str() });
     Ok(visit.admin.call_list_command(&user.caller(), command, input, usize::MAX).await?)
@@ -20,8 +21,10 @@ pub(super) async fn show(visit: &Visit, user: &User) -> PageResult {
     user.render(visit, "devices", json!({ "devices": devices, "sessions": sessions }))
 }
 
-/// The form only selects among the user's own lists, so it cannot name another account's session.
+/// Closes the selected sessions, and revokes the selected devices. The form only selects among the user's own lists, so
+/// it cannot name another account's session.
 pub(super) async fn revoke(visit: &Visit, user: &User) -> PageResult {
+    // The checkbox of a selected row is named after the row's key field and its value, as in `id:VALUE`.
     let is_selected = |key: &str, row: &Value| visit.form.contains_key(&format!("{key}:{}", text_of(&row[key])));
     let mut commands = Vec::new();
     for row in list(visit, user, "session.list").await?.iter().filter(|row| is_selected("session", row)) {

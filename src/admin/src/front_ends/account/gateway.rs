@@ -37,6 +37,7 @@ pub(crate) async fn answer(admin: Arc<Admin>, request: Bytes) -> Bytes {
     response.encode_to_vec().into()
 }
 
+/// Renders the requested page, or continues a download.
 async fn respond(admin: &Arc<Admin>, request: Bytes) -> Result<PageResponse> {
     let request = PageRequest::decode(request).map_err(|it| ErrorKind::Invalid.because(it.to_string()))?;
     let pages = &admin.account_pages;
@@ -49,11 +50,16 @@ async fn respond(admin: &Arc<Admin>, request: Bytes) -> Result<PageResponse> {
             .ok_or_else(|| invalid!("download-failed", "a download has failed or timed out"));
     }
     let visit = Visit::new(admin.clone(), request)?;
-    let response = match pages.requests.try_take(visit.limited_network(), 1) {
-        _ if !admin.configuration.account_pages().is_enabled => (StatusCode::NOT_FOUND, "Not found.\n").into_response(),
-        Some(_permit) => Box::pin(routes::respond(visit)).await,
-        None => visit.error_page(super::error::PageError::THROTTLED),
+    // The request counts as in progress for as long as the permit lives.
+    let permit = pages.requests.try_take(visit.limited_network(), 1);
+    let response = if !admin.configuration.account_pages().is_enabled {
+        (StatusCode::NOT_FOUND, "Not found.\n").into_response()
+    } else if permit.is_some() {
+        Box::pin(routes::respond(visit)).await
+    } else {
+        visit.error_page(super::error::PageError::THROTTLED)
     };
+    drop(permit);
     to_first_part(admin, response).await
 }
 
@@ -77,7 +83,8 @@ async fn to_first_part(admin: &Admin, mut response: Response) -> Result<PageResp
         let body = axum::body::to_bytes(response.into_body(), vesta_wire::grpc::MESSAGE_BYTES_MAX / 2).await;
         part.body = body.map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
     } else {
-        let key = part.continuation.insert(random_secret()?).clone();
+        let key = random_secret()?;
+        part.continuation = Some(key.clone());
         admin.router.spawn(admin.account_pages.downloads.begin(key, response));
     }
     Ok(part)

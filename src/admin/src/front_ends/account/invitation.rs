@@ -16,7 +16,8 @@ use crate::services::audit;
 
 const UNUSABLE_INVITATION: PageError = PageError::new(ErrorKind::NotFound, "invitation");
 
-/// The first match counts: Android also names Linux, and iOS names Mac OS.
+/// The visitor's operating system. The first match counts, because Android's user agent also names Linux, and that of
+/// iOS names Mac OS.
 fn platform(user_agent: &str) -> Option<&'static str> {
     let platforms = [
         ("Android", "android"),
@@ -30,6 +31,7 @@ fn platform(user_agent: &str) -> Option<&'static str> {
     platforms.into_iter().find(|(marker, _)| user_agent.contains(marker)).map(|(_, platform)| platform)
 }
 
+/// The invitation whose token is in the page's URL.
 async fn find(visit: &Visit) -> PageResult<OpenInvitation> {
     let found = landing::find(&visit.admin.unrestricted_module_call(), &visit.domain, visit.query("token")).await?;
     found.ok_or(UNUSABLE_INVITATION)
@@ -47,31 +49,40 @@ pub(super) async fn show_welcome(visit: &mut Visit) -> PageResult {
     visit.render("welcome", json!({ "account": account.as_str(), "platform": platform(visit.header("user-agent")) }))
 }
 
+/// Creates the invited account, and logs the visitor in.
 pub(super) async fn register(visit: &Visit) -> PageResult {
     let admin = &visit.admin;
     let config = visit.admin.configuration.account_pages();
-    let is_limited = config.limits_loopback_registrations || !visit.client.to_canonical().is_loopback();
+    let count = u64::from(config.registrations_per_hour);
+    let is_address_limited = config.limits_loopback_registrations || !visit.client.to_canonical().is_loopback();
     // Failed attempts count against the limit for links, and successful ones against the limit for registrations.
     let attempt = Box::pin(LINK_FAILURES.guard(visit, Result::is_err, create_account(visit)));
-    let account = match u64::from(config.registrations_per_hour) {
-        count @ 1.. if is_limited => {
-            Limit { name: "registration", count, seconds: 3600 }.guard(visit, Result::is_ok, attempt).await?
-        }
-        _ => attempt.await?,
+    // A count of 0 turns the limit for registrations off.
+    let account = if count > 0 && is_address_limited {
+        let registrations = Limit { name: "registration", count, seconds: 3600 };
+        registrations.guard(visit, Result::is_ok, attempt).await?
+    } else {
+        attempt.await?
     };
     let input = json!({ "account": account.as_str() });
     audit::record_entry(admin, &own_caller(&account, "invitation"), "user.add", &visit.domain, &input, None).await;
     admin.count_page_event("registered");
-    // The account exists now, even if the login is throttled or a directory claims the name.
-    let Ok(Some(generation)) = admin.log_in_user(&account, visit.field("new_password"), visit.client).await else {
+    let login = admin.log_in_user(&account, visit.field("new_password"), visit.client).await;
+    let Ok(Some(generation)) = login else {
+        // The login may be throttled, or a directory may claim the name. The registration has succeeded all the same.
         return Ok(super::login::redirect_to_login(visit, "registered"));
     };
-    let cookie = start_session(visit, &account, generation, false).await?;
+    let is_sso = false;
+    let cookie = start_session(visit, &account, generation, is_sso).await?;
     Ok(([(SET_COOKIE, cookie)], Redirect::to("welcome")).into_response())
 }
 
+/// Creates the account with the name that the invitation prescribes, or else with the name that the visitor entered.
 async fn create_account(visit: &Visit) -> PageResult<BareJid> {
-    let invitation = Some(find(visit).await?).filter(|it| it.can_register).ok_or(PageError::NOT_ALLOWED)?;
+    let invitation = find(visit).await?;
+    if !invitation.can_register {
+        return Err(PageError::NOT_ALLOWED);
+    }
     let name = invitation.user_name.as_deref().unwrap_or(visit.field("user_name").trim());
     // The visitor may have entered the whole address.
     let name = match name.split_once('@') {

@@ -12,7 +12,7 @@ use super::user::SESSION_COOKIE;
 use super::visit::Visit;
 use crate::error::ErrorKind;
 
-/// The page that the visitor wanted before the login.
+/// The page that the visitor wanted before the login. The default is the profile page, whose path is empty.
 fn next_page(visit: &Visit) -> &'static str {
     let wanted = [visit.request.path.as_str(), visit.query("next")];
     ["password", "devices", "data"].into_iter().find(|page| wanted.contains(page)).unwrap_or_default()
@@ -24,16 +24,18 @@ pub(super) fn show(visit: &Visit) -> PageResult {
     visit.render("login", json!({ "sso_domains": sso_domains, "next": next_page(visit) }))
 }
 
-/// The error is the same for a missing account, a locked one and a wrong password (threat T14).
+/// Checks the password and starts a session. The error is the same for a missing account, a locked one and a wrong
+/// password (threat T14).
 pub(super) async fn log_in(visit: &Visit) -> PageResult {
-    let refused = || {
+    let count_and_refuse = || {
         visit.admin.count_page_event("login_failed");
         PageError::new(ErrorKind::Unauthenticated, "login")
     };
-    let account = visit.named_account().ok_or_else(refused)?;
+    let account = visit.named_account().ok_or_else(count_and_refuse)?;
     let generation =
-        visit.admin.log_in_user(&account, visit.field("password"), visit.client).await?.ok_or_else(refused)?;
-    let cookie = start_session(visit, &account, generation, false).await?;
+        visit.admin.log_in_user(&account, visit.field("password"), visit.client).await?.ok_or_else(count_and_refuse)?;
+    let is_sso = false;
+    let cookie = start_session(visit, &account, generation, is_sso).await?;
     Ok(([(SET_COOKIE, cookie)], Redirect::to(&format!("./{}", next_page(visit)))).into_response())
 }
 

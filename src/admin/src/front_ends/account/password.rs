@@ -13,7 +13,7 @@ pub(super) async fn show(visit: &Visit, user: &User) -> PageResult {
     user.render(visit, "password", json!({ "recovery": recovery }))
 }
 
-/// The change ends all of the account's sessions, including this one.
+/// Changes the password. That ends all of the account's sessions, including this one.
 pub(super) async fn change(visit: &Visit, user: &User) -> PageResult {
     if !user.can_change_password() {
         return Err(PageError::NOT_ALLOWED);

@@ -12,11 +12,14 @@ use super::user::User;
 use super::visit::{Visit, redirect_with_notice};
 use crate::command_registry::is_storable_text;
 
+/// The path of this page, relative to the folder of the account pages.
+const PROFILE_PAGE: &str = "";
 const FIELD_CHARACTERS_MAX: usize = 256;
 /// In base64, an avatar of this size fits the default limits of a vCard and a stanza. The page's script scales larger
 /// photos.
 const AVATAR_BYTES_MAX: usize = 90 * 1024;
 
+/// Whether the boolean setting `key` is true for the user's domain.
 fn is_enabled(visit: &Visit, user: &User, key: &str) -> PageResult<bool> {
     Ok(visit.admin.applied_value(user.account.domain(), key)? == "true")
 }
@@ -61,6 +64,17 @@ pub(super) async fn show(visit: &Visit, user: &User) -> PageResult {
     user.render(visit, "profile", page)
 }
 
+/// Fails unless `text` is a valid value of the profile's `field`.
+fn check_text(field: &'static str, text: &str) -> PageResult<()> {
+    if text.chars().count() > FIELD_CHARACTERS_MAX || text.contains(char::is_control) || !is_storable_text(text) {
+        return Err(PageError::invalid(field, "unusable-text"));
+    }
+    if field == "email" && !text.is_empty() && text.parse::<lettre::Address>().is_err() {
+        return Err(PageError::invalid(field, "email"));
+    }
+    Ok(())
+}
+
 /// Copies the edited fields into the profile, and returns their names.
 fn apply_form(visit: &Visit, managed: &[&str], profile: &mut Profile) -> PageResult<Vec<&'static str>> {
     let Profile { name, nickname, email, phone, organisation, title } = profile;
@@ -76,17 +90,15 @@ fn apply_form(visit: &Visit, managed: &[&str], profile: &mut Profile) -> PageRes
     for (field, value) in fields {
         // A browser removes the line breaks from a field's value.
         let shown = value.as_deref().unwrap_or_default().replace(['\r', '\n'], "");
-        let entered = visit.form.get(field).map(|text| text.trim());
-        let Some(text) = entered.filter(|text| *text != shown.trim()) else { continue };
+        let Some(text) = visit.form.get(field).map(|text| text.trim()) else { continue };
+        let is_unchanged = text == shown.trim();
+        if is_unchanged {
+            continue;
+        }
         if managed.contains(&field) {
             return Err(PageError::invalid(field, "not-allowed"));
         }
-        if text.chars().count() > FIELD_CHARACTERS_MAX || text.contains(char::is_control) || !is_storable_text(text) {
-            return Err(PageError::invalid(field, "unusable-text"));
-        }
-        if field == "email" && !text.is_empty() && text.parse::<lettre::Address>().is_err() {
-            return Err(PageError::invalid(field, "email"));
-        }
+        check_text(field, text)?;
         *value = (!text.is_empty()).then(|| text.to_owned());
         changed.push(field);
     }
@@ -101,11 +113,11 @@ pub(super) async fn save(visit: &Visit, user: &User) -> PageResult {
     let mut profile = Profile::load_from_database(&call, &user.account).await?;
     let changed = apply_form(visit, &managed_fields(visit, user)?, &mut profile)?;
     if changed.is_empty() {
-        return Ok(redirect_with_notice("", "unchanged"));
+        return Ok(redirect_with_notice(PROFILE_PAGE, "unchanged"));
     }
     write_profile(&call, &user.account, profile).await?;
     user.record_change(visit, "user.set-profile", &changed).await;
-    Ok(redirect_with_notice("", "profile"))
+    Ok(redirect_with_notice(PROFILE_PAGE, "profile"))
 }
 
 pub(super) async fn upload_avatar(visit: &Visit, user: &User) -> PageResult {
@@ -121,6 +133,7 @@ pub(super) async fn upload_avatar(visit: &Visit, user: &User) -> PageResult {
     set_avatar(visit, user, Some(avatar)).await.map_err(|error| error.at("avatar"))
 }
 
+/// Replaces the avatar, or removes it if `avatar` is `None`.
 pub(super) async fn set_avatar(visit: &Visit, user: &User, avatar: Option<Photo>) -> PageResult {
     if !user.policy.has_profiles {
         return Err(PageError::NOT_ALLOWED);
@@ -131,5 +144,5 @@ pub(super) async fn set_avatar(visit: &Visit, user: &User, avatar: Option<Photo>
     let notice = if avatar.is_some() { "avatar" } else { "avatar-removed" };
     photo::save(&visit.admin.unrestricted_module_call(), &user.account, avatar).await?;
     user.record_change(visit, "user.set-profile", &["avatar"]).await;
-    Ok(redirect_with_notice("", notice))
+    Ok(redirect_with_notice(PROFILE_PAGE, notice))
 }

@@ -32,22 +32,25 @@ const ACCOUNTS_PER_EMAIL_MAX: u64 = 5;
 /// The pauses after temporary failures.
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(30)];
 
-/// The account's recovery address, if reset links may be sent there.
+/// The account's recovery address and credential generation, if reset links may be sent to that address.
 pub(super) async fn recipient(
     admin: &Arc<Admin>,
     account: &BareJid,
 ) -> Result<Option<(Address, CredentialGeneration)>> {
     let access = admin.store.access(account).await?;
     let Some(access) = access.filter(|access| is_eligible(admin, account, access)) else { return Ok(None) };
-    let stored = admin.store.recovery_email(account).await?;
-    Ok(stored.and_then(|it| Some((it.email.parse().ok()?, access.generation))))
+    let Some(stored) = admin.store.recovery_email(account).await? else { return Ok(None) };
+    let Ok(address) = stored.email.parse::<Address>() else { return Ok(None) };
+    Ok(Some((address, access.generation)))
 }
 
+/// Handles the queued requests, several at a time, until the queue closes.
 pub(crate) async fn run(admin: Arc<Admin>, mut queue: mpsc::Receiver<ResetRequest>) {
     let requests = stream::poll_fn(move |context| queue.poll_recv(context));
     requests.for_each_concurrent(CONCURRENT_EMAILS_MAX, |request| handle(admin.clone(), request)).await;
 }
 
+/// Sends a link for the account that the request names, and for the accounts whose recovery address it names.
 async fn handle(admin: Arc<Admin>, request: ResetRequest) {
     let mut accounts = BTreeSet::from_iter(request.account.clone());
     if let Some(email) = &request.email {
@@ -94,13 +97,13 @@ pub(super) fn compose(
     [language.text(&format!("{id}.subject"), &arguments), language.text(id, &arguments)]
 }
 
-/// Returns `false` if the account cannot get a link.
+/// Issues a reset link, emails it and writes the audit entry. Returns `false` if the account cannot get a link.
 async fn send_link(admin: &Arc<Admin>, account: &BareJid, request: &ResetRequest) -> Result<bool> {
     let pages = admin.configuration.account_pages();
     let domain = account.domain();
-    let (Some(smtp), Some(url), Some((address, generation))) =
-        (&pages.smtp, admin.configuration.account_policy(domain).url, recipient(admin, account).await?)
-    else {
+    let pages_url = admin.configuration.account_policy(domain).url;
+    let found = recipient(admin, account).await?;
+    let (Some(smtp), Some(url), Some((address, generation))) = (&pages.smtp, pages_url, found) else {
         return Ok(false);
     };
     throttle::RESET_EMAILS.charge_account(admin, account).await?;
@@ -112,7 +115,8 @@ async fn send_link(admin: &Arc<Admin>, account: &BareJid, request: &ResetRequest
     let outcome = send_with_retries(smtp, &address, &subject, &body).await;
     let caller = Caller::unrestricted("the server", "email");
     let input = json!({ "account": account.as_str(), "address": request.client });
-    // The mail server's reply may quote the email address, which an erasure would not find in the audit log.
+    // The mail server's reply may quote the email address, and erasing the account would not remove that quote from the
+    // audit log. Therefore the entry gets a fixed text instead of the reply.
     let error = outcome.is_err().then(|| notice!("mail-not-sent", "the email was not sent"));
     audit::record_entry(admin, &caller, "user.reset-link", domain, &input, error).await;
     outcome.map(|()| true)

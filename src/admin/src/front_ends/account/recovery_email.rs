@@ -46,10 +46,12 @@ pub(super) async fn change(visit: &Visit, user: &User) -> PageResult {
         return Ok(redirect_with_notice("password", "recovery-removed"));
     }
     let address: Address = entered.parse().map_err(|_| PageError::invalid("recovery_email", "email"))?;
+    // The request counts against the rate limit whatever its outcome.
     RESET_REQUESTS.guard(visit, |_| true, Box::pin(send_confirmation(visit, user, &address))).await?;
     Ok(redirect_with_notice("password", "recovery-sent"))
 }
 
+/// Emails a confirmation link to the address that the user has entered.
 async fn send_confirmation(visit: &Visit, user: &User, address: &Address) -> PageResult<()> {
     let admin = &visit.admin;
     let account = &user.account;
@@ -77,19 +79,31 @@ async fn replace_and_notify(visit: &Visit, account: &BareJid, email: Option<Stri
     let admin = &visit.admin;
     let previous = admin.store.recovery_email(account).await?.filter(|it| Some(&it.email) != email.as_ref());
     admin.replace_recovery_email(account, email.map(|email| RecoveryEmail { email, is_confirmed: true })).await?;
-    if let (Some(smtp), Some(Ok(previous))) =
-        (&admin.configuration.account_pages().smtp, previous.map(|it| it.email.parse()))
-    {
-        let [subject, body] = recovery::compose(admin, "account-replaced-email", visit.language, account, "", 0);
-        let outcome = smtp.send(&previous, &subject, &body).await;
-        admin.count_page_event(if outcome.is_ok() { "email_sent" } else { "email_failed" });
-        if let Err(error) = outcome {
-            tracing::warn!(%account, %error, "cannot notify the previous recovery email of its replacement");
-        }
+    if let Some(previous) = previous {
+        notify_previous_address(visit, account, &previous.email).await;
     }
     Ok(())
 }
 
+/// Tells a former recovery address that it was replaced. Does nothing without a mail server or a valid address.
+async fn notify_previous_address(visit: &Visit, account: &BareJid, previous: &str) {
+    let admin = &visit.admin;
+    let pages = admin.configuration.account_pages();
+    let Some(smtp) = &pages.smtp else { return };
+    let Ok(address) = previous.parse::<Address>() else { return };
+    // This email contains no link.
+    let link = "";
+    let lifetime_ms = 0;
+    let [subject, body] =
+        recovery::compose(admin, "account-replaced-email", visit.language, account, link, lifetime_ms);
+    let outcome = smtp.send(&address, &subject, &body).await;
+    admin.count_page_event(if outcome.is_ok() { "email_sent" } else { "email_failed" });
+    if let Err(error) = outcome {
+        tracing::warn!(%account, %error, "cannot notify the previous recovery email of its replacement");
+    }
+}
+
+/// The account and the email address that the confirmation link in the page's URL is for.
 async fn find_link(visit: &Visit) -> PageResult<(BareJid, String)> {
     visit.admin.confirmation_link(visit.query("token")).await.map_err(PageError::of_link)
 }
@@ -108,12 +122,14 @@ pub(super) async fn confirm(visit: &Visit) -> PageResult {
     let (account, email) = LINK_FAILURES.guard(visit, Result::is_err, find_link(visit)).await?;
     let generation = admin.log_in_user(&account, visit.field("password"), visit.client).await?;
     let generation = generation.ok_or(PageError::invalid("password", "wrong-password"))?;
-    if !admin.revoke_token(visit.query("token")).await? {
+    let was_unused = admin.revoke_token(visit.query("token")).await?;
+    if !was_unused {
         return Err(PageError::UNUSABLE_LINK);
     }
     replace_and_notify(visit, &account, Some(email)).await?;
     let input = json!({ "account": account.as_str(), "fields": ["email"] });
     audit::record_entry(admin, &own_caller(&account, "account-page"), AUDITED_AS, account.domain(), &input, None).await;
-    let cookie = start_session(visit, &account, generation, false).await?;
+    let is_sso = false;
+    let cookie = start_session(visit, &account, generation, is_sso).await?;
     Ok(([(SET_COOKIE, cookie)], redirect_with_notice("password", "recovery-confirmed")).into_response())
 }

@@ -27,6 +27,7 @@ pub(super) fn show_request_form(visit: &Visit) -> PageResult {
 /// enough to fill it.
 pub(super) async fn request_email(visit: &Visit) -> PageResult {
     let admin = &visit.admin;
+    // The form has one field. Its text may be valid as an account's JID, as an email address, or as both.
     let account = visit.named_account().filter(|account| admin.require_host(account.domain()).is_ok());
     let email = visit.field("account").trim().parse::<lettre::Address>().ok();
     let is_offered = match (&account, &email) {
@@ -40,7 +41,8 @@ pub(super) async fn request_email(visit: &Visit) -> PageResult {
     // The action is empty, because this call only charges the rate limit.
     RESET_REQUESTS.guard(visit, Result::is_ok, async { Ok(()) }).await?;
     let request = ResetRequest { account, email, language: visit.language, client: visit.client };
-    if admin.account_pages.reset_requests.try_send(request).is_err() {
+    let is_queued = admin.account_pages.reset_requests.try_send(request).is_ok();
+    if !is_queued {
         tracing::warn!("dropped a request for a reset link, because too many wait for the mail server");
         admin.count_page_event("email_dropped");
     }
@@ -60,7 +62,7 @@ async fn find_link(visit: &Visit) -> PageResult<ResetLink> {
     Ok(link)
 }
 
-/// Leaves the link valid, because mail filters and chat clients fetch links.
+/// Shows the form for the new password. The link stays valid, because mail filters and chat clients fetch links.
 pub(super) async fn show(visit: &mut Visit) -> PageResult {
     let link = LINK_FAILURES.guard(visit, Result::is_err, find_link(visit)).await?;
     visit.domain = link.account.domain().into();
@@ -74,15 +76,18 @@ pub(super) async fn set_password(visit: &mut Visit) -> PageResult {
     Ok(redirect_to_login(visit, "password"))
 }
 
+/// Consumes the link's token, and sets the new password.
 async fn use_link(visit: &Visit) -> PageResult<ResetLink> {
     let admin = &visit.admin;
     let link = find_link(visit).await?;
     let input = json!({ "account": link.account.as_str(), "password": visit.new_password(link.account.domain())? });
     // Of two concurrent requests, only the one that deletes the token continues.
-    if !admin.store.delete_token(&link.token.hash).await? {
+    let was_unused = admin.store.delete_token(&link.token.hash).await?;
+    if !was_unused {
         return Err(PageError::UNUSABLE_LINK);
     }
-    if let Err(error) = admin.call_with_json(&own_caller(&link.account, "reset-link"), "user.passwd", input).await {
+    let outcome = admin.call_with_json(&own_caller(&link.account, "reset-link"), "user.passwd", input).await;
+    if let Err(error) = outcome {
         // Restore the token, so that the user can try again. If the password has changed despite the error, the
         // account's credential generation has risen, and the restored token is invalid.
         admin.store.insert_token(&link.token).await?;

@@ -50,7 +50,16 @@ async fn route(visit: &mut Visit) -> PageResult {
         "reset" => serve_public(visit, PublicPage::Reset).await,
         "invite" => serve_public(visit, PublicPage::Invitation).await,
         recovery_email::CONFIRMATION_PAGE => serve_public(visit, PublicPage::ConfirmEmail).await,
-        _ if visit.request.is_post => Err(PageError::NOT_FOUND),
+        _ => serve_page_without_form(visit).await,
+    }
+}
+
+/// Serves the pages and files that have no form, and therefore accept no POST.
+async fn serve_page_without_form(visit: &mut Visit) -> PageResult {
+    if visit.request.is_post {
+        return Err(PageError::NOT_FOUND);
+    }
+    match visit.request.path.as_str() {
         "welcome" => Box::pin(invitation::show_welcome(visit)).await,
         "sso" => Box::pin(sso::begin(visit)).await,
         CALLBACK_PAGE => Box::pin(sso::finish(visit)).await,
@@ -67,8 +76,10 @@ async fn serve_public(visit: &mut Visit, page: PublicPage) -> PageResult {
             PublicPage::Invitation => Box::pin(invitation::register(visit)).await,
             PublicPage::ConfirmEmail => Box::pin(recovery_email::confirm(visit)).await,
         };
-        let Err(error) = outcome else { return outcome };
-        visit.error = Some(error);
+        match outcome {
+            Ok(response) => return Ok(response),
+            Err(error) => visit.error = Some(error),
+        }
     }
     match page {
         PublicPage::Login => login::show(visit),
@@ -82,6 +93,7 @@ async fn serve_public(visit: &mut Visit, page: PublicPage) -> PageResult {
 async fn serve_user(visit: &mut Visit, page: UserPage) -> PageResult {
     let user = match User::authenticate(visit).await {
         Err(error) if error.kind == ErrorKind::Unauthenticated => {
+            // Show the login form instead. Only a visitor who has submitted a form also sees the error.
             visit.error = visit.request.is_post.then_some(error);
             return login::show(visit);
         }
@@ -103,6 +115,7 @@ async fn serve_user(visit: &mut Visit, page: UserPage) -> PageResult {
     }
 }
 
+/// Runs the action that a logged-in user's form names. All actions but the logout count against a rate limit.
 async fn run_action(visit: &Visit, user: &User) -> PageResult {
     if visit.field("_action") == "logout" {
         return login::log_out(visit).await;

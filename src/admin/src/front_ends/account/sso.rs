@@ -29,8 +29,9 @@ fn login_error(failure: Failure) -> PageError {
     }
 }
 
-/// The domain's provider, and the URL to which it sends browsers back.
-async fn provider(visit: &Visit, domain: &str) -> PageResult<(Oidc, String)> {
+/// Charges the rate limit for single sign-on. Returns the domain's provider, and the URL to which the provider sends
+/// browsers back.
+async fn throttle_and_find_provider(visit: &Visit, domain: &str) -> PageResult<(Oidc, String)> {
     let admin = &visit.admin;
     admin.throttle_sso(visit.client).await?;
     let is_enabled = admin.hosts_with_provider(oidc::PROVIDER_NAME).iter().any(|host| host == domain);
@@ -42,8 +43,9 @@ async fn provider(visit: &Visit, domain: &str) -> PageResult<(Oidc, String)> {
     Ok((provider.map_err(|reason| ErrorKind::Unavailable.because(reason))?, url + CALLBACK_PAGE))
 }
 
+/// Redirects the browser to the provider, and remembers the pending login in a cookie.
 pub(super) async fn begin(visit: &Visit) -> PageResult {
-    let (provider, callback) = provider(visit, &visit.domain).await?;
+    let (provider, callback) = throttle_and_find_provider(visit, &visit.domain).await?;
     let secret = random_secret()?;
     let target = provider.authorization_url(&callback, &secret).await.map_err(login_error)?;
     let pending = format!("{secret}:{}", utf8_percent_encode(&visit.domain, NON_ALPHANUMERIC));
@@ -52,6 +54,7 @@ pub(super) async fn begin(visit: &Visit) -> PageResult {
     Ok(([(SET_COOKIE, cookie)], Redirect::to(&target)).into_response())
 }
 
+/// Handles the browser's return from the provider: verifies the login, provisions the account and starts a session.
 pub(super) async fn finish(visit: &Visit) -> PageResult {
     let pending = visit.cookie(PENDING_LOGIN_COOKIE).split_once(':');
     if visit.query("code").is_empty() {
@@ -60,17 +63,22 @@ pub(super) async fn finish(visit: &Visit) -> PageResult {
     let (secret, domain) = pending.ok_or(REFUSED)?;
     let domain = percent_decode_str(domain).decode_utf8_lossy();
     let engine = visit.admin.router.engine().clone();
-    let (provider, callback) = provider(visit, &domain).await?;
+    let (provider, callback) = throttle_and_find_provider(visit, &domain).await?;
     let user = provider.finish_login(&callback, secret, visit.query("state"), visit.query("code")).await;
     let identity = user.map_err(login_error)?.identity;
+
     let lookup = engine.login_policy(&domain).ok_or(REFUSED)?.look_up(&identity.account).await;
     let generation = visit.admin.provision_account(&identity, lookup.as_ref()).await;
     let outcome = generation.as_ref().map_or_else(outcome_of_error, |_| LoginOutcome::Success);
     visit.admin.record_login(&identity.account, visit.client, ACCOUNT_PAGE, outcome);
     let generation =
         generation.map_err(|error| if error.kind == ErrorKind::Forbidden { REFUSED } else { error.into() })?;
-    let session = start_session(visit, &identity.account, generation, true).await?;
-    let cookies = [session, visit.new_cookie(PENDING_LOGIN_COOKIE, "", "Max-Age=0")].map(|it| (SET_COOKIE, it));
-    // An HTTP redirect would still count as cross-site, and arrive without the session cookie.
+
+    let is_sso = true;
+    let session_cookie = start_session(visit, &identity.account, generation, is_sso).await?;
+    let expired_pending_cookie = visit.new_cookie(PENDING_LOGIN_COOKIE, "", "Max-Age=0");
+    let cookies = [(SET_COOKIE, session_cookie), (SET_COOKIE, expired_pending_cookie)];
+    // After an HTTP redirect, the browser's next request would still count as cross-site, and so lack the session
+    // cookie. Therefore answer with a page that sends the browser onward.
     Ok((AppendHeaders(cookies), visit.render("onward", json!({}))?).into_response())
 }

@@ -9,6 +9,7 @@ use crate::error::Result;
 use crate::state::Admin;
 use crate::support::crypto::digest;
 
+/// A rate limit that allows `count` attempts within `seconds`. `name` is part of the names of its counters.
 #[derive(Clone, Copy)]
 pub(super) struct Limit {
     pub(super) name: &'static str,
@@ -53,7 +54,7 @@ impl Limit {
     }
 
     /// Charges the visitor's address before `action` runs, so that parallel requests cannot exceed the limit. Refunds
-    /// the charge unless `counts` accepts the outcome.
+    /// the charge unless `counts` returns true for the outcome. An address that is exempt from limits is not charged.
     pub(super) async fn guard<T>(
         self,
         visit: &Visit,
@@ -63,9 +64,11 @@ impl Limit {
         let Some(network) = visit.limited_network() else { return action.await };
         let counter = self.charge(&visit.admin, network.to_string()).await.map_err(PageError::from)?;
         let outcome = action.await;
-        if !counts(&outcome)
-            && let Err(error) = visit.admin.store.decrement_counter(&counter).await
-        {
+        if counts(&outcome) {
+            return outcome;
+        }
+        let refund = visit.admin.store.decrement_counter(&counter).await;
+        if let Err(error) = refund {
             tracing::warn!(%error, "cannot refund a rate limit; the request counts against it");
         }
         outcome

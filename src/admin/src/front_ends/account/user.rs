@@ -39,6 +39,7 @@ pub(super) fn own_caller(account: &BareJid, front_end: &'static str) -> Caller {
 }
 
 impl User {
+    /// Finds the user from the session cookie. For a POST, also checks the form's CSRF token.
     pub(super) async fn authenticate(visit: &Visit) -> PageResult<Self> {
         let admin = &visit.admin;
         let secret = visit.cookie(SESSION_COOKIE);
@@ -78,14 +79,20 @@ impl User {
 
     /// Requires the user's password, or a recent single sign-on.
     pub(super) async fn confirm_identity(&self, visit: &Visit) -> PageResult<()> {
-        match visit.field("password") {
-            _ if self.must_sign_on_again() => Err(PageError::new(ErrorKind::Forbidden, "sign-on-again")),
-            _ if self.signed_on_at.is_some() => Ok(()),
-            "" => Err(PageError::invalid("password", "password-needed")),
-            password => {
-                let generation = visit.admin.log_in_user(&self.account, password, visit.client).await?;
-                generation.map(drop).ok_or(PageError::invalid("password", "wrong-password"))
-            }
+        if self.must_sign_on_again() {
+            return Err(PageError::new(ErrorKind::Forbidden, "sign-on-again"));
+        }
+        let has_signed_on_recently = self.signed_on_at.is_some();
+        if has_signed_on_recently {
+            return Ok(());
+        }
+        let password = visit.field("password");
+        if password.is_empty() {
+            return Err(PageError::invalid("password", "password-needed"));
+        }
+        match visit.admin.log_in_user(&self.account, password, visit.client).await? {
+            Some(_) => Ok(()),
+            None => Err(PageError::invalid("password", "wrong-password")),
         }
     }
 
@@ -105,6 +112,7 @@ impl User {
         audit::record_entry(&visit.admin, &self.caller(), command, self.account.domain(), &input, None).await;
     }
 
+    /// Renders a page whose template also gets the user's details.
     pub(super) fn render(&self, visit: &Visit, name: &str, mut page: Value) -> PageResult {
         page["name"] = name.into();
         page["user"] = json!({

@@ -66,18 +66,20 @@ impl Visit {
     /// default one.
     fn choose_domain(&self) -> String {
         let requested = format!(".{}", vesta_xmpp::jid::prepare_domain(self.host_name()).unwrap_or_default());
-        let is_named = |host: &str| host == self.query("domain");
-        let hosts =
-            self.admin.hosts().into_iter().filter(|host| is_named(host) || requested.ends_with(&format!(".{host}")));
-        hosts
-            .max_by_key(|host| (is_named(host), host.len()))
-            .unwrap_or_else(|| self.admin.config.default_domain.clone())
+        let is_in_query = |host: &str| host == self.query("domain");
+        let contains_requested = |host: &str| requested.ends_with(&format!(".{host}"));
+        let candidates = self.admin.hosts().into_iter().filter(|host| is_in_query(host) || contains_requested(host));
+        let best = candidates.max_by_key(|host| (is_in_query(host), host.len()));
+        best.unwrap_or_else(|| self.admin.config.default_domain.clone())
     }
 
     /// The `Host` header without its port. A colon within the brackets of an IPv6 address does not begin a port.
     fn host_name(&self) -> &str {
         let host = self.header("host");
-        host.rsplit_once(':').filter(|(_, port)| !port.contains(']')).map_or(host, |(name, _)| name)
+        match host.rsplit_once(':') {
+            Some((name, port)) if !port.contains(']') => name,
+            _ => host,
+        }
     }
 
     fn headers(&self, name: &'static str) -> impl Iterator<Item = &[u8]> {
@@ -88,7 +90,7 @@ impl Visit {
         self.headers(name).next().and_then(|value| str::from_utf8(value).ok()).unwrap_or_default()
     }
 
-    /// HTTP/2 may send each cookie in a header of its own.
+    /// A cookie's value, or an empty string. All `Cookie` headers count, because HTTP/2 may send one per cookie.
     pub(super) fn cookie(&self, name: &str) -> &str {
         let mut pairs = self.headers("cookie").flat_map(|value| value.split(|byte| *byte == b';'));
         pairs
@@ -130,6 +132,7 @@ impl Visit {
         (!self.admin.limits.is_exempt(self.client)).then(|| network_of(self.client))
     }
 
+    /// The origin of the URL that is configured for the domain's account pages.
     fn public_origin(&self) -> Option<String> {
         let url = Url::parse(&self.admin.configuration.account_policy(&self.domain).url?).ok()?;
         Some(url.origin().ascii_serialization())
@@ -151,8 +154,8 @@ impl Visit {
         format!("{name}={value}; HttpOnly; {attributes}{}", if self.allows_plain_http() { "" } else { "; Secure" })
     }
 
-    /// Parses the body, unless it comes from another site or from a page without TLS (threat T45).
-    pub(super) async fn read_form(&mut self) -> PageResult<()> {
+    /// Fails if the request comes from another site or from a page without TLS (threat T45).
+    fn check_origin(&self) -> PageResult<()> {
         let origin = self.header("origin");
         let is_same_host = origin.split_once("://").is_some_and(|(_, host)| host == self.header("host"));
         let is_own_site = origin.is_empty() || is_same_host || self.public_origin().as_deref() == Some(origin);
@@ -162,9 +165,16 @@ impl Visit {
         if origin.starts_with("http:") && !self.allows_plain_http() {
             return Err(PageError::new(ErrorKind::Forbidden, "needs-https"));
         }
+        Ok(())
+    }
+
+    /// Checks the request's origin, and parses its body into `self.form`.
+    pub(super) async fn read_form(&mut self) -> PageResult<()> {
+        self.check_origin()?;
         let body = self.request.body.take().ok_or(PageError::new(ErrorKind::Invalid, "too-large"))?;
         let fields = match multer::parse_boundary(self.header("content-type")) {
             Ok(boundary) => parse_multipart(body, boundary).await.ok(),
+            // The form is URL-encoded. One field more than the limit is enough to detect that there are too many.
             Err(_) => Some(url::form_urlencoded::parse(&body).into_owned().take(FORM_FIELDS_MAX + 1).collect()),
         };
         let fields = fields.filter(|fields| fields.len() <= FORM_FIELDS_MAX);
@@ -172,7 +182,7 @@ impl Visit {
         Ok(())
     }
 
-    /// Renders `account/NAME.html`, which gets `page` under that name.
+    /// Renders the template `account/NAME.html`, which gets `page` as its variable `page`.
     pub(super) fn render(&self, name: &str, page: Value) -> PageResult {
         let pages = self.admin.configuration.account_pages();
         let nonce = digest(random_secret()?);
