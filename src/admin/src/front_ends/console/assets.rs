@@ -6,6 +6,7 @@ use axum::routing::get;
 
 use crate::support::pages::files;
 
+/// The texts of the console's asset files with this extension.
 fn parts(extension: &str) -> impl Iterator<Item = &'static str> {
     files::below("assets/console/").filter(move |(name, _)| name.ends_with(extension)).map(|(_, text)| text)
 }
@@ -14,7 +15,7 @@ fn style_sheet() -> String {
     files::read("assets/base.css").into_iter().chain(parts(".css")).collect()
 }
 
-/// Each part is a block of its own, so that its names are private.
+/// Joins all scripts. Each is wrapped in a block, so that its names are private.
 fn script() -> String {
     parts(".js").flat_map(|text| ["{\n", text, "}\n"]).collect()
 }

@@ -9,6 +9,7 @@ use crate::support::pages::{template_error, to_value};
 use crate::types::{DAY_MS, Time};
 
 const SIZE_PIXELS: (u32, u32) = (1200, 340);
+const DOT_RADIUS_PIXELS: i32 = 7;
 /// The line breaks where samples are missing for more than this part of a time range.
 const GAP_MIN: f64 = 0.025;
 
@@ -16,11 +17,17 @@ const GAP_MIN: f64 = 0.025;
 /// last `seconds` up to the newest row, or else all rows.
 pub(super) fn chart(rows: Vec<Value>, field: &str, seconds: Option<u32>) -> Result<Value, minijinja::Error> {
     let samples = Vec::from_iter(rows.into_iter().rev().filter_map(|row| sample(&row, field)));
-    let [first, end] = [samples.first(), samples.last()].map(|it| it.map_or(0, |(time, _)| *time));
-    let length = seconds.map_or(end.saturating_sub(first).max(DAY_MS), |seconds| u64::from(seconds.max(1)) * 1000);
-    let start = end.saturating_sub(length);
-    let top = axis_maximum(samples.iter().map(|(_, value)| *value).fold(0.0, f64::max));
-    let position = |(time, value): &(u64, f64)| (time.saturating_sub(start) as f64 / length as f64, value / top);
+    let oldest = samples.first().map_or(0, |(time, _)| *time);
+    let end = samples.last().map_or(0, |(time, _)| *time);
+    let length_ms = match seconds {
+        Some(seconds) => u64::from(seconds.max(1)) * 1000,
+        None => end.saturating_sub(oldest).max(DAY_MS),
+    };
+    let start = end.saturating_sub(length_ms);
+    let peak = samples.iter().map(|(_, value)| *value).fold(0.0, f64::max);
+    let top = axis_maximum(peak);
+    // Scales a sample to coordinates between 0 and 1.
+    let position = |(time, value): &(u64, f64)| (time.saturating_sub(start) as f64 / length_ms as f64, value / top);
     let points = Vec::from_iter(samples.iter().map(position));
     // No gap exceeds the whole width of 1.0, so a chart of all rows has an unbroken line.
     let gap = if seconds.is_some() { GAP_MIN } else { 1.0 };
@@ -30,7 +37,7 @@ pub(super) fn chart(rows: Vec<Value>, field: &str, seconds: Option<u32>) -> Resu
         // The markup contains only numbers.
         ("svg", Value::from_safe_string(svg)),
         ("samples", serde_json::json!(samples).to_string().into()),
-        ("times", to_value(&[start, start + length / 2, end].map(Time))),
+        ("times", to_value(&[start, start + length_ms / 2, end].map(Time))),
         ("values", to_value(&[top as u64, top as u64 / 2, 0])),
     ]))
 }
@@ -56,9 +63,10 @@ fn draw(points: &[(f64, f64)], gap: f64) -> Result<String, DrawingAreaErrorKind<
     {
         let area = SVGBackend::with_string(&mut svg, SIZE_PIXELS).into_drawing_area();
         let mut chart = ChartBuilder::on(&area).build_cartesian_2d(0.0..1.0, 0.0..1.0)?;
-        for run in points.chunk_by(|earlier, later| later.0 - earlier.0 <= gap) {
+        for run in points.chunk_by(|(earlier_x, _), (later_x, _)| later_x - earlier_x <= gap) {
             chart.draw_series(AreaSeries::new(run.to_vec(), 0.0, BLACK.mix(0.12)).border_style(BLACK))?;
-            chart.draw_series(run.last().map(|point| Circle::new(*point, 7, BLACK.filled())))?;
+            // A dot marks the end of each unbroken line.
+            chart.draw_series(run.last().map(|point| Circle::new(*point, DOT_RADIUS_PIXELS, BLACK.filled())))?;
         }
         area.present()?;
     }

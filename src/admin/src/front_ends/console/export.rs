@@ -23,9 +23,12 @@ pub(super) async fn download(Path(name): Path<String>, request: ConsoleRequest) 
 }
 
 async fn export(request: &ConsoleRequest, name: &str) -> Result<Vec<u8>> {
-    let command = Some(command(name)?)
-        .filter(|it| it.is_read() && it.is_list)
-        .ok_or_else(|| invalid!("command-not-list", "only lists can be exported"))?;
+    let command = command(name)?;
+    let is_exportable = command.is_read() && command.is_list;
+    if !is_exportable {
+        return Err(invalid!("command-not-list", "only lists can be exported"));
+    }
+    // `_search` is no input of the command. The console applies that search itself.
     let input = command.input_from_text(request.query.iter().filter(|(name, _)| name != "_search").cloned());
     let rows = read_whole(request, name, input, request.parameter("_search")).await?;
     to_csv(&command.outputs, rows)

@@ -28,16 +28,17 @@ fn permitted_command(request: &ConsoleRequest, name: &str, selected: &[&str]) ->
     if !command.is_permitted_for(&request.caller) {
         return Err(failure!(Forbidden, "role-too-low", "your role does not allow this command"));
     }
-    match selected.len() {
-        0 if request.parameter("_field").is_some() => Err(invalid!("selection-empty", "select at least one row first")),
-        count if count > BULK_ROWS_MAX => {
-            Err(invalid!("selection-too-large", "select at most {count} rows", count = BULK_ROWS_MAX))
-        }
-        _ => Ok(command),
+    let is_bulk_action = request.parameter("_field").is_some();
+    if is_bulk_action && selected.is_empty() {
+        return Err(invalid!("selection-empty", "select at least one row first"));
     }
+    if selected.len() > BULK_ROWS_MAX {
+        return Err(invalid!("selection-too-large", "select at most {count} rows", count = BULK_ROWS_MAX));
+    }
+    Ok(command)
 }
 
-/// Renders a command's template from `folder` as a whole page. The script shows its content in a dialog.
+/// Renders a command's template from `folder` as a whole page. The browser's script shows that page in a dialog.
 async fn respond(
     request: &ConsoleRequest,
     status: StatusCode,
@@ -45,8 +46,9 @@ async fn respond(
     folder: &str,
     mut variables: Variables,
 ) -> Response {
-    let own = Some(format!("{folder}/{}.html", command.name)).filter(|name| template_exists(name));
-    variables.push(("template", own.unwrap_or_else(|| format!("{folder}/generated.html")).into()));
+    let own_template = format!("{folder}/{}.html", command.name);
+    let template = if template_exists(&own_template) { own_template } else { format!("{folder}/generated.html") };
+    variables.push(("template", template.into()));
     request.respond(status, "command.html".into(), [request.form_variables(command), variables].concat()).await
 }
 
@@ -57,6 +59,7 @@ pub(super) async fn show(Path(name): Path<String>, request: ConsoleRequest) -> R
     }
 }
 
+/// Runs the command, once or for each selected row. If that fails, shows the form again with the error.
 pub(super) async fn submit(Path(name): Path<String>, request: ConsoleRequest) -> Response {
     let mut selected = parameter_values(&request.form, "_each");
     let command = match permitted_command(&request, &name, &selected) {
@@ -82,10 +85,9 @@ pub(super) async fn submit(Path(name): Path<String>, request: ConsoleRequest) ->
 /// Catches mistyped user names for the commands that accept any address.
 async fn check_accounts(request: &ConsoleRequest, submission: &Submission) -> Result<()> {
     for (address, field) in submission.required_accounts() {
-        if let Ok(account) = BareJid::parse(&address)
-            && request.caller.grant.domain.as_ref().is_none_or(|own| own == account.domain())
-            && request.admin.store.user(&account).await?.is_none()
-        {
+        let Ok(account) = BareJid::parse(&address) else { continue };
+        let is_in_callers_domain = request.caller.grant.domain.as_ref().is_none_or(|own| own == account.domain());
+        if is_in_callers_domain && request.admin.store.user(&account).await?.is_none() {
             let error = invalid!(
                 "user-name-unknown",
                 "{address} has no account; to use it anyway, enter the whole address",
@@ -116,15 +118,15 @@ async fn run(request: &ConsoleRequest, command: &Command, input: Input) -> Resul
 /// `_next_if_deleted` is the page after an edit that returns only a message, because its object no longer exists.
 fn next_path(request: &ConsoleRequest, input: &Input, output: &Value) -> String {
     let has_only_message = output.as_object().is_some_and(|it| it.len() == 1);
-    let gone = if has_only_message { request.parameter("_next_if_deleted") } else { None };
-    let Some(next) = gone.or(request.parameter("_next")) else { return request.back_path().into() };
+    let next_if_deleted = if has_only_message { request.parameter("_next_if_deleted") } else { None };
+    let Some(next) = next_if_deleted.or(request.parameter("_next")) else { return request.back_path().into() };
     let (path, query) = next.split_once('?').unwrap_or((next, ""));
-    let field = |value: &str| {
+    let resolve_placeholder = |value: &str| {
         let name = value.strip_prefix('{')?.strip_suffix('}')?;
         output.get(name).or(input.get(name)).map(text_of)
     };
     let parameters = url::form_urlencoded::parse(query.as_bytes());
-    url(path, parameters.map(|(name, value)| (name, field(&value).unwrap_or(value.into()))))
+    url(path, parameters.map(|(name, value)| (name, resolve_placeholder(&value).unwrap_or(value.into()))))
 }
 
 /// Runs the command for each selected row. After a failure, `selected` has the remaining rows.
@@ -151,8 +153,8 @@ async fn run_for_each(
     Ok(finish(request, request.back_path(), &notice))
 }
 
-/// Redirects. The script gets status 204 instead, because `fetch` would follow a redirection itself and use up the
-/// notice.
+/// Redirects to a page that shows the notice. A request from the browser's script gets status 204 instead, because
+/// `fetch` would follow a redirection itself and use up the notice.
 fn finish(request: &ConsoleRequest, path: &str, notice: &str) -> Response {
     let mut response = redirect_with_notice(path, notice);
     if request.parameter("_script").is_some() {
@@ -161,6 +163,7 @@ fn finish(request: &ConsoleRequest, path: &str, notice: &str) -> Response {
     response
 }
 
+/// Shows the form again, with the error and the values that the user has entered.
 async fn show_error(
     request: &ConsoleRequest,
     command: &Command,

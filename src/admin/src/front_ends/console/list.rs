@@ -16,6 +16,7 @@ const WHOLE_LIST_ROWS_MAX: usize = 100_000;
 const TRAIL_BYTES_MAX: usize = 1_500;
 /// The pages that one read skips in search of a page whose cursor the URL lacks. Commands return at most 1,000 rows.
 const SEEK_PAGES: usize = 1_000 / PAGE_LENGTH;
+const PAGE_NUMBER_MAX: usize = 10_000_000;
 /// The parameters that hold the position in a list.
 const POSITION: [&str; 4] = ["page", "cursor", "cursor0", "trail"];
 
@@ -64,16 +65,18 @@ impl<'a> List<'a> {
     pub(super) fn new(request: &'a ConsoleRequest, command: &'static Command, mut input: Parameters) -> Self {
         let prefix = parameter_values(&input, "_id").first().map(|id| format!("{id}-")).unwrap_or_default();
         let is_whole = command.input("cursor").is_none() || parameter_value(&input, "_whole") == "true";
-        let own = |name: &str| parameter_value(&request.query, &format!("{prefix}{name}"));
+        let from_query = |name: &str| parameter_value(&request.query, &format!("{prefix}{name}"));
         // An order in the query replaces the default order as a whole.
-        let uses_default_order = own("sort").is_empty();
-        let [sort, descending] = ["sort", "descending"]
-            .map(|name| if uses_default_order { parameter_value(&input, name) } else { own(name) }.to_owned());
+        let (sort, is_descending) = if from_query("sort").is_empty() {
+            (parameter_value(&input, "sort").to_owned(), parameter_value(&input, "descending") == "true")
+        } else {
+            (from_query("sort").to_owned(), from_query("descending") == "true")
+        };
         input.retain(|(name, _)| !matches!(name.as_str(), "_id" | "_whole" | "sort" | "descending"));
-        let [can_search, can_sort] = ["search", "sort"].map(|name| is_whole || command.input(name).is_some());
-        let search = own("search").trim().to_owned();
-        let page = own("page").parse().unwrap_or(1).clamp(1, 10_000_000);
-        let is_descending = descending == "true";
+        let can_search = is_whole || command.input("search").is_some();
+        let can_sort = is_whole || command.input("sort").is_some();
+        let search = from_query("search").trim().to_owned();
+        let page = from_query("page").parse().unwrap_or(1).clamp(1, PAGE_NUMBER_MAX);
         let offset = (page - 1) * PAGE_LENGTH;
         let loaded = Loaded::default();
         Self {
@@ -94,10 +97,12 @@ impl<'a> List<'a> {
         }
     }
 
+    /// The query's values of one of this list's parameters.
     fn values(&self, name: &str) -> Vec<&'a str> {
         parameter_values(&self.request.query, &format!("{}{name}", self.prefix))
     }
 
+    /// The page's URL, with some of this list's parameters removed and others added.
     fn url_with(&self, removed: &[&str], added: &[(&str, &str)]) -> String {
         let is_kept = |name: &str| name.strip_prefix(&self.prefix).is_none_or(|name| !removed.contains(&name));
         let kept = self.request.query.iter().filter(|(name, _)| is_kept(name)).cloned();
@@ -108,19 +113,24 @@ impl<'a> List<'a> {
     /// The URL of a page, given the cursors up to its own.
     fn page_url(&self, page: usize, cursors: &[&str]) -> String {
         let page = page.to_string();
-        let mut bytes = 0;
-        let mut added = Vec::from_iter(cursors.last().map(|cursor| ("cursor", *cursor)));
+        // The parameters are collected backwards, so that the trail loses its oldest cursors if it is too long.
+        let mut added = Vec::new();
+        if let Some(own_cursor) = cursors.last() {
+            added.push(("cursor", *own_cursor));
+        }
+        let mut trail_bytes = 0;
         for cursor in cursors.iter().rev().skip(1) {
-            bytes += cursor.len() + "&trail=".len();
-            if bytes <= TRAIL_BYTES_MAX {
+            trail_bytes += cursor.len() + "&trail=".len();
+            if trail_bytes <= TRAIL_BYTES_MAX {
                 added.push(("trail", *cursor));
             }
         }
-        added.push(("page", &page));
+        added.push(("page", page.as_str()));
         added.reverse();
         self.url_with(&POSITION, &added)
     }
 
+    /// Reads the rows of the requested page, and builds the list's links.
     pub(super) async fn load(&mut self) -> Result<()> {
         let descending = if self.is_descending { "true" } else { "" };
         for (name, value) in [("search", &*self.search), ("sort", &self.sort), ("descending", descending)] {
@@ -138,8 +148,8 @@ impl<'a> List<'a> {
 
     /// The search term, if the console applies it because the command cannot.
     fn own_search(&self) -> Option<&str> {
-        Some(self.search.as_str())
-            .filter(|it| !it.is_empty() && self.is_whole && self.command.input("search").is_none())
+        let is_applied_by_console = self.is_whole && self.command.input("search").is_none();
+        if is_applied_by_console && !self.search.is_empty() { Some(self.search.as_str()) } else { None }
     }
 
     /// Runs the command for this many pages.
@@ -154,7 +164,7 @@ impl<'a> List<'a> {
         self.request.admin.run(&self.request.caller, self.command.name, self.command.input_from_text(input)).await
     }
 
-    /// Seeking in an audited list would record reads of pages that nobody has seen.
+    /// Whether `seek` may read this list. In an audited list, it would record reads of pages that nobody has seen.
     fn can_seek(&self) -> bool {
         self.command.effect == Effect::Read
     }
@@ -164,6 +174,7 @@ impl<'a> List<'a> {
     async fn seek(&self) -> Result<(usize, Option<String>)> {
         let mut page = 1;
         let mut cursor = None::<String>;
+        // The number of pages that the next read skips.
         let mut step = 1;
         while page < self.page && step > 0 && self.can_seek() {
             step = step.min(self.page - page);
@@ -178,7 +189,8 @@ impl<'a> List<'a> {
             // One read can skip several pages only if all pages are full. In a list without a total they may not be.
             let has_full_pages =
                 output["total"].is_u64() && output["items"].as_array().map(Vec::len) == Some(PAGE_LENGTH);
-            if page == 2 && has_full_pages {
+            let was_first_read = page == 2;
+            if was_first_read && has_full_pages {
                 step = SEEK_PAGES;
             }
         }
@@ -191,42 +203,67 @@ impl<'a> List<'a> {
         self.loaded.first_url = (page > 1).then(|| self.url_with(&POSITION, &[]));
     }
 
+    /// Loads the page through the command's own paging.
     async fn load_page(&mut self) -> Result<()> {
-        // `cursor0` is the parameter's name in links of release 0.1.1.
+        // The cursors of the previous pages, followed by this page's cursor. `cursor0` is the parameter's name in links
+        // of release 0.1.1.
         let mut cursors = ["trail", "cursor0", "cursor"].map(|name| self.values(name)).concat();
-        let (page, found) = if cursors.is_empty() { self.seek().await? } else { (self.page, None) };
-        cursors.extend(found.as_deref());
+        let (page, found_cursor) = if cursors.is_empty() { self.seek().await? } else { (self.page, None) };
+        if let Some(cursor) = &found_cursor {
+            cursors.push(cursor.as_str());
+        }
         self.move_to(page);
-        let mut output = self.read_pages(cursors.last().copied(), 1).await?;
+
+        let page_count = 1;
+        let mut output = self.read_pages(cursors.last().copied(), page_count).await?;
         self.loaded.rows = output["items"].as_array_mut().map(std::mem::take).unwrap_or_default();
-        let is_only_page = cursors.is_empty() && output["next"].is_null();
-        let is_exact = |total: &u64| *total <= EXACT_TOTAL_MAX || self.search.is_empty() || output["next"].is_null();
-        self.loaded.total =
-            output["total"].as_u64().filter(is_exact).or(is_only_page.then_some(self.loaded.rows.len() as u64));
+        self.loaded.total = self.exact_total(&output, &cursors);
         self.loaded.next_url =
             output["next"].as_str().map(|next| self.page_url(self.page + 1, &[&cursors[..], &[next]].concat()));
-        // Without its cursor, the previous page can be reached only if it is the first page, or by seeking.
-        let is_reachable_without_cursor = page == 2 || (page > 2 && self.can_seek());
-        let earlier =
-            cursors.split_last().map(|(_, earlier)| earlier).filter(|it| !it.is_empty() || is_reachable_without_cursor);
-        self.loaded.previous_url = earlier.map(|earlier| self.page_url(self.page - 1, earlier));
+        self.loaded.previous_url = self.previous_page_url(&cursors);
         self.loaded.output = output;
         Ok(())
     }
 
+    /// The number of rows in the list, if that number is known exactly. The page's rows must be loaded already.
+    fn exact_total(&self, output: &Value, cursors: &[&str]) -> Option<u64> {
+        let is_last_page = output["next"].is_null();
+        let is_exact = |total: &u64| *total <= EXACT_TOTAL_MAX || self.search.is_empty() || is_last_page;
+        if let Some(total) = output["total"].as_u64().filter(is_exact) {
+            return Some(total);
+        }
+        let is_only_page = cursors.is_empty() && is_last_page;
+        is_only_page.then_some(self.loaded.rows.len() as u64)
+    }
+
+    /// The URL of the previous page, if that page exists and can be reached. `cursors` ends with this page's cursor.
+    fn previous_page_url(&self, cursors: &[&str]) -> Option<String> {
+        let (_, earlier_cursors) = cursors.split_last()?;
+        // Without its cursor, the previous page can be reached only if it is the first page, or by seeking.
+        let is_reachable_without_cursor = self.page == 2 || (self.page > 2 && self.can_seek());
+        if earlier_cursors.is_empty() && !is_reachable_without_cursor {
+            return None;
+        }
+        Some(self.page_url(self.page - 1, earlier_cursors))
+    }
+
+    /// Reads all rows, sorts them if the command cannot, and keeps those of the requested page.
     async fn load_whole(&mut self) -> Result<()> {
         let input = self.command.input_from_text(self.input.iter().cloned());
         let mut rows = read_whole(self.request, self.command.name, input, self.own_search()).await?;
         if self.command.input("sort").is_none() && !self.sort.is_empty() {
-            // The bits of a non-negative float are in the same order as its value.
             rows.sort_by_cached_key(|row| {
-                (row[&self.sort].as_f64().map(f64::to_bits), fold(&text_of(&row[&self.sort])))
+                let value = &row[&self.sort];
+                // A float cannot be a sort key, but the bits of a non-negative one are in the same order as its value.
+                let number = value.as_f64().map(f64::to_bits);
+                (number, fold(&text_of(value)))
             });
             if self.is_descending {
                 rows.reverse();
             }
         }
-        self.move_to(self.page.min(rows.len().div_ceil(PAGE_LENGTH)).max(1));
+        let last_page = rows.len().div_ceil(PAGE_LENGTH).max(1);
+        self.move_to(self.page.min(last_page));
         self.loaded.total = Some(rows.len() as u64);
         self.loaded.next_url = (rows.len() > self.offset + PAGE_LENGTH).then(|| self.page_url(self.page + 1, &[]));
         self.loaded.previous_url = (self.page > 1).then(|| self.page_url(self.page - 1, &[]));
@@ -252,7 +289,8 @@ pub(super) async fn read_whole(
         ));
     }
     if search.is_some() {
-        rows.retain(|row| row.as_object().into_iter().flatten().any(|(_, it)| matches_words(search, &text_of(it))));
+        let is_match = |value: &Value| matches_words(search, &text_of(value));
+        rows.retain(|row| row.as_object().is_some_and(|fields| fields.values().any(is_match)));
     }
     Ok(rows)
 }

@@ -55,6 +55,19 @@ async fn read_same_origin_form(
     }
 }
 
+/// The login page for a request without a valid session. After the login, the browser returns to the requested page.
+fn ask_to_log_in(admin: &Admin, head: &Parts, path_and_query: &str, error: &Error) -> Response {
+    let can_return = head.method == Method::GET && head.uri.path() != "/login";
+    let next = if can_return { path_and_query } else { "/" };
+    let view = LoginView { next: next.into(), ..LoginView::new(admin, &head.headers) };
+    // A visitor who only opens a page before logging in sees no error.
+    if error.kind == ErrorKind::Unauthenticated && head.method.is_safe() {
+        render(StatusCode::UNAUTHORIZED, &view)
+    } else {
+        login_error_page(error, view)
+    }
+}
+
 impl FromRequest<Arc<Admin>> for ConsoleRequest {
     type Rejection = Response;
 
@@ -65,14 +78,7 @@ impl FromRequest<Arc<Admin>> for ConsoleRequest {
         // The browser requests live updates by itself, so they do not keep a session alive.
         let is_user_activity = !path_and_query.starts_with("/live");
         let caller = admin.caller_for_session(&session_secret, is_user_activity).await;
-        let caller = caller.map_err(|error| {
-            let next = if head.method == Method::GET && head.uri.path() != "/login" { path_and_query } else { "/" };
-            let view = LoginView { next: next.into(), ..LoginView::new(admin, &head.headers) };
-            match error.kind {
-                ErrorKind::Unauthenticated if head.method.is_safe() => render(StatusCode::UNAUTHORIZED, &view),
-                _ => login_error_page(&error, view),
-            }
-        })?;
+        let caller = caller.map_err(|error| ask_to_log_in(admin, &head, path_and_query, &error))?;
         let mut console_request = Self {
             admin: admin.clone(),
             caller,
@@ -144,19 +150,26 @@ pub(super) fn login_error_page(error: &Error, view: LoginView) -> Response {
 pub(super) fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'static str> {
     let origin = header_text(headers, header::ORIGIN);
     let host = header_text(headers, header::HOST);
-    let name = host.rsplit_once(':').filter(|(_, port)| !port.contains(']')).map_or(host, |(name, _)| name);
-    let is_plain_http_allowed =
-        ["localhost", "127.0.0.1", "[::1]"].contains(&name) || admin.config.console_url == format!("http://{host}");
-    match origin {
-        _ if is_plain_http_allowed && !origin.starts_with("https:") => Ok("Path=/; HttpOnly; SameSite=Strict"),
-        _ if origin.starts_with("http:") => Err(invalid!(
+    let host_name = match host.rsplit_once(':') {
+        // A colon within the brackets of an IPv6 address does not begin a port.
+        Some((name, port)) if !port.contains(']') => name,
+        _ => host,
+    };
+    let is_loopback = ["localhost", "127.0.0.1", "[::1]"].contains(&host_name);
+    let is_plain_http_allowed = is_loopback || admin.config.console_url == format!("http://{host}");
+    if is_plain_http_allowed && !origin.starts_with("https:") {
+        return Ok("Path=/; HttpOnly; SameSite=Strict");
+    }
+    if origin.starts_with("http:") {
+        return Err(invalid!(
             "https-required",
             "the console needs HTTPS; set console.https, or to allow plain HTTP, set console.public_url to this address"
-        )),
-        _ => Ok("Path=/; HttpOnly; SameSite=Strict; Secure"),
+        ));
     }
+    Ok("Path=/; HttpOnly; SameSite=Strict; Secure")
 }
 
+/// Checks the form's password and second factor, starts a session, and redirects to the page in `next`.
 async fn log_in_with_password(
     admin: &Admin,
     head: &Parts,
@@ -166,7 +179,8 @@ async fn log_in_with_password(
     let attributes = cookie_attributes(admin, &head.headers)?;
     let [account, password, code] = ["account", "password", "code"].map(|name| parameter_value(form, name));
     let caller = admin.log_in(account, password, Some(code), client, "console").await?;
-    let cookie = start_session(admin, &caller, false, client, attributes).await?;
+    let is_role_external = false;
+    let cookie = start_session(admin, &caller, is_role_external, client, attributes).await?;
     Ok(([(header::SET_COOKIE, cookie)], Redirect::to(local_path_or_root(parameter_value(form, "next"))))
         .into_response())
 }
@@ -191,13 +205,15 @@ pub(super) async fn log_in(
     request: Request,
 ) -> Response {
     let (head, content) = request.into_parts();
-    match read_same_origin_form(&admin, &head, content).await {
-        Ok(form) => log_in_with_password(&admin, &head, client, &form).await.unwrap_or_else(|error| {
-            let [account, next] = ["account", "next"].map(|name| parameter_value(&form, name).to_owned());
-            login_error_page(&error, LoginView { account, next, ..LoginView::new(&admin, &head.headers) })
-        }),
-        Err(error) => login_error_page(&error, LoginView::new(&admin, &head.headers)),
-    }
+    let form = match read_same_origin_form(&admin, &head, content).await {
+        Ok(form) => form,
+        Err(error) => return login_error_page(&error, LoginView::new(&admin, &head.headers)),
+    };
+    log_in_with_password(&admin, &head, client, &form).await.unwrap_or_else(|error| {
+        let account = parameter_value(&form, "account").to_owned();
+        let next = parameter_value(&form, "next").to_owned();
+        login_error_page(&error, LoginView { account, next, ..LoginView::new(&admin, &head.headers) })
+    })
 }
 
 pub(super) async fn log_out(console_request: ConsoleRequest) -> Response {
@@ -242,26 +258,39 @@ pub(super) async fn submit_setup(
         Ok(form) => form,
         Err(error) => return login_error_page(&error, LoginView::new(&admin, &head.headers)),
     };
-    let [token, account, password, repeated] =
-        ["token", "account", "password", "repeated"].map(|name| parameter_value(&form, name));
-    let outcome = async {
-        check_setup_link(&admin, token).await?;
-        cookie_attributes(&admin, &head.headers)?;
-        if password != repeated {
-            return Err(invalid!("passwords-differ", "the two passwords differ"));
-        }
-        // As at the login, a name needs no domain. `user.add` explains what is wrong with an invalid one.
-        let parsed = crate::services::access::parse_login_name(account, &admin.config.default_domain);
-        let account = parsed.as_ref().map_or(account, |parsed| parsed.as_str());
-        let caller = Caller::unrestricted("set-up link", "console");
-        admin.call_with_json(&caller, "user.add", json!({ "account": account, "password": password })).await?;
-        // If two requests use the same set-up link, only the one that revokes the token gets the role.
-        if !admin.revoke_token(token).await? {
-            return Err(expired_link_error());
-        }
-        admin.call_with_json(&caller, "role.grant", json!({ "account": account, "role": "administrator" })).await?;
-        log_in_with_password(&admin, &head, client, &form).await
-    };
-    let view = LoginView { token: token.into(), account: account.into(), ..LoginView::new(&admin, &head.headers) };
-    outcome.await.unwrap_or_else(|error| login_error_page(&error, view))
+    let token = parameter_value(&form, "token").to_owned();
+    let account = parameter_value(&form, "account").to_owned();
+    let view = LoginView { token, account, ..LoginView::new(&admin, &head.headers) };
+    let outcome = create_administrator(&admin, &head, client, &form).await;
+    outcome.unwrap_or_else(|error| login_error_page(&error, view))
+}
+
+/// Creates the account that the set-up form describes, makes it an administrator, and logs it in.
+async fn create_administrator(
+    admin: &Arc<Admin>,
+    head: &Parts,
+    client: ClientAddress,
+    form: &[(String, String)],
+) -> Result<Response> {
+    let token = parameter_value(form, "token");
+    let entered_name = parameter_value(form, "account");
+    let password = parameter_value(form, "password");
+    check_setup_link(admin, token).await?;
+    // If the final login would be refused for lack of HTTPS, fail before the set-up link is used up.
+    cookie_attributes(admin, &head.headers)?;
+    if password != parameter_value(form, "repeated") {
+        return Err(invalid!("passwords-differ", "the two passwords differ"));
+    }
+    // As at the login, a name needs no domain. `user.add` explains what is wrong with an invalid one.
+    let parsed = crate::services::access::parse_login_name(entered_name, &admin.config.default_domain);
+    let account = parsed.as_ref().map_or(entered_name, |parsed| parsed.as_str());
+    let caller = Caller::unrestricted("set-up link", "console");
+    admin.call_with_json(&caller, "user.add", json!({ "account": account, "password": password })).await?;
+    // If two requests use the same set-up link, only the one that revokes the token gets the role.
+    let was_unused = admin.revoke_token(token).await?;
+    if !was_unused {
+        return Err(expired_link_error());
+    }
+    admin.call_with_json(&caller, "role.grant", json!({ "account": account, "role": "administrator" })).await?;
+    log_in_with_password(admin, head, client, form).await
 }

@@ -180,23 +180,32 @@ pub(super) fn path_of(page: &str) -> String {
 
 /// Whether the caller may open the page. A page that is not in the menu needs no particular command.
 pub(super) fn is_permitted(request: &ConsoleRequest, page: &str) -> bool {
-    SECTIONS.iter().flat_map(Section::all_pages).all(|it| it.name != page || request.may_run(it.command))
+    let mut menu_entries = SECTIONS.iter().flat_map(Section::all_pages).filter(|entry| entry.name == page);
+    menu_entries.all(|entry| request.may_run(entry.command))
 }
 
 /// The sections and pages that the caller's role allows.
 pub(super) fn menu(request: &ConsoleRequest) -> Vec<MenuSection> {
     let host = request.named_host();
-    let page = |&Page { name, command, scope }: &Page| {
-        let domain = if scope == OneDomain { host.as_ref() } else { None };
-        let href = url(&path_of(name), domain.map(|host| ("domain", host)));
-        request.may_run(command).then(|| MenuPage { name, href, scope, is_current: path_of(name) == request.path })
-    };
-    let section = |it: &Section| {
-        let pages = Vec::from_iter(it.all_pages().iter().filter_map(page));
-        let is_current = pages.iter().any(|it| it.is_current) || it.has_detail_page(&request.path);
-        MenuSection { name: it.name, icon: it.icon, is_current, pages }
-    };
-    SECTIONS.iter().map(section).filter(|it| !it.pages.is_empty()).collect()
+    let mut sections = Vec::new();
+    for section in SECTIONS {
+        let mut pages = Vec::new();
+        for Page { name, command, scope } in section.all_pages() {
+            if !request.may_run(command) {
+                continue;
+            }
+            // A link to a page about one domain keeps the domain of the current page.
+            let domain = if scope == OneDomain { host.as_ref() } else { None };
+            let href = url(&path_of(name), domain.map(|host| ("domain", host)));
+            pages.push(MenuPage { name, href, scope, is_current: path_of(name) == request.path });
+        }
+        if pages.is_empty() {
+            continue;
+        }
+        let is_current = pages.iter().any(|page| page.is_current) || section.has_detail_page(&request.path);
+        sections.push(MenuSection { name: section.name, icon: section.icon, is_current, pages });
+    }
+    sections
 }
 
 #[cfg(test)]

@@ -46,9 +46,12 @@ fn live_updates(request: ConsoleRequest, page: &'static str) -> Sse<impl Stream<
     let request = ConsoleRequest { path: navigation::path_of(page), ..request };
     let updates = stream::unfold(request, move |mut request| async move {
         tokio::time::sleep(REPORT_INTERVAL).await;
-        request.caller = request.admin.caller_for_session(&request.session_secret, false).await.ok()?;
+        // An update checks the session again, but does not keep it alive.
+        let is_user_activity = false;
+        request.caller = request.admin.caller_for_session(&request.session_secret, is_user_activity).await.ok()?;
         let html = request.render(format!("pages/{page}.html"), vec![("is_live_update", true.into())]).await.ok()?;
-        if !html.contains("data-live-region") {
+        let has_parts_to_update = html.contains("data-live-region");
+        if !has_parts_to_update {
             return None;
         }
         let event = Event::default().data(serde_json::json!(html).to_string());

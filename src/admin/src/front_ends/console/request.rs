@@ -75,10 +75,14 @@ impl ConsoleRequest {
 
     /// The domain that a page shows. An unknown one is kept, so that the page fails instead of showing another.
     pub(super) fn domain(&self) -> String {
-        let named = self
-            .named_host()
-            .or_else(|| Some(parameter_value(&self.query, "domain").to_owned()).filter(|it| !it.is_empty()));
-        named.or_else(|| self.caller.grant.domain.clone()).unwrap_or_else(|| self.admin.config.default_domain.clone())
+        if let Some(host) = self.named_host() {
+            return host;
+        }
+        let unknown_domain = parameter_value(&self.query, "domain");
+        if !unknown_domain.is_empty() {
+            return unknown_domain.to_owned();
+        }
+        self.caller.grant.domain.clone().unwrap_or_else(|| self.admin.config.default_domain.clone())
     }
 }
 

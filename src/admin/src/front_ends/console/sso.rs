@@ -34,6 +34,7 @@ fn login_error(failure: Failure) -> Error {
     }
 }
 
+/// Charges the rate limit for single sign-on, and returns the domain's provider.
 async fn oidc_provider(admin: &Admin, domain: &str, ClientAddress(client): ClientAddress) -> Result<Oidc> {
     admin.throttle_sso(client).await?;
     if !admin.hosts_with_provider(oidc::PROVIDER_NAME).iter().any(|host| host == domain) {
@@ -45,6 +46,7 @@ async fn oidc_provider(admin: &Admin, domain: &str, ClientAddress(client): Clien
     Oidc::new(&admin.identity_settings(domain)?.oidc, domain).map_err(|cause| ErrorKind::Invalid.because(cause))
 }
 
+/// Redirects the browser to the provider, and remembers the pending login in a cookie.
 pub(super) async fn begin_login(
     State(admin): State<Arc<Admin>>,
     Extension(client): Extension<ClientAddress>,
@@ -74,19 +76,31 @@ fn redirect_page(next: &str, headers: &HeaderMap) -> Result<Html<String>> {
     render("onward.html", Language::of_request(headers), vec![("next", local_path_or_root(next).into())]).map(Html)
 }
 
-/// Returns the caller for an OpenID user, and whether the caller's role comes from the provider's groups.
-async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Caller, bool)> {
+/// The role that the user's groups at the provider give. `None` if they give none, or are unknown.
+fn grant_from_groups(admin: &Admin, domain: &str, user: &User) -> Option<Grant> {
+    let role_name = user.role.clone().unwrap_or_default()?;
+    let role = serde_json::from_value(role_name.into()).ok()?;
+    Some(Grant { role, domain: admin.role_scope(domain).map(Into::into) })
+}
+
+fn no_role_error(user: &User) -> Error {
     let account = &user.identity.account;
-    let engine = admin.router.engine().clone();
-    let role = user.role.clone().unwrap_or_default().and_then(|role| serde_json::from_value(role.into()).ok());
-    let group_grant = role.map(|role| Grant { role, domain: admin.role_scope(domain).map(Into::into) });
-    let stored_role = admin.store.sso_role(account).await?;
-    let no_role = || match &user.role {
+    match &user.role {
         Ok(_) => failure!(Forbidden, "sso-no-role", "{account} has no role in this console", account),
         Err(cause) => {
             failure!(Forbidden, "sso-role-unknown", "the role of {account} is unknown: {cause}", account, cause)
         }
-    };
+    }
+}
+
+/// Provisions an OpenID user's account, and stores the role that the user's groups give. Returns the caller, and
+/// whether the caller's role comes from those groups.
+async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Caller, bool)> {
+    let account = &user.identity.account;
+    let engine = admin.router.engine().clone();
+    let group_grant = grant_from_groups(admin, domain, user);
+    let stored_role = admin.store.sso_role(account).await?;
+    let no_role = || no_role_error(user);
     // If the user's groups are unknown, a stored role from them is revoked too. The groups stay unknown at every later
     // login, so a removal from the group would otherwise never take effect.
     if let Err(cause) = &user.role {
@@ -96,6 +110,7 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
     if group_grant.is_none() && stored_role.is_none() && admin.grant_of(account).await?.is_none() {
         return Err(no_role());
     }
+
     let policy =
         engine.login_policy(domain).ok_or_else(|| not_found!("domain-not-found", "there is no such domain", domain))?;
     let lookup = policy.look_up(account).await;
@@ -110,15 +125,31 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
         }
         admin.store.set_sso_role(account, new_role.as_ref()).await?;
     }
+
     // The role from the groups applies only if the account's own role does not cover it.
     let own_grant = admin.grant_of(account).await?;
-    let group_grant =
-        group_grant.filter(|group_grant| own_grant.as_ref().is_none_or(|own_grant| !own_grant.covers(group_grant)));
+    let is_covered = |grant: &Grant| own_grant.as_ref().is_some_and(|own| own.covers(grant));
+    let group_grant = group_grant.filter(|grant| !is_covered(grant));
     let is_role_external = group_grant.is_some();
     let grant = group_grant.or(own_grant).ok_or_else(no_role)?;
     Ok((Caller::for_account(account, grant, Some(generation), "console"), is_role_external))
 }
 
+/// Whether neither the provider's groups nor the account itself give the user a role.
+async fn lacks_any_role(admin: &Admin, user: &User) -> bool {
+    let has_role_from_groups = matches!(user.role, Ok(Some(_)));
+    !has_role_from_groups && matches!(admin.grant_of(&user.identity.account).await, Ok(None))
+}
+
+/// Logs why the provider has sent the browser back without a code, and returns the error for the user.
+fn report_incomplete_login(query: &[(String, String)]) -> Error {
+    let [error, description] =
+        ["error", "error_description"].map(|name| format!("{:.300}", parameter_value(query, name)));
+    tracing::info!(?error, ?description, "the OpenID provider has not completed a console login");
+    failure!(Unauthenticated, "sso-incomplete", "the identity provider has not completed the login")
+}
+
+/// Handles the browser's return from the provider: verifies the login, records it, and starts a session.
 pub(super) async fn finish_login(
     State(admin): State<Arc<Admin>>,
     Extension(client): Extension<ClientAddress>,
@@ -130,34 +161,28 @@ pub(super) async fn finish_login(
     let outcome = async {
         let domain = parameter_value(&pending, "domain");
         let provider = oidc_provider(&admin, domain, client).await?;
-        let [state, code] = ["state", "code"].map(|name| parameter_value(&query, name));
+        let state = parameter_value(&query, "state");
+        let code = parameter_value(&query, "code");
         if code.is_empty() {
-            let [error, description] =
-                ["error", "error_description"].map(|name| format!("{:.300}", parameter_value(&query, name)));
-            tracing::info!(?error, ?description, "the OpenID provider has not completed a console login");
-            return Err(failure!(
-                Unauthenticated,
-                "sso-incomplete",
-                "the identity provider has not completed the login"
-            ));
+            return Err(report_incomplete_login(&query));
         }
         let secret = parameter_value(&pending, "secret");
         let user = provider.finish_login(&redirect_uri(&admin), secret, state, code).await.map_err(login_error)?;
-        let account = &user.identity.account;
+
         let caller = caller_for_user(&admin, domain, &user).await;
-        let outcome = match &caller {
+        let login_outcome = match &caller {
             Ok(_) => LoginOutcome::Success,
-            Err(_) if !matches!(user.role, Ok(Some(_))) && matches!(admin.grant_of(account).await, Ok(None)) => {
-                LoginOutcome::NoRole
-            }
+            Err(_) if lacks_any_role(&admin, &user).await => LoginOutcome::NoRole,
             Err(error) => outcome_of_error(error),
         };
-        admin.record_login(account, client.0, "console", outcome);
+        let ClientAddress(address) = client;
+        admin.record_login(&user.identity.account, address, "console", login_outcome);
         let (caller, is_role_external) = caller?;
-        let session =
-            start_session(&admin, &caller, is_role_external, client.0, cookie_attributes(&admin, &headers)?).await?;
-        let cookies =
-            [session, format!("{PENDING_LOGIN_COOKIE}=; Path=/; Max-Age=0")].map(|cookie| (header::SET_COOKIE, cookie));
+
+        let attributes = cookie_attributes(&admin, &headers)?;
+        let session_cookie = start_session(&admin, &caller, is_role_external, address, attributes).await?;
+        let expired_pending_cookie = format!("{PENDING_LOGIN_COOKIE}=; Path=/; Max-Age=0");
+        let cookies = [(header::SET_COOKIE, session_cookie), (header::SET_COOKIE, expired_pending_cookie)];
         Ok((AppendHeaders(cookies), redirect_page(parameter_value(&pending, "next"), &headers)?).into_response())
     };
     outcome.await.unwrap_or_else(|error| login_error_page(&error, LoginView::new(&admin, &headers)))

@@ -85,6 +85,7 @@ pub(super) struct Submission {
 impl Submission {
     pub(super) fn parse(form: &[(String, String)]) -> Self {
         let mut submission = Self::default();
+        // The last `_key` parameter, which waits for the `_value` of its row.
         let mut key = String::new();
         for (parameter, value) in form {
             submission.is_edit |= parameter == "_edit";
@@ -108,7 +109,11 @@ impl Submission {
                 "existing" => field.must_exist = true,
                 "email" => field.is_email = true,
                 "key" => key = value,
-                "value" if !(key.is_empty() && value.is_empty()) => {
+                "value" => {
+                    let is_blank_row = key.is_empty() && value.is_empty();
+                    if is_blank_row {
+                        continue;
+                    }
                     if key.is_empty() || key.contains('=') {
                         submission.field_with_bad_key.get_or_insert(name.into());
                     }
@@ -127,8 +132,8 @@ impl Submission {
         self.is_edit && !self.fields.values().any(SubmittedField::is_changed)
     }
 
-    /// Omits the untouched fields that the command keeps, so that the form does not undo somebody else's change to
-    /// them.
+    /// Builds the command's input. It omits the untouched fields that the command keeps, so that the form does not undo
+    /// somebody else's change to them.
     pub(super) fn input_for(&self, command: &Command) -> Result<Input> {
         if let Some(name) = &self.field_with_bad_key {
             return Err(invalid!("row-name-invalid", "{name} must have a name without \"=\" in each row").at(name));
@@ -136,42 +141,73 @@ impl Submission {
         if let Some((name, _)) = self.fields.iter().find(|(_, field)| field.is_bad_email()) {
             return Err(invalid!("email-invalid", "{name} is not an email address").at(name));
         }
-        let is_given = |(name, field): &(&String, &SubmittedField)| {
-            let may_be_omitted = (self.is_edit && field.was.is_some()) || field.text.trim().is_empty();
-            field.is_changed() || !may_be_omitted || !command.input(name).is_some_and(Field::is_kept_if_missing)
-        };
-        let given = self.fields.iter().filter(is_given).map(|(name, field)| (name, field.value()));
-        let mut input = command.input_from_text(given);
+        let given = self.fields.iter().filter(|(name, field)| !self.is_omitted(command, name, field));
+        let mut input = command.input_from_text(given.map(|(name, field)| (name, field.value())));
+        self.restore_pairs(&mut input);
+        self.collect_assignments(command, &mut input);
+        Ok(input)
+    }
+
+    /// Whether the input leaves the field out, so that the command keeps the field's current value.
+    fn is_omitted(&self, command: &Command, name: &str, field: &SubmittedField) -> bool {
+        let was_loaded = self.is_edit && field.was.is_some();
+        let is_blank = field.text.trim().is_empty();
+        let is_untouched = !field.is_changed() && (was_loaded || is_blank);
+        is_untouched && command.input(name).is_some_and(Field::is_kept_if_missing)
+    }
+
+    /// Gives each list of `KEY=VALUE` one item per row. Parsing its text has split the values that have several lines.
+    fn restore_pairs(&self, input: &mut Input) {
         for (name, field) in self.fields.iter().filter(|(_, field)| !field.pairs.is_empty()) {
             if let Some(list) = input.get_mut(name).filter(|it| it.is_array()) {
                 *list = field.pairs.iter().map(|pair| pair.trim()).collect();
             }
         }
-        if let Some(list) = &self.assignments_input {
-            let changed =
-                self.fields.iter().filter(|(name, field)| command.input(name).is_none() && field.is_changed());
-            input.retain(|name, _| command.input(name).is_some());
-            input.insert(list.clone(), changed.map(|(name, field)| format!("{name}={}", field.value())).collect());
-        }
-        Ok(input)
+    }
+
+    /// If the form has `_assignments`, removes the fields that the command does not know from the input. Those that
+    /// have changed become items of the list that `_assignments` names.
+    fn collect_assignments(&self, command: &Command, input: &mut Input) {
+        let Some(list) = &self.assignments_input else { return };
+        let changed = self.fields.iter().filter(|(name, field)| command.input(name).is_none() && field.is_changed());
+        input.retain(|name, _| command.input(name).is_some());
+        input.insert(list.clone(), changed.map(|(name, field)| format!("{name}={}", field.value())).collect());
     }
 
     /// The addresses that must have an account, each with the first field that names it.
     pub(super) fn required_accounts(&self) -> BTreeMap<String, &str> {
-        // In a map, a later entry replaces an earlier one, so the fields are visited in reverse.
-        let fields = self.fields.iter().rev();
-        fields.flat_map(|(name, field)| field.required_accounts().into_iter().map(|it| (it, name.as_str()))).collect()
+        let mut accounts = BTreeMap::new();
+        for (name, field) in &self.fields {
+            for address in field.required_accounts() {
+                accounts.entry(address).or_insert(name.as_str());
+            }
+        }
+        accounts
     }
 
     /// The visible field that an error is about. Where the form's fields are not the command's, that is the setting in
     /// the argument `key`, or the changed field that holds an argument's value.
     pub(super) fn field_of_error(&self, error: &Notice) -> Option<&str> {
-        let visible = || self.fields.iter().filter(|(_, field)| field.was.is_some());
-        let named = |wanted: &str| visible().find(|(name, _)| *name == wanted);
+        if let Some(name) = error.field().and_then(|name| self.visible_field_named(name)) {
+            return Some(name);
+        }
+        if let Some(name) = error.argument("key").and_then(|key| self.visible_field_named(key)) {
+            return Some(name);
+        }
         let is_argument = |line: &str| !line.is_empty() && error.arguments().values().any(|it| it.english() == line);
-        let found = [error.field(), error.argument("key")].into_iter().flatten().find_map(named);
-        let found = found.or_else(|| visible().find(|(_, it)| it.is_changed() && it.value().lines().any(is_argument)));
-        found.map(|(name, _)| name.as_str()).or_else(|| self.field_of_error(error.arguments().get("rest")?))
+        for (name, field) in &self.fields {
+            if field.is_changed() && field.value().lines().any(is_argument) {
+                return Some(name.as_str());
+            }
+        }
+        // An error that wraps another, such as that of a bulk action, has the inner one in its argument `rest`.
+        self.field_of_error(error.arguments().get("rest")?)
+    }
+
+    /// The field's name, if the form has shown such a field.
+    fn visible_field_named(&self, wanted: &str) -> Option<&str> {
+        let (name, field) = self.fields.get_key_value(wanted)?;
+        field.was.is_some().then_some(name.as_str())
     }
 }
 

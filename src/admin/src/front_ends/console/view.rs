@@ -31,9 +31,13 @@ impl ConsoleRequest {
     /// The variables that need no command.
     fn variables(&self) -> Variables {
         let grant = &self.caller.grant;
-        let domains = grant.domain.clone().map_or_else(|| self.admin.hosts(), |own| vec![own]);
+        let domains = match &grant.domain {
+            Some(own_domain) => vec![own_domain.clone()],
+            None => self.admin.hosts(),
+        };
         vec![
             ("path", self.path.clone().into()),
+            // A later pair replaces an earlier one. In reverse order, the first value of a repeated parameter wins.
             ("query", Value::from_pairs(self.query.iter().rev().cloned())),
             ("here", self.path_and_query().into()),
             ("domain", self.domain().into()),
@@ -95,6 +99,7 @@ struct View {
 
 impl View {
     fn render(self: Arc<Self>, template: &str, variables: Variables) -> Result<String> {
+        // Makes a template function whose arguments are a name, usually a command's, and keyword parameters.
         let function = |run: fn(&View, &str, Parameters) -> Result<Value>| {
             let view = self.clone();
             Value::from_function(move |name: &str, arguments: Kwargs| {
@@ -130,14 +135,19 @@ impl View {
     /// Whether a page offers a command. A change is not offered for an account with more rights than the caller. If the
     /// account's rights cannot be read, the command is offered, and reports the failure when it runs.
     fn can(&self, name: &str, input: Parameters) -> Result<Value> {
-        let ConsoleRequest { admin, caller, .. } = &self.request;
-        let is_protected = |(_, address): &(String, String)| {
-            let check =
-                vesta_xmpp::Jid::parse(address).map(|it| self.wait(admin.check_may_manage(caller, &it.to_bare())));
-            matches!(check, Ok(Err(error)) if error.kind == ErrorKind::Forbidden)
-        };
-        let is_offered = self.request.may_run(name) && (command(name)?.is_read() || !input.iter().any(is_protected));
+        if !self.request.may_run(name) {
+            return Ok(false.into());
+        }
+        let is_offered = command(name)?.is_read() || !input.iter().any(|(_, value)| self.is_protected_account(value));
         Ok(is_offered.into())
+    }
+
+    /// Whether the text is the address of an account that is known to have more rights than the caller.
+    fn is_protected_account(&self, text: &str) -> bool {
+        let ConsoleRequest { admin, caller, .. } = &self.request;
+        let Ok(address) = vesta_xmpp::Jid::parse(text) else { return false };
+        let check = self.wait(admin.check_may_manage(caller, &address.to_bare()));
+        check.is_err_and(|error| error.kind == ErrorKind::Forbidden)
     }
 
     /// Whether a module runs at the page's domain. `setting.describe` tells the same, but evaluates every key.
@@ -173,7 +183,8 @@ impl View {
 
     /// Renders a command's form within a page, as if it was opened with this query.
     fn embed_form(&self, name: &str, mut query: Parameters) -> Result<Value> {
-        if self.request.path.starts_with("/run/") {
+        let is_within_other_form = self.request.path.starts_with("/run/");
+        if is_within_other_form {
             query.extend(self.request.query.iter().filter(|(name, _)| name == "_back").cloned());
         } else {
             query.extend([("_back".into(), self.request.path_and_query()), ("_inline".into(), "1".into())]);
@@ -186,27 +197,47 @@ impl View {
 }
 
 fn read_only_command(name: &str) -> Result<&'static Command> {
-    let command = Some(command(name)?).filter(|it| it.is_read());
-    command.ok_or_else(|| invalid!("command-not-read-only", "a page cannot run {name}", name))
+    let command = command(name)?;
+    if !command.is_read() {
+        return Err(invalid!("command-not-read-only", "a page cannot run {name}", name));
+    }
+    Ok(command)
+}
+
+/// The description of one of a command's fields for the templates.
+fn describe_field(command: &Command, field: &Field) -> serde_json::Value {
+    json!({
+        "name": field.name,
+        "label": field.label(),
+        "description": field.description,
+        "kind": format!("{:?}", field.kind).to_lowercase(),
+        "format": field.item_format(),
+        "choices": field.choices,
+        "is_required": field.is_required,
+        "is_kept_if_missing": field.is_kept_if_missing(),
+        "is_deprecated": field.schema["deprecated"],
+        "is_in_path": command.path.contains(&format!("{{{}}}", field.name)),
+    })
 }
 
 /// A command's description for the templates. For an edit, `reader` is the command that reads the current values.
 fn describe(command: &Command) -> Value {
-    let field = |it: &Field| {
-        json!({
-            "name": it.name, "label": it.label(), "description": it.description, "kind": format!("{:?}", it.kind).to_lowercase(),
-            "format": it.item_format(), "choices": it.choices, "is_required": it.is_required,
-            "is_kept_if_missing": it.is_kept_if_missing(), "is_deprecated": it.schema["deprecated"],
-            "is_in_path": command.path.contains(&format!("{{{}}}", it.name)),
-        })
-    };
     let is_reader = |it: &&Command| it.effect == Effect::Read && it.path == command.path && !it.is_list;
     let is_edit = matches!(command.method, "PUT" | "PATCH");
     let reader = if is_edit { commands().iter().find(is_reader) } else { None };
     to_value(&json!({
-        "name": command.name, "id": command.name.replace('.', "-"), "title": command.title, "details": command.details,
-        "role": command.role.name(), "method": command.method, "path": command.path, "reader": reader.map(|it| it.name),
-        "is_builtin": command.is_builtin, "is_list": command.is_list, "is_download": command.download.is_some(),
-        "inputs": Vec::from_iter(command.inputs.iter().map(field)), "outputs": Vec::from_iter(command.outputs.iter().map(field)),
+        "name": command.name,
+        "id": command.name.replace('.', "-"),
+        "title": command.title,
+        "details": command.details,
+        "role": command.role.name(),
+        "method": command.method,
+        "path": command.path,
+        "reader": reader.map(|it| it.name),
+        "is_builtin": command.is_builtin,
+        "is_list": command.is_list,
+        "is_download": command.download.is_some(),
+        "inputs": Vec::from_iter(command.inputs.iter().map(|field| describe_field(command, field))),
+        "outputs": Vec::from_iter(command.outputs.iter().map(|field| describe_field(command, field))),
     }))
 }
