@@ -21,10 +21,17 @@ impl Admin {
         let network = network_of(client).to_string();
         let now = now();
         let entries = self.settings.get().map(|(_, entries)| entries).unwrap_or_default();
-        match entries.iter().find(|entry| entry.key == BAN_KEY && entry.scope == network) {
-            Some(entry) if entry.value.parse().is_ok_and(|until: u64| until > now) => true,
-            Some(entry) if entry.changed_at + BAN_REPORT_LAG_MS > now => false,
-            _ => self.nodes.is_ban_reported(&network),
+        if let Some(ban) = entries.iter().find(|entry| entry.key == BAN_KEY && entry.scope == network) {
+            let is_in_force = ban.value.parse().is_ok_and(|until: u64| until > now);
+            if is_in_force {
+                return true;
+            }
+            // The managers may still report a ban that has just been lifted, so their reports do not count yet.
+            let was_just_lifted = ban.changed_at + BAN_REPORT_LAG_MS > now;
+            if was_just_lifted {
+                return false;
+            }
         }
+        self.nodes.is_ban_reported(&network)
     }
 }

@@ -33,7 +33,8 @@ pub(super) async fn serve(
     if dispatcher.is_trusted_proxy(peer) {
         peer = timeout(limits.handshake_timeout, read_proxy_header(&mut socket, peer)).await??;
     }
-    // A proxy's connection carries the requests of many clients, so the limits apply to each request instead.
+    // If the peer is still a proxy, no PROXY header has named a client. Such a connection carries the requests of many
+    // clients, so the limits apply to each request instead.
     let _slot = if dispatcher.is_trusted_proxy(peer) {
         None
     } else {
@@ -41,7 +42,10 @@ pub(super) async fn serve(
         admitted.map_err(|limit| io::Error::other(format!("{peer} is at its limit: {limit:?}")))?
     };
     match tls {
-        Some(tls) => serve_http(timeout(limits.handshake_timeout, tls.accept(socket)).await??, peer, &dispatcher).await,
+        Some(tls) => {
+            let stream = timeout(limits.handshake_timeout, tls.accept(socket)).await??;
+            serve_http(stream, peer, &dispatcher).await
+        }
         None => serve_http(socket, peer, &dispatcher).await,
     }
 }

@@ -62,6 +62,7 @@ impl Dispatcher {
         response
     }
 
+    /// Refuses the request if its client is excluded, banned or at its limit. Otherwise runs the request's route.
     async fn route(&self, peer: IpAddr, mut request: Request<Incoming>) -> Response {
         let hops = request.headers().get_all("x-forwarded-for").iter().map(HeaderValue::as_bytes);
         let client = from_forwarded_for(peer, hops, |hop| self.is_trusted_proxy(hop));
@@ -72,6 +73,7 @@ impl Dispatcher {
         if self.admin.is_banned(client) && !is_ban_route(request.uri().path()) {
             return refusal_response(failure!(Forbidden, "client-banned", "this address is banned"));
         }
+        // A direct client was counted when its connection was admitted.
         let admitted =
             if self.is_trusted_proxy(peer) { self.admission.admit_forwarded_request(client) } else { Ok(None) };
         let Ok(slot) = admitted else {
