@@ -14,6 +14,7 @@ use crate::error::{Result, none_if_not_found};
 
 const AFFILIATIONS: [&str; 4] = ["owner", "admin", "member", "outcast"];
 
+/// Whoever has an affiliation.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Holder {
     /// A user, or a banned domain.
@@ -40,7 +41,7 @@ impl Holder {
     }
 }
 
-/// A room's affiliations.
+/// A room's affiliations: each holder with the name of its affiliation.
 #[derive(Clone, Default)]
 pub(super) struct Affiliations(BTreeMap<Holder, String>);
 
@@ -62,6 +63,10 @@ impl Affiliations {
 
     fn holders(&self, affiliation: &str) -> Vec<&Holder> {
         self.0.iter().filter(|(_, it)| *it == affiliation).map(|(holder, _)| holder).collect()
+    }
+
+    fn remove_holders_of(&mut self, affiliation: &str) {
+        self.0.retain(|_, held| held != affiliation);
     }
 
     /// Makes the caller's account the owner, if there is no other and the account has no affiliation.
@@ -97,18 +102,19 @@ impl Affiliations {
     async fn resolve_addresses(&self, call: &Call, name: &str, affiliation: &str) -> Result<Vec<Holder>> {
         let account = call.account_jid(name);
         let domain = BareJid::parse(name.trim()).ok().filter(|it| it.local().is_none()).map(|it| it.to_string());
+        // The name can stand for an account, for a domain, or for both.
         let meanings = Vec::from_iter(account.iter().chain(&domain).cloned().map(Holder::Address));
+        // A meaning that has the affiliation already is preferred.
         let listed = Vec::from_iter(meanings.iter().filter(|it| self.of(it) == affiliation).cloned());
         if !listed.is_empty() {
             return Ok(listed);
         }
         let account = account?;
         let may_be_domain = affiliation == "outcast" && domain.is_some_and(|it| it.contains('.'));
-        Ok(if may_be_domain && !call.account_exists(&account).await? {
-            meanings
-        } else {
-            vec![Holder::Address(account)]
-        })
+        if may_be_domain && !call.account_exists(&account).await? {
+            return Ok(meanings);
+        }
+        Ok(vec![Holder::Address(account)])
     }
 
     /// The users and groups that an affiliation route names.
@@ -117,27 +123,33 @@ impl Affiliations {
             return Ok(vec![Holder::existing_group(call, call.path("groupname")).await?]);
         }
         let mut holders = Vec::new();
-        let affiliation = requested_affiliation(call);
         for name in call.path_or_list("jid", call.path("affiliation")) {
-            // The holders that have the affiliation already under exactly this name.
-            let mut listed = vec![Holder::Group(name.clone()), Holder::Address(name.clone())];
-            listed.retain(|holder| self.of(holder) == affiliation);
-            let addresses = self.resolve_addresses(call, &name, affiliation).await;
-            let is_from_body = call.path("jid").is_empty();
-            let is_affiliated_address = addresses.iter().flatten().any(|it| self.0.contains_key(it));
-            if is_from_body && !listed.is_empty() {
-                // A script may write back the list that it has read, whose entries must keep their meaning.
-                if listed.contains(&Holder::Address(name)) {
-                    holders.extend(addresses?);
-                }
-                holders.extend(listed);
-            } else if !is_affiliated_address && groups::is_meant_by(call, &name).await? {
-                holders.push(Holder::Group(name));
-            } else {
-                holders.extend(addresses?);
-            }
+            holders.extend(self.resolve_user_or_group(call, name).await?);
         }
         Ok(holders)
+    }
+
+    /// The holders that one name in an affiliation route stands for. It may be a user's name or a group's.
+    async fn resolve_user_or_group(&self, call: &Call, name: String) -> Result<Vec<Holder>> {
+        let affiliation = requested_affiliation(call);
+        // The holders that have the affiliation already under exactly this name.
+        let mut listed = vec![Holder::Group(name.clone()), Holder::Address(name.clone())];
+        listed.retain(|holder| self.of(holder) == affiliation);
+        // A group's name need not be a valid address, so this error counts only where the addresses are used.
+        let addresses = self.resolve_addresses(call, &name, affiliation).await;
+
+        // A script may write back the list that it has read, whose entries must keep their meaning.
+        let is_from_body = call.path("jid").is_empty();
+        if is_from_body && !listed.is_empty() {
+            let mut holders = if listed.contains(&Holder::Address(name)) { addresses? } else { Vec::new() };
+            holders.extend(listed);
+            return Ok(holders);
+        }
+        let is_affiliated_address = addresses.iter().flatten().any(|holder| self.0.contains_key(holder));
+        if !is_affiliated_address && groups::is_meant_by(call, &name).await? {
+            return Ok(vec![Holder::Group(name)]);
+        }
+        addresses
     }
 
     /// Returns these affiliations as changed by the lists in a room entity. An affiliation keeps its holders if the
@@ -155,10 +167,14 @@ impl Affiliations {
             for name in strings(groups) {
                 holders.insert(Holder::existing_group(call, &name).await?);
             }
-            let is_kept = (users.is_null() && groups.is_null()) || (affiliation == "owner" && holders.is_empty());
-            new.0.retain(|_, it| is_kept || it != affiliation);
+            let is_omitted = users.is_null() && groups.is_null();
+            let lacks_new_owner = affiliation == "owner" && holders.is_empty();
+            if !is_omitted && !lacks_new_owner {
+                new.remove_holders_of(affiliation);
+            }
             for holder in holders {
-                if let Some(other) = given.insert(holder.clone(), affiliation.to_owned()) {
+                let previous = given.insert(holder.clone(), affiliation.to_owned());
+                if let Some(other) = previous {
                     let name = holder.name();
                     let notice =
                         notice!("affiliation-ambiguous", "{name} cannot be both {other} and {affiliation}", name);
@@ -179,6 +195,7 @@ impl Affiliations {
 
     /// The holders that have this affiliation in `new`, and another one now.
     fn newly(&self, new: &Self, affiliation: &str) -> Vec<Holder> {
+        // A holder whose affiliation becomes `none` is absent from `new`.
         let candidates = if affiliation == "none" { self } else { new };
         candidates.0.keys().filter(|it| new.of(it) == affiliation && self.of(it) != affiliation).cloned().collect()
     }
@@ -186,8 +203,10 @@ impl Affiliations {
     /// Applies the differences, or none of them.
     pub(super) async fn change_to(&self, new: &Self, call: &Call, room: &str) -> Outcome<()> {
         self.check_owner_remains(new)?;
-        let Err(error) = self.apply_differences(new, call, room).await else { return Ok(()) };
-        Err(Failure::from(error).after_rollback(self.undo_change_to(new, call, room).await))
+        let outcome = self.apply_differences(new, call, room).await;
+        let Err(error) = outcome else { return Ok(()) };
+        let rollback = self.undo_change_to(new, call, room).await;
+        Err(Failure::from(error).after_rollback(rollback))
     }
 
     /// Undoes the part of a change to `new` that was applied. Concurrent changes to other holders stay.
@@ -237,6 +256,7 @@ impl Affiliations {
     }
 }
 
+/// The affiliation that the path names in the plural, such as `owner` for `owners`.
 fn requested_affiliation(call: &Call) -> &str {
     call.path("affiliation").trim_end_matches('s')
 }
@@ -268,7 +288,7 @@ async fn grant(call: &Call, others: OtherHolders) -> Outcome<()> {
     let old = Affiliations::load(call, &room).await?;
     let mut new = old.clone();
     if others == OtherHolders::Remove {
-        new.0.retain(|_, it| it != affiliation);
+        new.remove_holders_of(affiliation);
     }
     new.0.extend(old.named_holders(call).await?.into_iter().map(|holder| (holder, affiliation.to_owned())));
     old.change_to(&new, call, &room).await?;
@@ -281,7 +301,8 @@ pub(super) async fn remove(call: &Call) -> Outcome<()> {
     let old = Affiliations::load(call, &room).await?;
     let mut new = old.clone();
     for holder in old.named_holders(call).await? {
-        if new.0.remove(&holder).as_deref() != Some(affiliation) {
+        let held = new.0.remove(&holder);
+        if held.as_deref() != Some(affiliation) {
             let name = holder.name();
             let notice = notice!("affiliation-not-held", "{name} is not in the room's list of {affiliation}s", name);
             return Err(Failure::conflict(notice));

@@ -115,7 +115,8 @@ impl Call {
     }
 
     pub(super) async fn account_exists(&self, account: &str) -> Result<bool> {
-        Ok(none_if_not_found(self.run("user.properties", serde_json::json!({ "account": account })).await)?.is_some())
+        let outcome = self.run("user.properties", serde_json::json!({ "account": account })).await;
+        Ok(none_if_not_found(outcome)?.is_some())
     }
 
     /// The account that the path names.

@@ -11,13 +11,15 @@ use crate::error::Result;
 use crate::services::routers::requests::Request;
 use crate::types::Time;
 
+/// The reachable routers, as Openfire's cluster nodes. A single process has none.
 async fn nodes(call: &Call) -> Result<Vec<Value>> {
     if call.admin.router.config.is_single_node() {
         return Ok(Vec::new());
     }
     let status = call.admin.backend.cluster_status().await?;
     let start_times = call.admin.query_all_routers::<(String, u64)>(Request::StartTime).await?;
-    let senior = status.groups.iter().find(|group| group.shard.is_none()).and_then(|group| group.leader);
+    let meta_group = status.groups.iter().find(|group| group.shard.is_none());
+    let senior = meta_group.and_then(|group| group.leader);
     let nodes = status.routers.iter().filter(|router| router.reachable).map(|router| {
         // Clients need a time. A router of an earlier release reports none, so it gets this router's start time.
         let started_at =

@@ -1,10 +1,15 @@
-//! The shapes of request and response bodies.
+//! The shapes of the request and response bodies of Openfire's REST API.
+//!
+//! The API offers each body as JSON and as XML, with different names and nesting. An [`Entity`] describes both forms.
+//! For example, the field `("groups", List("group", &Text))` is `"groups": ["a"]` in JSON, and
+//! `<groups><group>a</group></groups>` in XML.
 
 use self::Type::{Attribute, Date, Flag, List, Number, Object, Repeated, Text};
 
 /// An object: the name of its element in XML, and its fields by their names in JSON.
 pub(super) struct Entity(pub(super) &'static str, pub(super) &'static [(&'static str, Type)]);
 
+/// The type of a field, and how XML represents it.
 pub(super) enum Type {
     Text,
     /// Text that is an attribute in XML.

@@ -32,20 +32,31 @@ pub(super) fn to_xml(name: &str, kind: &Type, value: &Value) -> Element {
     add_content(Element::new("", name), kind, value)
 }
 
-fn add_content(element: Element, kind: &Type, value: &Value) -> Element {
+/// Adds a value to an element: an object's fields, a list's items, or else its text.
+fn add_content(mut element: Element, kind: &Type, value: &Value) -> Element {
     match kind {
         Type::Object(Entity(_, fields)) => {
-            fields.iter().fold(element, |element, (name, kind)| match (kind, &value[name]) {
-                (_, Value::Null) => element,
-                (Type::Attribute, value) => element.with(name, text_of(value)),
-                (Type::Repeated(..), value) => add_content(element, kind, value),
-                (_, value) => element.with_child(to_xml(name, kind, value)),
-            })
+            for (name, field_kind) in *fields {
+                element = add_field(element, name, field_kind, &value[name]);
+            }
+            element
         }
         Type::List(name, item) | Type::Repeated(name, item) => {
             element.with_children(items(value).iter().map(|it| to_xml(name, item, it)))
         }
         _ => element.with_text(text_of(value)),
+    }
+}
+
+/// Adds one of an object's fields to the object's element. A null field is left out.
+fn add_field(element: Element, name: &str, kind: &Type, value: &Value) -> Element {
+    if value.is_null() {
+        return element;
+    }
+    match kind {
+        Type::Attribute => element.with(name, text_of(value)),
+        Type::Repeated(..) => add_content(element, kind, value),
+        _ => element.with_child(to_xml(name, kind, value)),
     }
 }
 
@@ -61,7 +72,8 @@ pub(super) fn parse_body(entity: &'static Entity, text: &str) -> Result<Value> {
         xml if xml.starts_with('<') => from_xml(&parse_xml(xml)?),
         json => serde_json::from_str(json).map_err(|cause| invalid!("json-invalid", "invalid JSON: {cause}", cause))?,
     };
-    decode(entity.0, &Type::Object(entity), &value)
+    let Entity(name, _) = entity;
+    decode(name, &Type::Object(entity), &value)
 }
 
 /// Parses an XML document. Unlike a stanza, it may have comments.
@@ -84,6 +96,7 @@ pub(super) fn parse_xml(mut text: &str) -> Result<Element> {
 /// list. An element with neither becomes its text.
 fn from_xml(element: &Element) -> Value {
     let mut fields: Map<_, _> = element.attributes().map(|(_, name, value)| (name.to_owned(), value.into())).collect();
+    // `xsi:nil="true"` marks an element as null.
     if fields.get("nil").is_some_and(|nil: &Value| *nil == "true") {
         return Value::Null;
     }
@@ -91,6 +104,7 @@ fn from_xml(element: &Element) -> Value {
         match fields.entry(child.name()).or_insert(Value::Null) {
             slot @ Value::Null => *slot = from_xml(child),
             Value::Array(items) => items.push(from_xml(child)),
+            // The second child with this name turns the field into a list.
             slot => *slot = json!([slot.take(), from_xml(child)]),
         }
     }
@@ -100,25 +114,17 @@ fn from_xml(element: &Element) -> Value {
 /// Converts a value to its declared type. It may come from XML, or from either of the plug-in's two generations of
 /// JSON.
 fn decode(name: &str, kind: &Type, value: &Value) -> Result<Value> {
-    let is_blank = value.as_str().is_some_and(|text| text.trim().is_empty()) || *value == json!({});
     match (kind, value) {
         // Dates are read-only.
         (_, Value::Null) | (Type::Date, _) => Ok(Value::Null),
-        (Type::Object(_), _) if is_blank => Ok(json!({})),
+        (Type::Object(_), _) if is_blank(value) => Ok(json!({})),
         (Type::Object(entity), Value::Object(given)) => decode_object(entity, given),
         (Type::Object(_), _) => Err(invalid!("field-not-object", "{name} must be an object", name)),
-        // A list may be an array, a single item, or either of them wrapped in an object under the items' name.
-        (Type::List(item_name, item) | Type::Repeated(item_name, item), _) => match (value.get(item_name), value) {
-            _ if is_blank => Ok(json!([])),
-            (Some(Value::Null), _) => Ok(json!([])),
-            (Some(wrapped), _) => decode(name, kind, wrapped),
-            (None, Value::Array(items)) => items.iter().map(|it| decode(item_name, item, it)).collect(),
-            (None, single) => Ok(json!([decode(item_name, item, single)?])),
-        },
+        (Type::List(item_name, item) | Type::Repeated(item_name, item), _) => decode_list(item_name, item, value),
         (_, Value::Array(_) | Value::Object(_)) => {
             Err(invalid!("field-not-scalar", "{name} must be a single value", name))
         }
-        (Type::Flag | Type::Number, _) if is_blank => Ok(Value::Null),
+        (Type::Flag | Type::Number, _) if is_blank(value) => Ok(Value::Null),
         (Type::Flag, _) => match text_of(value).trim().to_lowercase().as_str() {
             "true" | "1" => Ok(true.into()),
             "false" | "0" => Ok(false.into()),
@@ -128,12 +134,33 @@ fn decode(name: &str, kind: &Type, value: &Value) -> Result<Value> {
             text_of(value).trim().parse::<i32>().map(Value::from).map_err(|_| wrong_type(name, Kind::Number))
         }
         (Type::Text | Type::Attribute, _) => {
-            let text = Some(text_of(value)).filter(|text| is_storable_text(text));
-            text.map(Value::from).ok_or_else(|| unstorable_text(name))
+            let text = text_of(value);
+            if is_storable_text(&text) { Ok(text.into()) } else { Err(unstorable_text(name)) }
         }
     }
 }
 
+/// Whether a value is an empty object, or text that has only white space.
+fn is_blank(value: &Value) -> bool {
+    value.as_str().is_some_and(|text| text.trim().is_empty()) || *value == json!({})
+}
+
+/// Decodes a list. It may be an array, a single item, or either of them wrapped in an object under the items' name.
+fn decode_list(item_name: &str, item: &Type, value: &Value) -> Result<Value> {
+    if value.is_null() || is_blank(value) {
+        return Ok(json!([]));
+    }
+    if let Some(wrapped) = value.get(item_name) {
+        return decode_list(item_name, item, wrapped);
+    }
+    match value {
+        Value::Array(items) => items.iter().map(|it| decode(item_name, item, it)).collect(),
+        single => Ok(json!([decode(item_name, item, single)?])),
+    }
+}
+
+/// Decodes the entity's fields that are given, and ignores unknown ones. An attribute may also be given as `@NAME`, and
+/// a repeated field under the name of its items.
 fn decode_object(Entity(entity, fields): &Entity, given: &Map<String, Value>) -> Result<Value> {
     let mut decoded = Map::new();
     for (name, kind) in *fields {

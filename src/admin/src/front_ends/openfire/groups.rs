@@ -20,7 +20,8 @@ struct Notes {
 impl Notes {
     async fn load(call: &Call, name: &str) -> Result<Self> {
         let mut notes = Self::default();
-        for line in strings(&call.run("group.properties", input(call, name)).await?["properties"]) {
+        let output = call.run("group.properties", input(call, name)).await?;
+        for line in strings(&output["properties"]) {
             match line.split_once('=') {
                 Some(("description", text)) => notes.description = Some(text.to_owned()),
                 // The importer writes all administrators on one line.
@@ -40,9 +41,8 @@ impl Notes {
             lines.push(format!("description={text}"));
         }
         lines.extend(self.administrators.iter().map(|account| format!("admin={account}")));
-        call.run("group.set-properties", json!({ "domain": call.domain, "name": name, "properties": lines }))
-            .await
-            .map(drop)
+        call.run("group.set-properties", json!({ "domain": call.domain, "name": name, "properties": lines })).await?;
+        Ok(())
     }
 }
 
@@ -84,6 +84,7 @@ impl Group {
 
     /// This group with the fields that the request's body has.
     fn with_body(&self, call: &Call) -> Result<Self> {
+        // The accounts in one of the body's lists, or `current` if the body omits that list.
         let accounts = |list: &str, current: BTreeSet<String>| match &call.body[list] {
             Value::Null => Ok(current),
             names => strings(names).iter().map(|name| call.account_jid(name)).collect::<Result<_>>(),
@@ -163,7 +164,8 @@ pub(super) async fn create_unshared(call: &Call, name: &str) -> Result<()> {
 /// Removes an account from the group's administrators, if it is one.
 pub(super) async fn remove_administrator(call: &Call, name: &str, account: &str) -> Result<()> {
     let mut notes = Notes::load(call, name).await?;
-    if notes.administrators.remove(account) {
+    let was_administrator = notes.administrators.remove(account);
+    if was_administrator {
         notes.save(call, name).await?;
     }
     Ok(())
@@ -200,15 +202,19 @@ pub(super) async fn show(call: &Call) -> Outcome<Value> {
     }))
 }
 
+/// Creates a group. If its members or properties are refused, deletes the group again.
 pub(super) async fn create(call: &Call) -> Outcome<()> {
     let name = required(&call.body, "name")?;
     let empty = Group::default();
     let new = empty.with_body(call)?;
     create_unshared(call, name).await?;
-    let Err(error) = empty.change_to(&new, call, name).await else { return Ok(()) };
-    Err(Failure::from(error).after_rollback(call.run("group.delete", input(call, name)).await))
+    let outcome = empty.change_to(&new, call, name).await;
+    let Err(error) = outcome else { return Ok(()) };
+    let rollback = call.run("group.delete", input(call, name)).await;
+    Err(Failure::from(error).after_rollback(rollback))
 }
 
+/// Changes a group. If a step fails, restores the group as it was.
 pub(super) async fn update(call: &Call) -> Outcome<()> {
     let name = call.path("groupName");
     if required(&call.body, "name").is_ok_and(|new| new != name) {
@@ -216,7 +222,9 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
     }
     let old_sharing = call.run("group.get", input(call, name)).await?;
     let old = Group::load(call, name).await?;
-    let Err(error) = old.change_to(&old.with_body(call)?, call, name).await else { return Ok(()) };
+    let new = old.with_body(call)?;
+    let outcome = old.change_to(&new, call, name).await;
+    let Err(error) = outcome else { return Ok(()) };
     let rollback = async {
         Group::load(call, name).await?.change_to(&old, call, name).await?;
         call.run("group.update", old_sharing).await

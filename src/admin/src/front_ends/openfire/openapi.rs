@@ -52,8 +52,10 @@ fn document() -> Value {
 
 fn operation(route: &Route) -> Value {
     let in_path = route.path().split('/').filter_map(parameter_name).map(|name| parameter(name, "path"));
-    let parameters = Value::from_iter(in_path.chain(route.query_parameters().map(|name| parameter(name, "query"))));
-    let mut operation = json!({ "tags": [route.path().split(['/', '.']).next()], "parameters": parameters });
+    let in_query = route.query_parameters().map(|name| parameter(name, "query"));
+    let parameters = Value::from_iter(in_path.chain(in_query));
+    let subject = route.path().split(['/', '.']).next();
+    let mut operation = json!({ "tags": [subject], "parameters": parameters });
     let mut success = json!({ "description": "Success" });
     if let Some(content) = content(&route.response) {
         success["content"] = content;
@@ -76,7 +78,10 @@ fn operation(route: &Route) -> Value {
 
 fn parameter(name: &str, place: &str) -> Value {
     let schema = match name {
-        "affiliation" => json!({ "type": "string", "enum": Vec::from_iter(AFFILIATION_LISTS.iter().map(|it| it.0)) }),
+        "affiliation" => {
+            let list_names = Vec::from_iter(AFFILIATION_LISTS.iter().map(|Entity(list_name, _)| *list_name));
+            json!({ "type": "string", "enum": list_names })
+        }
         "expandGroups" | "sendInvitations" | "encrypted" => schema(&Type::Flag),
         "offset" | "limit" | "startTime" | "endTime" => schema(&Type::Number),
         _ => schema(&Type::Text),
@@ -84,6 +89,7 @@ fn parameter(name: &str, place: &str) -> Value {
     json!({ "name": name, "in": place, "required": place == "path", "schema": schema })
 }
 
+/// OpenAPI's `content` object for a body. `None` if there is no body.
 fn content(body: &Body) -> Option<Value> {
     let schema = match body {
         Body::Empty => return None,

@@ -64,6 +64,7 @@ async fn load_all(call: &Call) -> Result<BTreeMap<String, String>> {
             all.insert(property.to_owned(), value);
         }
     }
+    // Sign-up is off while its module is disabled, whatever its own setting says.
     if settings.get(SIGN_UP_MODULE_SETTING).is_some_and(|value| value == "false") {
         all.insert(SIGN_UP_PROPERTY.into(), "false".into());
     }
@@ -81,10 +82,8 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
 
 pub(super) async fn show(call: &Call) -> Outcome<Value> {
     let key = call.path("propertyKey");
-    let value = load_all(call)
-        .await?
-        .remove(key)
-        .ok_or_else(|| not_found!("property-not-found", "there is no property {key:?}", key))?;
+    let all = load_all(call).await?;
+    let value = all.get(key).ok_or_else(|| not_found!("property-not-found", "there is no property {key:?}", key))?;
     Ok(json!({ "key": key, "value": value }))
 }
 
@@ -105,16 +104,19 @@ pub(super) async fn set(call: &Call) -> Outcome<()> {
         ("ldap.pagedResultsSize", Some("-1" | "0")) => None,
         _ => value,
     };
-    write(call, key, value).await.map_err(|mut failure| {
-        if failure.error.kind == ErrorKind::Invalid {
-            let cause = match failure.error.code() {
-                "setting-not-integer" => "it must be a whole number within the setting's range".into(),
-                _ => failure.error.to_string(),
-            };
-            failure.error.notice = failure.error.notice.reworded(|_| format!("{key} is invalid: {cause}"));
-        }
-        failure
-    })
+    write(call, key, value).await.map_err(|failure| name_property_in(failure, key))
+}
+
+/// Rewords the refusal of an invalid value, so that it names the property that the caller has used.
+fn name_property_in(mut failure: Failure, key: &str) -> Failure {
+    if failure.error.kind == ErrorKind::Invalid {
+        let cause = match failure.error.code() {
+            "setting-not-integer" => "it must be a whole number within the setting's range".into(),
+            _ => failure.error.to_string(),
+        };
+        failure.error.notice = failure.error.notice.reworded(|_| format!("{key} is invalid: {cause}"));
+    }
+    failure
 }
 
 pub(super) async fn update(call: &Call) -> Outcome<()> {
@@ -125,34 +127,40 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
 }
 
 pub(super) async fn delete(call: &Call) -> Outcome<()> {
+    // This read only checks that the property exists.
     show(call).await?;
     write(call, call.path("propertyKey"), None).await
 }
 
 /// Sets a property. Without a value, removes it or resets its setting.
 async fn write(call: &Call, key: &str, value: Option<&str>) -> Outcome<()> {
-    let find = |table: &[(&str, &'static str)]| {
-        table.iter().find(|(property, _)| *property == key).map(|(_, setting)| *setting)
-    };
-    match (find(&DOMAIN_SETTINGS), find(&GLOBAL_SETTINGS)) {
-        _ if key == DOMAIN_PROPERTY => Err(Failure::conflict(notice!("name-immutable", "a domain cannot be renamed"))),
-        (Some(setting), _) => {
-            if key == SIGN_UP_PROPERTY && value.is_none_or(|value| value.eq_ignore_ascii_case("true")) {
-                // Two settings change, so check the second before writing the first.
-                setting_change(call, Some(&call.domain), setting, value).await?;
-                write_setting(call, Some(&call.domain), SIGN_UP_MODULE_SETTING, value).await?;
-            }
-            write_setting(call, Some(&call.domain), setting, value).await
-        }
-        (_, Some(setting)) => write_setting(call, None, setting, value).await,
-        (None, None) => {
-            let command = if value.is_some() { "property.set" } else { "property.remove" };
-            call.run(command, json!({ "domain": call.domain, "key": key, "value": value })).await?;
-            Ok(())
-        }
+    if key == DOMAIN_PROPERTY {
+        return Err(Failure::conflict(notice!("name-immutable", "a domain cannot be renamed")));
     }
+    if let Some(setting) = setting_for(&DOMAIN_SETTINGS, key) {
+        // Turning sign-up on, or resetting it, does the same to its module.
+        let changes_module_too = key == SIGN_UP_PROPERTY && value.is_none_or(|it| it.eq_ignore_ascii_case("true"));
+        if changes_module_too {
+            // Two settings change, so check the second before writing the first.
+            setting_change(call, Some(&call.domain), setting, value).await?;
+            write_setting(call, Some(&call.domain), SIGN_UP_MODULE_SETTING, value).await?;
+        }
+        return write_setting(call, Some(&call.domain), setting, value).await;
+    }
+    if let Some(setting) = setting_for(&GLOBAL_SETTINGS, key) {
+        return write_setting(call, None, setting, value).await;
+    }
+    let command = if value.is_some() { "property.set" } else { "property.remove" };
+    call.run(command, json!({ "domain": call.domain, "key": key, "value": value })).await?;
+    Ok(())
 }
 
+/// The setting that a table gives for the property `key`.
+fn setting_for(table: &[(&str, &'static str)], key: &str) -> Option<&'static str> {
+    table.iter().find(|(property, _)| *property == key).map(|(_, setting)| *setting)
+}
+
+/// Sets a setting, or resets it if there is no value. Without a domain, the setting is that of the whole deployment.
 async fn write_setting(call: &Call, domain: Option<&str>, key: &str, value: Option<&str>) -> Outcome<()> {
     if let Some(input) = setting_change(call, domain, key, value).await? {
         call.run(if value.is_some() { "setting.set" } else { "setting.reset" }, input).await?;

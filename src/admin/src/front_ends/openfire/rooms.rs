@@ -65,8 +65,11 @@ async fn find(call: &Call, room: &str) -> Result<Option<Value>> {
 }
 
 async fn exists(call: &Call, room: &str) -> Result<bool> {
-    Ok(services::requested(call).is_ok()
-        && none_if_not_found(call.run("room.subject", json!({ "room": room })).await)?.is_some())
+    if services::requested(call).is_err() {
+        return Ok(false);
+    }
+    let outcome = call.run("room.subject", json!({ "room": room })).await;
+    Ok(none_if_not_found(outcome)?.is_some())
 }
 
 pub(super) async fn show(call: &Call) -> Outcome<Value> {
@@ -75,6 +78,7 @@ pub(super) async fn show(call: &Call) -> Outcome<Value> {
     Ok(details(call, &row).await?)
 }
 
+/// The room entity for a row of `room.list`.
 async fn details(call: &Call, row: &Value) -> Result<Value> {
     let address = text_of(&row["room"]);
     let settings = call.run("room.get", json!({ "room": address })).await?;
@@ -98,13 +102,13 @@ fn parse_choice(field: &str, value: &str, choices: &[&'static str]) -> Result<&'
     choice.ok_or_else(|| unknown_choice(field, &choices.join(", ")))
 }
 
-/// The input of `room.create` or `room.update` for a room entity.
+/// The input of `room.create` or `room.update` for a room entity. The flags that the entity omits get `default_flag`.
 fn command_input(room: &str, fields: &Value, default_flag: Option<bool>) -> Result<Value> {
     if fields["maxUsers"].as_i64().is_some_and(i64::is_negative) {
         return Err(invalid!("number-out-of-range", "maxUsers must not be negative; 0 means the service's limit"));
     }
     let mut input = json!({ "room": room });
-    // Clients send an empty list of roles when their caller gives none.
+    // Client libraries send an empty list of roles when their user gives none, so an empty list counts as omitted.
     for (field, name) in VALUE_FIELDS.into_iter().filter(|(field, _)| fields[field] != json!([])) {
         input[name] = fields[field].clone();
     }
@@ -112,8 +116,10 @@ fn command_input(room: &str, fields: &Value, default_flag: Option<bool>) -> Resu
         input[name] = fields[field].as_bool().or(default_flag).into();
     }
     let senders = ["anyone", "participants", "moderators", "none"];
-    input["private_messages_from"] =
-        required(fields, "allowPM").ok().map(|it| parse_choice("allowPM", it, &senders)).transpose()?.into();
+    input["private_messages_from"] = match required(fields, "allowPM") {
+        Ok(given) => parse_choice("allowPM", given, &senders)?.into(),
+        Err(_) => Value::Null,
+    };
     for (index, role) in strings(&input["presence_of"]).iter().enumerate() {
         input["presence_of"][index] =
             parse_choice("broadcastPresenceRoles", role, &["moderator", "participant", "visitor"])?.into();
@@ -139,28 +145,39 @@ async fn save(call: &Call, command: &str, input: Value) -> Result<Value> {
     })
 }
 
+/// Creates a room, and its service if that is missing. If a step fails, the earlier steps are undone.
 async fn create_room(call: &Call, room: &str, fields: &Value) -> Outcome<()> {
     let empty = Affiliations::default();
     let mut affiliations = empty.with_fields(call, fields).await?;
     affiliations.add_default_owner(call);
-    let input = command_input(room, fields, Some(false))?;
+    let default_flag = Some(false);
+    let input = command_input(room, fields, default_flag)?;
     let is_new_service = services::create_requested(call).await?;
-    let steps = async {
-        save(call, "room.create", input).await?;
-        let Err(error) = empty.apply_differences(&affiliations, call, room).await else { return Outcome::Ok(()) };
-        Err(Failure::from(error).after_rollback(call.run("room.close", json!({ "room": room })).await))
-    };
-    match steps.await {
+    let outcome = create_with_affiliations(call, room, input, &affiliations).await;
+    match outcome {
         Ok(()) => empty.invite_newcomers(&affiliations, call, room).await,
-        Err(failure) if is_new_service => Err(failure.after_rollback(services::remove_requested(call).await)),
+        Err(failure) if is_new_service => {
+            let rollback = services::remove_requested(call).await;
+            Err(failure.after_rollback(rollback))
+        }
         Err(failure) => Err(failure),
     }
+}
+
+/// Runs `room.create`, and grants the affiliations. If that is refused, closes the room again.
+async fn create_with_affiliations(call: &Call, room: &str, input: Value, affiliations: &Affiliations) -> Outcome<()> {
+    save(call, "room.create", input).await?;
+    let outcome = Affiliations::default().apply_differences(affiliations, call, room).await;
+    let Err(error) = outcome else { return Ok(()) };
+    let rollback = call.run("room.close", json!({ "room": room })).await;
+    Err(Failure::from(error).after_rollback(rollback))
 }
 
 pub(super) async fn create(call: &Call) -> Outcome<()> {
     create_room(call, &room_address(call, required(&call.body, "roomName")?)?, &call.body).await
 }
 
+/// Creates one room of a bulk request, and returns the message for its result.
 async fn create_if_missing(call: &Call, fields: &Value) -> Outcome<&'static str> {
     let room = room_address(call, required(fields, "roomName")?)?;
     if exists(call, &room).await? {
@@ -194,40 +211,70 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
     }
     let old = Affiliations::load(call, &room).await?;
     let new = old.with_fields(call, fields).await?;
-    let mut input = command_input(&room, fields, None)?;
+    let default_flag = None;
+    let mut input = command_input(&room, fields, default_flag)?;
     // A room becomes persistent at once, but temporary only at the end of this function.
     input["persistent"] = fields["persistent"].as_bool().filter(|is_persistent| *is_persistent).into();
-    let mut previous = json!({ "room": room });
-    let saved = call.run("room.get", previous.clone()).await?;
-    // The access settings are saved last. A room that becomes members-only before its new members are listed would
-    // remove them, and a password cannot be read, so a rollback could not restore it.
+    let saved = call.run("room.get", json!({ "room": room })).await?;
+    let access = take_access_settings(&room, &mut input);
+    let undo_input = input_that_restores(&room, &saved, &input);
+
+    save(call, "room.update", input).await?;
+    let outcome = change_affiliations_and_access(call, &room, &old, &new, access, &saved).await;
+    if let Err(failure) = outcome {
+        let rollback = call.run("room.update", undo_input).await;
+        return Err(failure.after_rollback(rollback));
+    }
+    // Only an occupied room becomes temporary, because an empty one would be destroyed at once, with its archive.
+    let should_become_temporary = fields["persistent"] == false && saved["persistent"] == true;
+    if should_become_temporary && !occupant_rows(call).await?.is_empty() {
+        call.run("room.update", json!({ "room": room, "persistent": false })).await?;
+    }
+    old.invite_newcomers(&new, call, &room).await
+}
+
+/// Moves the access settings out of an update's input, into an input of their own, so that they can be saved last. A
+/// room that becomes members-only before its new members are listed would remove them. And a password cannot be read,
+/// so a rollback could not restore it.
+fn take_access_settings(room: &str, input: &mut Value) -> Value {
     let mut access = json!({ "room": room });
     for name in ["members_only", "password_protected", "password"] {
         access[name] = input[name].take();
     }
-    // `previous` becomes the input that undoes the first update.
-    for (name, value) in saved.as_object().into_iter().flatten().filter(|(name, _)| !input[name].is_null()) {
-        previous[name] = value.clone();
-    }
-    save(call, "room.update", input).await?;
-    let steps = async {
-        old.change_to(&new, call, &room).await?;
-        let is_access_unchanged = access["password"].is_null()
-            && ["members_only", "password_protected"].iter().all(|it| access[it].is_null() || access[it] == saved[it]);
-        if is_access_unchanged {
-            return Ok(());
+    access
+}
+
+/// The input of a `room.update` that gives the settings in `input` their `saved` values again.
+fn input_that_restores(room: &str, saved: &Value, input: &Value) -> Value {
+    let mut restoring = json!({ "room": room });
+    for (name, value) in saved.as_object().into_iter().flatten() {
+        if !input[name].is_null() {
+            restoring[name] = value.clone();
         }
-        let Err(error) = save(call, "room.update", access).await else { return Outcome::Ok(()) };
-        Err(Failure::from(error).after_rollback(old.undo_change_to(&new, call, &room).await))
-    };
-    if let Err(failure) = steps.await {
-        return Err(failure.after_rollback(call.run("room.update", previous).await));
     }
-    // Only an occupied room becomes temporary, because an empty one would be destroyed at once, with its archive.
-    if fields["persistent"] == false && saved["persistent"] == true && !occupant_rows(call).await?.is_empty() {
-        call.run("room.update", json!({ "room": room, "persistent": false })).await?;
+    restoring
+}
+
+/// Changes the affiliations, and then the access settings if they differ from the `saved` ones. If the access settings
+/// are refused, restores the affiliations.
+async fn change_affiliations_and_access(
+    call: &Call,
+    room: &str,
+    old: &Affiliations,
+    new: &Affiliations,
+    access: Value,
+    saved: &Value,
+) -> Outcome<()> {
+    old.change_to(new, call, room).await?;
+    let is_access_unchanged = access["password"].is_null()
+        && ["members_only", "password_protected"].iter().all(|it| access[it].is_null() || access[it] == saved[it]);
+    if is_access_unchanged {
+        return Ok(());
     }
-    old.invite_newcomers(&new, call, &room).await
+    let outcome = save(call, "room.update", access).await;
+    let Err(error) = outcome else { return Ok(()) };
+    let rollback = old.undo_change_to(new, call, room).await;
+    Err(Failure::from(error).after_rollback(rollback))
 }
 
 pub(super) async fn delete(call: &Call) -> Outcome<()> {
@@ -260,13 +307,21 @@ pub(super) async fn history(call: &Call) -> Outcome<Value> {
     let room = requested_room(call)?;
     let input = json!({ "room": room });
     let is_archived = call.run("room.get", input.clone()).await?["archived"] == true;
+    // A room without an archive has only the history that it sends to joining users, which older routers cannot read.
     let newest = if is_archived || call.admin.router.feature_level() < levels::JOIN_HISTORY {
         call.admin.call_list_command(&call.caller, "room.history", input, HISTORY_LENGTH).await?
     } else {
         items(&call.run("room.join-history", input).await?["messages"]).to_vec()
     };
-    let messages = newest.iter().rev().map(|it| {
-        json!({ "to": room, "from": it["from"], "type": "groupchat", "body": it["body"], "delay_stamp": it["time"], "delay_from": room })
+    let messages = newest.iter().rev().map(|message| {
+        json!({
+            "to": room,
+            "from": message["from"],
+            "type": "groupchat",
+            "body": message["body"],
+            "delay_stamp": message["time"],
+            "delay_from": room,
+        })
     });
     Ok(json!({ "message": Value::from_iter(messages) }))
 }

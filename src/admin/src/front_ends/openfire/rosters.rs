@@ -14,11 +14,13 @@ const REMOVE: i64 = -1;
 pub(super) const ITEM_NOT_FOUND: &str = "RosterItemNotFound";
 
 pub(super) async fn list(call: &Call) -> Outcome<Value> {
-    let items = call.list("user.roster", json!({ "account": call.account()? })).await?.into_iter().map(|it| {
-        let subscription = SUBSCRIPTION_STATES.iter().position(|name| it["subscription"] == *name);
-        json!({ "jid": it["contact"], "nickname": it["name"], "subscriptionType": subscription, "groups": it["groups"] })
-    });
-    Ok(json!({ "rosterItem": Value::from_iter(items) }))
+    let rows = call.list("user.roster", json!({ "account": call.account()? })).await?;
+    Ok(json!({ "rosterItem": Value::from_iter(rows.iter().map(to_entity)) }))
+}
+
+fn to_entity(row: &Value) -> Value {
+    let subscription = SUBSCRIPTION_STATES.iter().position(|name| row["subscription"] == *name);
+    json!({ "jid": row["contact"], "nickname": row["name"], "subscriptionType": subscription, "groups": row["groups"] })
 }
 
 async fn find(call: &Call, contact: &str) -> Result<Option<Value>> {

@@ -154,7 +154,9 @@ impl Route {
 
     pub(super) fn query_parameters(&self) -> impl Iterator<Item = &'static str> {
         // Every route for rooms also takes `servicename`, which the table leaves out.
-        self.target.split(['?', '&']).skip(1).chain(self.target.starts_with("chatrooms").then_some("servicename"))
+        let implied = self.target.starts_with("chatrooms").then_some("servicename");
+        let listed = self.target.split(['?', '&']).skip(1);
+        listed.chain(implied)
     }
 
     /// The path's parameters, if the segments match it.
@@ -164,6 +166,7 @@ impl Route {
         for segment in segments {
             let pattern = patterns.next()?;
             match parameter_name(pattern) {
+                // This parameter matches only the name of a list, such as `owners`.
                 Some("affiliation") if Affiliates.entity(segment).is_none() => return None,
                 Some(name) if !segment.is_empty() => parameters.push((name, segment.clone())),
                 _ if pattern == segment => {}
@@ -175,10 +178,11 @@ impl Route {
 }
 
 impl Body {
+    /// The body's shape, if it has one. `affiliation` is the path parameter that chooses among the lists of affiliates.
     pub(super) fn entity(&self, affiliation: &str) -> Option<&'static Entity> {
         match self {
             Of(entity) => Some(*entity),
-            Affiliates => AFFILIATION_LISTS.iter().find(|entity| entity.0 == affiliation),
+            Affiliates => AFFILIATION_LISTS.iter().find(|Entity(name, _)| *name == affiliation),
             Empty | Xml => None,
         }
     }

@@ -17,6 +17,18 @@ fn username<'a>(call: &Call, actor: &'a str) -> &'a str {
     actor.rsplit_once('@').filter(|(_, domain)| *domain == call.domain).map_or(actor, |(name, _)| name)
 }
 
+/// Converts an audit entry to an entry of Openfire's log.
+fn to_entity(entry: &Value, username: &str, time_seconds: u64) -> Value {
+    json!({
+        "logId": entry["id"],
+        "username": username,
+        "timestamp": time_seconds,
+        "summary": format!("{}: {}", text_of(&entry["command"]), text_of(&entry["outcome"])),
+        "node": entry["via"],
+        "details": entry["input"],
+    })
+}
+
 /// Lists the matching entries, newest first. Times are seconds since 1970, and 0 means no bound.
 pub(super) async fn list(call: &Call) -> Outcome<Value> {
     let query = &call.query;
@@ -27,9 +39,15 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
     let end = query.number("endTime")?.filter(|end| *end != 0).unwrap_or(u64::MAX);
     let mut logs = Vec::new();
     let mut cursor = Value::Null;
+    // `end` is inclusive and `until` is exclusive. An end beyond 32 bits, which is after the year 2106, sets no bound.
     let until = (end < u64::from(u32::MAX)).then(|| Time((end + 1) * 1000));
-    // The search also matches other entries, which are dropped below, so a search for a user reads full pages.
-    let page_size = if user.is_some() { PAGE_SIZE } else { to_skip.saturating_add(limit).min(PAGE_SIZE - 1) + 1 };
+    let page_size = if user.is_some() {
+        // The search also matches other entries, which are dropped below, so a search for a user reads full pages.
+        PAGE_SIZE
+    } else {
+        // One entry more than needed lets the loop below end without reading another page.
+        to_skip.saturating_add(limit).min(PAGE_SIZE - 1) + 1
+    };
     loop {
         let input = json!({ "search": user, "until": until, "limit": page_size, "cursor": cursor });
         let mut page = call.run("audit.list", input).await?;
@@ -46,14 +64,7 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
                 to_skip -= 1;
                 continue;
             }
-            logs.push(json!({
-                "logId": entry["id"],
-                "username": username(call, &actor),
-                "timestamp": time,
-                "summary": format!("{}: {}", text_of(&entry["command"]), text_of(&entry["outcome"])),
-                "node": entry["via"],
-                "details": entry["input"],
-            }));
+            logs.push(to_entity(entry, username(call, &actor), time));
         }
         if logs.len() > LIST_ITEMS_MAX {
             let count = LIST_ITEMS_MAX;

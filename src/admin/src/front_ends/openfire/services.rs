@@ -17,6 +17,7 @@ fn command_call(call: &Call) -> command_registry::Call {
     command_registry::Call { admin: call.admin.clone(), caller: call.caller.clone() }
 }
 
+/// The address of the room service with this name, if the caller's domain has one.
 fn find(call: &Call, name: &str) -> Result<Option<BareJid>> {
     let server = call.admin.unrestricted_module_call();
     let address = address(&call.domain, name)?;
@@ -53,6 +54,7 @@ pub(super) fn room_address(call: &Call, name: &str) -> Result<String> {
 
 /// The address of the room that the path names, at an existing service.
 pub(super) fn requested_room(call: &Call) -> Outcome<String> {
+    // This call only checks that the service exists.
     requested(call)?;
     Ok(room_address(call, call.path("roomName"))?)
 }
@@ -76,10 +78,14 @@ pub(super) async fn create(call: &Call) -> Outcome<()> {
 
 /// Creates the service that the query names, unless it exists. Returns whether it is new.
 pub(super) async fn create_requested(call: &Call) -> Outcome<bool> {
-    match find(call, requested_name(call))? {
-        Some(_) => Ok(false),
-        None => add(call, requested_name(call), None, false).await.map(|()| true),
+    let name = requested_name(call);
+    if find(call, name)?.is_some() {
+        return Ok(false);
     }
+    let description = None;
+    let is_hidden = false;
+    add(call, name, description, is_hidden).await?;
+    Ok(true)
 }
 
 /// Undoes [`create_requested`], unless a concurrent request has created a room at the service.

@@ -65,7 +65,8 @@ pub(super) async fn broadcast(call: &Call) -> Outcome<()> {
 }
 
 pub(super) async fn count_unread(call: &Call) -> Outcome<Value> {
-    let user =
-        none_if_not_found(call.run("user.show", json!({ "account": call.account_jid(call.path("jid"))? })).await)?;
-    Ok(json!({ "jid": call.path("jid"), "count": user.and_then(|it| it["offline_messages"].as_u64()).unwrap_or(0) }))
+    let account = call.account_jid(call.path("jid"))?;
+    let user = none_if_not_found(call.run("user.show", json!({ "account": account })).await)?;
+    let count = user.and_then(|user| user["offline_messages"].as_u64()).unwrap_or(0);
+    Ok(json!({ "jid": call.path("jid"), "count": count }))
 }

@@ -11,6 +11,7 @@ use crate::command_registry::{is_storable_text, text_of};
 use crate::error::{ErrorKind, Result, none_if_not_found};
 use crate::types::matches;
 
+/// The user entity for an account.
 async fn details(call: &Call, account: &str) -> Result<Value> {
     let profile = call.run("user.profile", json!({ "account": account })).await?;
     let lines = strings(&call.run("user.properties", json!({ "account": account })).await?["properties"]);
@@ -28,6 +29,7 @@ pub(super) async fn show(call: &Call) -> Outcome<Value> {
 pub(super) async fn list(call: &Call) -> Outcome<Value> {
     let input = json!({ "domain": call.domain, "search": call.query.text("search") });
     let mut accounts = call.list_field("user.list", input, "account").await?;
+    // In Openfire, the search term must be part of the user name, so filter again.
     accounts.retain(|account| matches(call.query.text("search"), localpart(account)));
     let users = stream::iter(accounts).map(|account| async move { none_if_not_found(details(call, &account).await) });
     let users: Vec<_> = users.buffered(CONCURRENT_COMMANDS).try_collect().await?;
@@ -77,16 +79,21 @@ pub(super) async fn create(call: &Call) -> Outcome<()> {
     save(call, "user.add", &account, property_lines(&call.body)?).await
 }
 
+fn domain_of(account: &str) -> &str {
+    account.rsplit('@').next().unwrap_or_default()
+}
+
+/// Updates a user. If the body has another user name, renames the account first.
 pub(super) async fn update(call: &Call) -> Outcome<()> {
     let old = call.account()?;
     let properties = property_lines(&call.body)?;
-    let domain = old.rsplit('@').next().unwrap_or_default();
+    let domain = domain_of(&old);
     let new = match call.body["username"].as_str().unwrap_or_default() {
         "" => old.clone(),
         jid if jid.contains('@') => call.account_jid(jid)?,
         name => call.account_jid(&format!("{name}@{domain}"))?,
     };
-    if new.rsplit('@').next() != Some(domain) {
+    if domain_of(&new) != domain {
         return Err(invalid!("domain-immutable", "a user cannot move to another domain").into());
     }
     if new != old {
@@ -103,7 +110,7 @@ pub(super) async fn check_password(call: &Call, account: &str) -> Result<()> {
     let user = call.run("user.show", json!({ "account": account })).await?;
     let is_internal = user["provider"].as_str().is_none_or(|provider| provider == INTERNAL_PROVIDER);
     let engine = call.admin.router.engine();
-    match engine.login_policy(account.rsplit('@').next().unwrap_or_default()) {
+    match engine.login_policy(domain_of(account)) {
         Some(policy) if is_internal && policy.has(INTERNAL_PROVIDER) => {
             policy.passwords.require_usable(&Secret::from(password)).map_err(|cause| ErrorKind::Invalid.because(cause))
         }
@@ -117,21 +124,27 @@ async fn rename(call: &Call, old: &str, new: &str) -> Outcome<()> {
     let user = call.run("user.show", json!({ "account": old })).await?;
     let recovery = call.run("user.recovery-email", json!({ "account": old })).await?;
     call.run("user.update", json!({ "account": old, "name": call.body["name"], "email": call.body["email"] })).await?;
-    match call.run("user.rename", json!({ "account": old, "new_name": localpart(new) })).await {
-        // An interrupted rename (`Unavailable`) continues by itself, so it is not rolled back.
-        Err(error) if error.kind != ErrorKind::Unavailable => {
-            let profile = json!({ "account": old, "name": text_of(&user["name"]), "email": text_of(&user["email"]) });
-            let mut rollback = call.run("user.update", profile).await;
-            // Restore the recovery address too. A client may have written the profile's address, so that address must
-            // not get the reset links.
-            if rollback.is_ok() && recovery["email"] != user["email"] {
-                let input = json!({ "account": old, "email": recovery["email"] });
-                rollback = call.run("user.set-recovery-email", input).await;
-            }
-            Err(Failure::from(error).after_rollback(rollback))
-        }
-        outcome => Ok(outcome.map(drop)?),
+    let outcome = call.run("user.rename", json!({ "account": old, "new_name": localpart(new) })).await;
+    let Err(error) = outcome else { return Ok(()) };
+    // An interrupted rename continues by itself, so it is not rolled back.
+    let is_interrupted = error.kind == ErrorKind::Unavailable;
+    if is_interrupted {
+        return Err(error.into());
     }
+    let rollback = restore_profile(call, old, &user, &recovery).await;
+    Err(Failure::from(error).after_rollback(rollback))
+}
+
+/// Restores the name and the email addresses from the earlier outputs of `user.show` and `user.recovery-email`.
+async fn restore_profile(call: &Call, account: &str, user: &Value, recovery: &Value) -> Result<()> {
+    let profile = json!({ "account": account, "name": text_of(&user["name"]), "email": text_of(&user["email"]) });
+    call.run("user.update", profile).await?;
+    // Restore the recovery address too. A client may have written the profile's address, so that address must not get
+    // the reset links.
+    if recovery["email"] != user["email"] {
+        call.run("user.set-recovery-email", json!({ "account": account, "email": recovery["email"] })).await?;
+    }
+    Ok(())
 }
 
 async fn run_on_account(call: &Call, command: &str) -> Outcome<()> {

@@ -7,7 +7,7 @@ use serde_json::json;
 use vesta_xmpp::Element;
 
 use super::call::{Call, PublicCall};
-use super::failure::Outcome;
+use super::failure::{Failure, Outcome};
 use super::format::xml_text;
 use super::{authentication, groups, memberships, rosters, users};
 use crate::command_registry::is_storable_text;
@@ -15,19 +15,27 @@ use crate::command_registry::validation::unstorable_text;
 use crate::error::{ErrorKind, Result};
 
 pub(super) async fn handle(call: PublicCall) -> Response {
-    let error = |name: &str| Element::new("", "error").with_text(name);
     let answer = if call.admin.config.openfire_userservice {
-        Box::pin(run(call)).await.unwrap_or_else(|failure| match (failure.error.kind, failure.exception("users")) {
-            (ErrorKind::Forbidden | ErrorKind::Throttled, _) => error("RequestNotAuthorised"),
-            (ErrorKind::Unavailable, _) => error(&failure.error.to_string()),
-            (_, "PasswordIsNull") => error("IllegalArgumentException"),
-            (_, rosters::ITEM_NOT_FOUND) => success(),
-            (_, exception) => error(exception),
-        })
+        Box::pin(run(call)).await.unwrap_or_else(|failure| answer_to_failure(&failure))
     } else {
-        error("UserServiceDisabled")
+        error_answer("UserServiceDisabled")
     };
     ([(header::CONTENT_TYPE, "text/xml")], xml_text(&answer) + "\n").into_response()
+}
+
+fn answer_to_failure(failure: &Failure) -> Element {
+    match (failure.error.kind, failure.exception("users")) {
+        (ErrorKind::Forbidden | ErrorKind::Throttled, _) => error_answer("RequestNotAuthorised"),
+        (ErrorKind::Unavailable, _) => error_answer(&failure.error.to_string()),
+        (_, "PasswordIsNull") => error_answer("IllegalArgumentException"),
+        // In this interface, deleting a contact who is not in the roster succeeds.
+        (_, rosters::ITEM_NOT_FOUND) => success(),
+        (_, exception) => error_answer(exception),
+    }
+}
+
+fn error_answer(text: &str) -> Element {
+    Element::new("", "error").with_text(text)
 }
 
 fn success() -> Element {
@@ -94,12 +102,16 @@ async fn run(PublicCall { admin, client, query }: PublicCall) -> Outcome<Element
     Ok(success())
 }
 
+/// Creates a user in the given groups. If joining them fails, deletes the user again.
 async fn add_user(call: &Call) -> Outcome<()> {
     users::create(call).await?;
-    let Err(failure) = memberships::join(call, &group_names(call)).await else { return Ok(()) };
-    Err(failure.after_rollback(users::delete(call).await.map_err(|failure| failure.error)))
+    let outcome = memberships::join(call, &group_names(call)).await;
+    let Err(failure) = outcome else { return Ok(()) };
+    let rollback = users::delete(call).await.map_err(|failure| failure.error);
+    Err(failure.after_rollback(rollback))
 }
 
+/// Updates a user. The parameter `groups`, if present, replaces the user's groups.
 async fn update_user(call: &Call) -> Outcome<()> {
     if call.query.raw("groups").is_none() {
         return users::update(call).await;

@@ -42,11 +42,13 @@ fn has_text(element: &Element) -> bool {
 async fn save(call: &Call, mut card: Element) -> Outcome<()> {
     let mut old = load(call).await?;
     for name in ["FN", "EMAIL"] {
+        // An empty field counts as missing.
         while card.child(ns::VCARD, name).is_some_and(|field| !has_text(field)) {
             card.take_child(ns::VCARD, name);
         }
         if card.child(ns::VCARD, name).is_none() {
-            card = card.with_children(old.take_child(ns::VCARD, name));
+            let old_field = old.take_child(ns::VCARD, name);
+            card = card.with_children(old_field);
         }
     }
     call.run("user.set-vcard", json!({ "account": call.account()?, "vcard": xml_text(&card) })).await?;
