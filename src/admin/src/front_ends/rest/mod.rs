@@ -60,7 +60,20 @@ async fn handle_command_request(
     };
     input.extend(command.input_from_text(parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes())));
     let path = path.map_err(|_| invalid!("request-not-utf8", "the path is not UTF-8"))?;
-    for (name, value) in command.input_from_text(&path) {
+    add_path_fields(command, &path, &mut input)?;
+    add_header_fields(command, &head.headers, &mut input)?;
+    let mut output = admin.run(&caller, command.name, input).await?;
+    if openapi::gains_code(command)
+        && let Ok(message) = Notice::deserialize(&output["message"])
+    {
+        output["code"] = message.code().unwrap_or("done").into();
+    }
+    Ok(in_english(output))
+}
+
+/// Adds the parameters of the URL's path. They replace fields of the same name from the body or the query.
+fn add_path_fields(command: &Command, path: &RawPathParams, input: &mut Input) -> Result<()> {
+    for (name, value) in command.input_from_text(path) {
         let differs =
             |other: &Value| !other.is_null() && text_of(other).to_lowercase() != text_of(&value).to_lowercase();
         // Only `.update` commands refuse a body field that differs from the same parameter in the URL path. Routes from
@@ -70,14 +83,7 @@ async fn handle_command_request(
         }
         input.insert(name, value);
     }
-    add_header_fields(command, &head.headers, &mut input)?;
-    let mut output = admin.run(&caller, command.name, input).await?;
-    if openapi::gains_code(command)
-        && let Ok(message) = Notice::deserialize(&output["message"])
-    {
-        output["code"] = message.code().unwrap_or("done").into();
-    }
-    Ok(in_english(output))
+    Ok(())
 }
 
 /// Adds the fields that a header carries. A header's value may be in double quotes, as a string of RFC 8941 is.

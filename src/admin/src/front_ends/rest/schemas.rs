@@ -18,9 +18,12 @@ impl Schemas {
     pub(super) fn extract(&mut self, command: &str, operation: &mut Value) {
         let name = pascal_case(command);
         for (place, suffix) in [("/requestBody", "Input"), ("/responses/200", "Result")] {
+            // In a JSON pointer, `~1` stands for a slash.
             if let Some(schema) = operation.pointer_mut(&format!("{place}/content/application~1json/schema")) {
                 let is_message = schema["title"] == "Done";
-                self.add(&if is_message { "Done".into() } else { name.clone() + suffix }, schema);
+                // All commands that return only a message share one schema.
+                let schema_name = if is_message { "Done".to_owned() } else { name.clone() + suffix };
+                self.add(&schema_name, schema);
             }
         }
         for parameter in operation["parameters"].as_array_mut().into_iter().flatten() {
@@ -72,13 +75,15 @@ fn simplify(schema: &mut Map<String, Value>) {
     }
 }
 
-/// The values of a choice between fixed texts. Appends their meanings to `description`.
+/// The values of a choice between fixed texts, or `None` for any other schema. Appends their meanings to `description`.
 fn alternatives(schema: &Map<String, Value>, description: &mut String) -> Option<Vec<Value>> {
     let mut values = Vec::new();
     for choice in schema.get("oneOf").or(schema.get("anyOf"))?.as_array()? {
         match (&choice["const"], &choice["enum"]) {
             (Value::String(text), _) => {
-                description.extend(choice["description"].as_str().map(|it| format!(" `{text}`: {it}")));
+                if let Some(meaning) = choice["description"].as_str() {
+                    *description += &format!(" `{text}`: {meaning}");
+                }
                 values.push(text.as_str().into());
             }
             (_, Value::Array(texts)) if choice["type"] == "string" => values.extend_from_slice(texts),
