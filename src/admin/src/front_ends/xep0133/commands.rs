@@ -98,6 +98,28 @@ fn form_field(name: &str, label: &str, kind: FieldKind, values: impl IntoIterato
     Field { kind: Some(kind), label: Some(label.into()), ..Field::new(name, values) }
 }
 
+/// Converts a row of `user.roster` to a roster item.
+fn roster_item(row: &Value) -> Element {
+    let group_names = text_of(&row["groups"]);
+    let groups = group_names.lines().map(|group| Element::new(ns::ROSTER, "group").with_text(group));
+    Element::new(ns::ROSTER, "item")
+        .with("jid", text_of(&row["contact"]))
+        .with_optional("name", row["name"].as_str())
+        .with("subscription", text_of(&row["subscription"]))
+        .with_children(groups)
+}
+
+/// The resource of a row of `session.list`.
+fn resource_of(row: &Value) -> Option<String> {
+    let (_, resource) = row["session"].as_str()?.split_once('/')?;
+    Some(resource.to_owned())
+}
+
+/// The address in a row's column, without any resource.
+fn bare_address(row: &Value, column: &str) -> Option<String> {
+    row[column].as_str()?.split('/').next().map(str::to_owned)
+}
+
 impl Execution<'_> {
     async fn run_command(&self, command: &str, input: Value) -> Result<Value> {
         self.admin.call_with_json(self.caller, command, input).await
@@ -116,11 +138,15 @@ impl Execution<'_> {
         Some(self.field_values(name).join("\n")).filter(|text| !text.is_empty())
     }
 
+    /// The accounts that the form names. There is at least one.
     fn accounts(&self) -> Result<&[String]> {
-        let given = [self.field_values("accountjids"), self.field_values("accountjid")]
-            .into_iter()
-            .find(|values| !values.is_empty());
-        given.ok_or_else(|| invalid!("account-required", "specify an account"))
+        for name in ["accountjids", "accountjid"] {
+            let values = self.field_values(name);
+            if !values.is_empty() {
+                return Ok(values);
+            }
+        }
+        Err(invalid!("account-required", "specify an account"))
     }
 
     async fn setting(&self, key: &str) -> Result<String> {
@@ -171,20 +197,13 @@ impl Execution<'_> {
 
     async fn roster(&self) -> Result<(Vec<Field>, Option<Element>)> {
         let account = &self.accounts()?[0];
-        let items = self.run_list_command("user.roster", json!({ "account": account })).await?.into_iter().map(|it| {
-            let groups = text_of(&it["groups"]);
-            let groups = groups.lines().map(|group| Element::new(ns::ROSTER, "group").with_text(group));
-            let item = Element::new(ns::ROSTER, "item")
-                .with("jid", text_of(&it["contact"]))
-                .with_optional("name", it["name"].as_str());
-            item.with("subscription", text_of(&it["subscription"])).with_children(groups)
-        });
-        Ok((
-            vec![form_field("accountjids", "Account", JidMulti, [account.clone()])],
-            Some(Element::new(ns::ROSTER, "query").with_children(items)),
-        ))
+        let rows = self.run_list_command("user.roster", json!({ "account": account })).await?;
+        let fields = vec![form_field("accountjids", "Account", JidMulti, [account.clone()])];
+        let query = Element::new(ns::ROSTER, "query").with_children(rows.iter().map(roster_item));
+        Ok((fields, Some(query)))
     }
 
+    /// Executes `get-user-lastlogin` or `user-stats`.
     async fn user_details(&self, name: &str) -> Result<Vec<Field>> {
         let account = &self.accounts()?[0];
         let input = json!({ "account": account });
@@ -197,7 +216,7 @@ impl Execution<'_> {
         }
         let contacts = self.admin.call_list_command(self.caller, "user.roster", input.clone(), usize::MAX).await?;
         let sessions = self.run_list_command("session.list", input).await?;
-        let resources = sessions.iter().filter_map(|it| Some(it["session"].as_str()?.split_once('/')?.1.to_owned()));
+        let resources = sessions.iter().filter_map(resource_of);
         Ok(vec![
             form_field("accountjid", "Account", JidSingle, [account.clone()]),
             form_field("rostersize", "Number of contacts", TextSingle, [contacts.len().to_string()]),
@@ -227,8 +246,7 @@ impl Execution<'_> {
             ("session.list", sessions, "session")
         };
         let rows = self.run_list_command(command, input).await?;
-        let accounts: BTreeSet<_> =
-            rows.iter().filter_map(|it| Some(it[column].as_str()?.split('/').next()?.to_owned())).collect();
+        let accounts: BTreeSet<_> = rows.iter().filter_map(|row| bare_address(row, column)).collect();
         Ok(form_field(&format!("{kind}userjids"), &format!("List of {kind} users"), JidMulti, accounts))
     }
 
@@ -252,6 +270,7 @@ impl Execution<'_> {
     /// Executes an ad-hoc command that changes something, as a sequence of the registry's commands.
     async fn apply_change(&self, name: &str) -> Result<()> {
         let domain = self.domain;
+        // One call of `command` per account in the form, with the account in the input field `field`.
         let for_each_account = |command, field: &str| {
             Result::Ok(self.accounts()?.iter().map(|it| (command, json!({ field: it }))).collect())
         };
@@ -281,16 +300,7 @@ impl Execution<'_> {
             "set-welcome" | "delete-welcome" => {
                 vec![("message.welcome", json!({ "domain": domain, "body": self.field_text("welcome") }))]
             }
-            "edit-admin" => {
-                let old = self.administrators().await?;
-                let new = self.field_values("adminjids");
-                let granted = new.iter().filter(|it| !old.contains(it));
-                let granted = granted
-                    .map(|it| ("role.grant", json!({ "account": it, "role": "administrator", "domain": domain })));
-                let revoked =
-                    old.iter().filter(|it| !new.contains(it)).map(|it| ("role.revoke", json!({ "account": it })));
-                granted.chain(revoked).collect()
-            }
+            "edit-admin" => self.administrator_changes().await?,
             // Only `restart` and `shutdown` remain.
             _ => {
                 let command = if name == "restart" { "cluster.restart" } else { "cluster.shutdown" };
@@ -303,6 +313,21 @@ impl Execution<'_> {
         Ok(())
     }
 
+    /// The names and inputs of the commands that make the form's accounts the domain's only administrators.
+    async fn administrator_changes(&self) -> Result<Vec<(&'static str, Value)>> {
+        let old = self.administrators().await?;
+        let new = self.field_values("adminjids");
+        let mut calls = Vec::new();
+        for account in new.iter().filter(|it| !old.contains(it)) {
+            calls.push(("role.grant", json!({ "account": account, "role": "administrator", "domain": self.domain })));
+        }
+        for account in old.iter().filter(|it| !new.contains(it)) {
+            calls.push(("role.revoke", json!({ "account": account })));
+        }
+        Ok(calls)
+    }
+
+    /// Sends the form's announcement now, and runs `command` in a task after the form's delay.
     async fn schedule_stop(&self, command: &'static str) -> Result<()> {
         let delay = self
             .field_text("delay")

@@ -116,26 +116,30 @@ impl DeferredIq for ServiceAdministration {
             return false;
         }
         let command = request.payload().ok().and_then(|payload| Command::parse(&payload).ok());
-        let Some((command, admin)) = command.filter(|it| command_name(&it.node).is_some()).zip(self.admin()) else {
-            return false;
-        };
+        let Some(command) = command.filter(|it| command_name(&it.node).is_some()) else { return false };
+        let Some(admin) = self.admin() else { return false };
         let party = admin.router.engine().routes().sender_quota_key(request.from).to_owned();
         let Some(permit) = self.execution_permits.try_take(Some(party), 1) else { return false };
         let stanza = request.stanza.clone();
         let account = request.from.to_bare();
         admin.clone().router.spawn(async move {
-            let response = match Box::pin(execute(&admin, &account, &stanza, &command)).await {
-                Ok(answer) => Some(stanza.result(Some(&answer))),
-                Err(error) => stanza.error(&error.into()),
-            };
-            if let Some(response) = response.and_then(|it| it.to_element().ok())
-                && let Err(error) = admin.request(&account, Respond { response }).await
-            {
-                tracing::debug!(%account, %error, "cannot answer an ad-hoc command");
-            }
+            execute_and_respond(&admin, &account, &stanza, &command).await;
             drop(permit);
         });
         true
+    }
+}
+
+/// Executes an ad-hoc command, and sends its result or its error to the sender of `stanza`.
+async fn execute_and_respond(admin: &Arc<Admin>, account: &BareJid, stanza: &Envelope, command: &Command) {
+    let reply = match Box::pin(execute(admin, account, stanza, command)).await {
+        Ok(answer) => Some(stanza.result(Some(&answer))),
+        Err(error) => stanza.error(&error.into()),
+    };
+    let Some(response) = reply.and_then(|it| it.to_element().ok()) else { return };
+    let outcome = admin.request(account, Respond { response }).await;
+    if let Err(error) = outcome {
+        tracing::debug!(%account, %error, "cannot answer an ad-hoc command");
     }
 }
 
