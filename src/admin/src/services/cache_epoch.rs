@@ -31,7 +31,11 @@ async fn drop_stale_caches(admin: &Admin, known: Option<u64>) -> Result<u64> {
         None => None,
     };
     match stale {
-        Some(accounts) => accounts.iter().for_each(|account| admin.router.clear_cache_of(account)),
+        Some(accounts) => {
+            for account in &accounts {
+                admin.router.clear_cache_of(account);
+            }
+        }
         None => admin.router.clear_caches(),
     }
     Ok(epoch)

@@ -6,7 +6,7 @@ use serde_json::Value;
 use vesta_notice::in_english;
 
 use super::audit;
-use crate::command_registry::{Call, Caller, CommandSet, Effect, Input, validation};
+use crate::command_registry::{Call, Caller, Command, CommandSet, Effect, Input, validation};
 use crate::error::{Notice, Result};
 use crate::state::Admin;
 
@@ -14,23 +14,13 @@ use crate::state::Admin;
 const PAGE_ITEMS_MAX: usize = 1000;
 
 impl Admin {
-    /// Runs a command. The notices in its output are still values.
+    /// Runs a command. The notices in its output are not rendered as text yet.
     ///
     /// # Errors
     /// The caller is not authorized, the input is invalid, or the command fails.
     pub async fn run(self: &Arc<Self>, caller: &Caller, name: &str, mut input: Input) -> Result<Value> {
         let command = CommandSet::get().command(name)?;
-        input.retain(|_, value| !value.is_null());
-        // REST adds the message's `code` to an object, which a script may write back.
-        if command.name.ends_with(".update") && command.input("code").is_none() {
-            input.shift_remove("code");
-        }
-        let mut ignored = Vec::new();
-        for field in &command.read_only_fields {
-            if input.shift_remove(field).is_some() {
-                ignored.push(field.as_str());
-            }
-        }
+        let ignored_fields = remove_ignored_input(command, &mut input);
         let domain = self.authorize(caller, command, &mut input).await?;
         validation::validate_input(&command.inputs, &input)?;
         if caller.front_end == "console"
@@ -44,14 +34,7 @@ impl Admin {
             return command.execute(call, input).await;
         }
         let mut output = self.run_to_completion(audit::run_command(command, call, domain, input)).await??;
-        if let Some(message) = output.get_mut("message")
-            && !ignored.is_empty()
-            && let Ok(notice) = serde_json::from_value::<Notice>(message.clone())
-        {
-            let fields = ignored.join(", ");
-            let next = notice!("fields-ignored", "These fields can only be read, and were ignored: {fields}.", fields);
-            *message = serde_json::json!(notice.followed_by(next));
-        }
+        report_ignored_fields(&mut output, &ignored_fields);
         Ok(output)
     }
 
@@ -94,6 +77,34 @@ impl Admin {
                 return Ok(items);
             }
         }
+    }
+}
+
+/// Removes nulls and the fields that only occur in output. Returns the names of the read-only fields that it removed.
+fn remove_ignored_input<'a>(command: &'a Command, input: &mut Input) -> Vec<&'a str> {
+    input.retain(|_, value| !value.is_null());
+    // The REST API adds its message's `code` to the object that it returns, and a script may send that object back.
+    if command.name.ends_with(".update") && command.input("code").is_none() {
+        input.shift_remove("code");
+    }
+    let mut ignored = Vec::new();
+    for field in &command.read_only_fields {
+        if input.shift_remove(field).is_some() {
+            ignored.push(field.as_str());
+        }
+    }
+    ignored
+}
+
+/// Adds a sentence about the ignored fields to the output's message, if there is one.
+fn report_ignored_fields(output: &mut Value, ignored: &[&str]) {
+    if let Some(message) = output.get_mut("message")
+        && !ignored.is_empty()
+        && let Ok(notice) = serde_json::from_value::<Notice>(message.clone())
+    {
+        let fields = ignored.join(", ");
+        let next = notice!("fields-ignored", "These fields can only be read, and were ignored: {fields}.", fields);
+        *message = serde_json::json!(notice.followed_by(next));
     }
 }
 

@@ -20,6 +20,7 @@ fn is_group(pattern: &str, host: &str, group: &str) -> bool {
 }
 
 impl Admin {
+    /// Fails if the configuration file names the group, because a rename cannot change that file.
     pub(super) fn require_group_not_in_file(&self, host: &str, name: &str) -> Result<()> {
         let rules = self.configuration.file_plugins().into_iter().flat_map(|it| &it.rules);
         let is_in_rule =
@@ -36,20 +37,34 @@ impl Admin {
     }
 
     pub(super) async fn rename_group_in_settings(&self, host: &str, old: &str, new: &str) -> Result<()> {
+        self.rename_group_in_room_creators(host, old, new).await?;
+        self.rename_group_in_rules(host, old, new).await
+    }
+
+    /// Updates the setting that lists the groups whose members may create rooms.
+    async fn rename_group_in_room_creators(&self, host: &str, old: &str, new: &str) -> Result<()> {
         let entries = self.load_setting_entries().await?;
-        let row = [host, ""]
-            .into_iter()
-            .find_map(|scope| entries.iter().find(|it| it.scope == scope && it.key == CREATORS_KEY));
-        if let Some(row) = row.filter(|it| stored_items(&it.value).iter().any(|it| it == old)) {
-            let names = String::from_iter(
-                stored_items(&row.value).iter().flat_map(|it| [if it == old { new } else { it }, "\n"]),
-            );
-            // The row for all domains also names the other domains' groups. So with several hosts, this host gets a row
-            // of its own.
-            let scope = if self.hosts().len() > 1 { host } else { &row.scope };
-            self.put_entry(scope, CREATORS_KEY, Some(&names)).await?;
+        let row_of_scope = |scope: &str| entries.iter().find(|it| it.scope == scope && it.key == CREATORS_KEY);
+        let all_domains = "";
+        let Some(row) = row_of_scope(host).or_else(|| row_of_scope(all_domains)) else { return Ok(()) };
+        let old_names = stored_items(&row.value);
+        if !old_names.iter().any(|name| name == old) {
+            return Ok(());
         }
-        // A rule names both groups for a moment, so that it never matches nobody.
+        let mut names = String::new();
+        for name in &old_names {
+            names.push_str(if name == old { new } else { name });
+            names.push('\n');
+        }
+        // The row for all domains also names the other domains' groups. So with several hosts, this host gets a row of
+        // its own.
+        let scope = if self.hosts().len() > 1 { host } else { &row.scope };
+        self.put_entry(scope, CREATORS_KEY, Some(&names)).await
+    }
+
+    /// Adds the new name to the filter rules, and removes the old name later, so that a rule matches the group's
+    /// members at all times.
+    async fn rename_group_in_rules(&self, host: &str, old: &str, new: &str) -> Result<()> {
         let pattern = Value::from(format!("group:{new}@{host}"));
         let add_new_name = |list: &mut Vec<Value>, _: usize| {
             if !list.contains(&pattern) {
@@ -67,6 +82,7 @@ impl Admin {
     /// Calls `edit` with each list that names the group, and its position there. Returns whether there was one.
     async fn edit_rules(&self, host: &str, group: &str, edit: impl Fn(&mut Vec<Value>, usize)) -> Result<bool> {
         let mut entries = self.load_setting_entries().await?;
+        let names_group = |pattern: &Value| pattern.as_str().is_some_and(|text| is_group(text, host, group));
         let mut is_named = false;
         entries.retain(|it| it.key == "rules");
         for entry in entries {
@@ -75,8 +91,7 @@ impl Admin {
             let mut rule = before.clone();
             for field in ["senders", "recipients"] {
                 if let Some(Value::Array(list)) = rule.get_mut(field)
-                    && let Some(index) =
-                        list.iter().position(|it| it.as_str().is_some_and(|it| is_group(it, host, group)))
+                    && let Some(index) = list.iter().position(names_group)
                 {
                     edit(list, index);
                     is_named = true;

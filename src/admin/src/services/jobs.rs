@@ -26,13 +26,18 @@ async fn run_periodically(admin: Arc<Admin>, job: &'static Job) {
         for host in admin.hosts().iter().filter_map(|host| BareJid::parse(host).ok()) {
             let is_enabled = admin.router.engine().hooks(host.as_str()).is_some_and(|it| it.has_module(job.module));
             if is_enabled && admin.router.leads_shard_of(&host) {
-                let outcome = (job.run)(admin.unrestricted_module_call(), host.clone()).await;
-                let event = if outcome.is_ok() { "job_done" } else { "job_failed" };
-                admin.router.metrics.count_module_event(job.module, event, 1);
-                if let Err(error) = outcome {
-                    tracing::warn!(module = job.module, %host, %error, "a module's periodic job has failed; it runs again later");
-                }
+                run_for_host(&admin, job, &host).await;
             }
         }
+    }
+}
+
+/// Runs a job once, and records its outcome.
+async fn run_for_host(admin: &Arc<Admin>, job: &'static Job, host: &BareJid) {
+    let outcome = (job.run)(admin.unrestricted_module_call(), host.clone()).await;
+    let event = if outcome.is_ok() { "job_done" } else { "job_failed" };
+    admin.router.metrics.count_module_event(job.module, event, 1);
+    if let Err(error) = outcome {
+        tracing::warn!(module = job.module, %host, %error, "a module's periodic job has failed; it runs again later");
     }
 }

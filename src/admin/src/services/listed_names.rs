@@ -88,13 +88,15 @@ impl Admin {
     /// Whether a run-time setting or rule grants or sends something to this name.
     pub(crate) async fn is_listed_at_run_time(&self, name: &BareJid) -> Result<bool> {
         for entry in self.load_setting_entries().await? {
-            if account_lists::rewrite(&entry, name, None)?.is_some() {
+            let value_without_name = account_lists::rewrite(&entry, name, None)?;
+            if value_without_name.is_some() {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
+    /// Whether the name is marked as retired. The mark counts only while the configuration file lists the name.
     async fn is_retired(&self, name: &BareJid) -> Result<bool> {
         let scope = digest(name.as_str());
         Ok(self.is_listed_in_file(name)
@@ -103,7 +105,8 @@ impl Admin {
 
     /// Puts `new`, or nobody, in the place of `old` in the run-time settings and rules.
     pub(crate) async fn replace_in_settings(&self, old: &BareJid, new: Option<&BareJid>) -> Result<()> {
-        if new.is_none() && !self.is_listed_at_run_time(old).await? {
+        let is_removal = new.is_none();
+        if is_removal && !self.is_listed_at_run_time(old).await? {
             return Ok(());
         }
         let _lock = REWRITE_LOCK.lock().await;
@@ -123,7 +126,7 @@ impl Admin {
         if caller.rank() == Role::Administrator || self.store.account_exists(name).await? {
             return Ok(());
         }
-        // `check_may_manage` decides who may create the first owner of a privilege.
+        // For a privileged name that is not retired, `check_may_manage` decides who may create the account.
         let is_privileged = self.router.engine().is_privileged(name);
         let is_listed = !is_privileged && (self.is_listed_in_file(name) || self.is_listed_at_run_time(name).await?);
         if is_listed || self.is_retired(name).await? {

@@ -20,6 +20,8 @@ use crate::command_registry::{Call, Caller};
 use crate::state::Admin;
 use crate::support::crypto::{digest, random_secret};
 
+const RANDOM_ID_LENGTH: usize = 32;
+
 impl Call {
     /// Converts this call to the type that modules' functions take.
     pub(crate) fn to_module_call(&self) -> vesta_management::CommandContext {
@@ -38,6 +40,7 @@ impl Admin {
     }
 }
 
+/// The server as a module sees it during the call of one caller.
 struct ModulePort {
     admin: Arc<Admin>,
     caller: Caller,
@@ -58,7 +61,7 @@ impl Server for ModulePort {
     }
 
     fn random_id(&self) -> Result<String> {
-        Ok(digest(random_secret()?)[..32].to_owned())
+        Ok(digest(random_secret()?)[..RANDOM_ID_LENGTH].to_owned())
     }
 
     fn count_event(&self, module: &'static str, event: &'static str) {
@@ -118,7 +121,8 @@ impl Server for ModulePort {
     }
 
     async fn synchronized_among(&self, host: &str, groups: BTreeSet<String>) -> Result<BTreeSet<String>> {
-        Ok(&super::directory::active_state(&self.admin, host).await?.groups & &groups)
+        let state = super::directory::active_state(&self.admin, host).await?;
+        Ok(state.groups.intersection(&groups).cloned().collect())
     }
 
     async fn full_names(&self, accounts: &[String]) -> BTreeMap<String, String> {
@@ -133,6 +137,7 @@ impl Server for ModulePort {
         Ok(super::routers::online_users::among(&self.admin, accounts).await?.unwrap_or_default())
     }
 
+    /// Asks the shards' leaders for their record counts. Returns `None` unless every shard has answered.
     async fn record_counts(&self, services: &[BareJid]) -> coded::Result<Option<BTreeMap<String, u64>>> {
         let router = &self.admin.router;
         if !router.config.is_single_node() && router.feature_level() < levels::RECORD_COUNTS {
@@ -160,6 +165,7 @@ impl Server for ModulePort {
         let folder = Path::from_iter(folder.iter().map(String::as_str));
         let mut deleted = 0;
         let deleting = async {
+            // A failure does not stop the other deletions. The first error is logged.
             let mut outcome = object_store::Result::<()>::Ok(());
             // The upload quota limits the number of files, so the whole list fits in memory.
             for file in files.list(Some(&folder)).try_collect::<Vec<_>>().await? {

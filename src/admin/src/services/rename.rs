@@ -65,6 +65,7 @@ pub(crate) async fn complete(admin: &Arc<Admin>, rename: &Rename) -> Result<()> 
     finish_removal(admin, &rename.old).await
 }
 
+/// Runs steps 1 and 2 of the module's documentation. Does nothing if the rename is no longer pending.
 async fn run_remaining_steps(admin: &Arc<Admin>, rename: &Rename) -> Result<()> {
     let Some(pending) = read_pending(admin, rename).await? else { return Ok(()) };
     let call = admin.unrestricted_module_call();
@@ -124,11 +125,13 @@ async fn update_holders(admin: &Admin, call: &CommandContext, rename: &Rename) -
             })?;
             updated.insert(holder);
         }
-        holders = &admin.store.holders_of_address(&rename.old, &keys).await? - &updated;
+        let found = admin.store.holders_of_address(&rename.old, &keys).await?;
+        holders = found.difference(&updated).cloned().collect();
     }
     Ok(())
 }
 
+/// Completes the removal of an account of this name, if one is pending.
 pub(crate) async fn finish_removal(admin: &Admin, name: &BareJid) -> Result<()> {
     admin.request(name, admin_requests::FinishRemoval {}).await
 }
@@ -146,11 +149,15 @@ pub(crate) async fn complete_interrupted(admin: Arc<Admin>) {
         });
         for pending in &current {
             let account = &pending.rename.new;
-            if previous.contains(pending)
-                && admin.require_host(account.domain()).is_ok()
-                && admin.router.leads_shard_of(account)
-                && let Err(error) = complete(&admin, &pending.rename).await
-            {
+            let is_interrupted = previous.contains(pending);
+            if !is_interrupted {
+                continue;
+            }
+            let is_own_account = admin.require_host(account.domain()).is_ok() && admin.router.leads_shard_of(account);
+            if !is_own_account {
+                continue;
+            }
+            if let Err(error) = complete(&admin, &pending.rename).await {
                 tracing::warn!(%account, %error, "could not complete an account's rename; will retry");
             }
         }

@@ -24,11 +24,11 @@ impl Admin {
     pub async fn watch_secrets(self: &Arc<Self>) {
         // `None` means that the database is unavailable. The task `watch` then asks again.
         let is_new = self.store.is_new_installation().await.ok();
-        if is_new == Some(true)
-            && self.can_encrypt_secrets()
-            && let Err(error) = self.encrypt_secrets().await
-        {
-            tracing::debug!(%error, "cannot encrypt the stored secrets; retrying");
+        if is_new == Some(true) && self.can_encrypt_secrets() {
+            let outcome = self.encrypt_secrets().await;
+            if let Err(error) = outcome {
+                tracing::debug!(%error, "cannot encrypt the stored secrets; retrying");
+            }
         }
         self.router.spawn(watch(self.clone(), is_new));
     }
@@ -46,11 +46,17 @@ impl Admin {
         // Earlier releases have recorded the paths of webhooks' URLs in the audit log. A path may hold a token, so
         // hide it.
         for webhook in self.configuration.plugins().webhooks {
-            let [old, new] = [redact_url, without_path].map(|redact| json!(redact(&webhook.url)).to_string());
+            let old = json!(redact_url(&webhook.url)).to_string();
+            let new = json!(without_path(&webhook.url)).to_string();
             self.store.replace_in_audit_inputs("webhook.", &old, &new).await?;
         }
-        if count > 0 && !self.store.purge_deleted().await? {
-            tracing::warn!("plaintext secrets stay in the write-ahead log while another process reads the database");
+        if count > 0 {
+            let is_purged = self.store.purge_deleted().await?;
+            if !is_purged {
+                tracing::warn!(
+                    "plaintext secrets stay in the write-ahead log while another process reads the database"
+                );
+            }
         }
         Ok(())
     }
@@ -67,6 +73,8 @@ fn command_error(error: SecretsError) -> Error {
     }
 }
 
+/// Encrypts the secrets of a new installation, or warns if an older one has them in plaintext. Then it checks the key
+/// periodically. `is_new` is `None` while the database has not answered.
 async fn watch(admin: Arc<Admin>, mut is_new: Option<bool>) {
     while is_new.is_none() {
         sleep(START_POLL_INTERVAL).await;

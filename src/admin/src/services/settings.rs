@@ -13,18 +13,19 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 const SETTING_ROWS_MAX: usize = 10_000;
 
+/// Applies the run-time settings again whenever their fingerprint in the database changes.
 pub(crate) async fn poll_settings(admin: Arc<Admin>) {
-    let mut last_summary = None;
+    let mut last_fingerprint = None;
     loop {
         let poll = async {
-            let summary = Some(admin.store.settings_fingerprint().await?);
-            if summary != last_summary {
+            let fingerprint = Some(admin.store.settings_fingerprint().await?);
+            if fingerprint != last_fingerprint {
                 admin.refresh_settings().await?;
             }
-            Result::Ok(summary)
+            Result::Ok(fingerprint)
         };
         match poll.await {
-            Ok(summary) => last_summary = summary,
+            Ok(fingerprint) => last_fingerprint = fingerprint,
             // The store logs a database outage itself, so debug level is enough here.
             Err(error) => tracing::debug!(%error, "cannot read the run-time settings; retrying"),
         }

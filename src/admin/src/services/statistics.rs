@@ -22,31 +22,10 @@ const ROLL_UP_INTERVAL_SECONDS: u64 = 300;
 const STORAGE_SCAN_PAUSE: Duration = Duration::from_millis(20);
 /// How much of a large archive is read to estimate its size by domain.
 const ARCHIVE_SAMPLE_BYTES: u64 = 64 << 20;
+const CLIENT_NAME_CHARS_MAX: usize = 60;
 
+/// Runs the three periodic jobs, until the router stops.
 pub(crate) async fn run(admin: Arc<Admin>) {
-    let log_failure = |outcome: Result<()>| {
-        if let Err(error) = outcome {
-            tracing::debug!(%error, "cannot update the statistics; some counts may be missing");
-        }
-    };
-    let flush_loop = async {
-        let schedule = Schedule::new("usage-counts");
-        let mut day = now() / DAY_MS;
-        loop {
-            schedule.wait(FLUSH_INTERVAL).await;
-            log_failure(flush(&admin).await);
-            // A session that stays open past midnight marks its account as active on the new day.
-            let today = now() / DAY_MS;
-            if today != day {
-                day = today;
-                let mut online = BTreeMap::new();
-                admin.router.visit_sessions(None, |it| {
-                    online.insert(it.session.jid.bare_str().into(), client_name(it.session));
-                });
-                log_failure(mark_active(&admin, online).await);
-            }
-        }
-    };
     let roll_up_loop = async {
         let schedule = Schedule::new("statistics");
         loop {
@@ -61,13 +40,39 @@ pub(crate) async fn run(admin: Arc<Admin>) {
             log_failure(measure_storage_daily(&admin, trigger).await);
         }
     };
-    tokio::join!(flush_loop, roll_up_loop, storage_loop);
+    tokio::join!(flush_periodically(&admin), roll_up_loop, storage_loop);
+}
+
+fn log_failure(outcome: Result<()>) {
+    if let Err(error) = outcome {
+        tracing::debug!(%error, "cannot update the statistics; some counts may be missing");
+    }
+}
+
+async fn flush_periodically(admin: &Admin) {
+    let schedule = Schedule::new("usage-counts");
+    let mut day = now() / DAY_MS;
+    loop {
+        schedule.wait(FLUSH_INTERVAL).await;
+        log_failure(flush(admin).await);
+        // A session that stays open past midnight marks its account as active on the new day.
+        let today = now() / DAY_MS;
+        if today != day {
+            day = today;
+            let mut online = BTreeMap::new();
+            admin.router.visit_sessions(None, |view| {
+                online.insert(view.session.jid.bare_str().into(), client_name(view.session));
+            });
+            log_failure(mark_active(admin, online).await);
+        }
+    }
 }
 
 /// Whether this router does a job's work: it has got the lease, or it leads the default domain's shard and the job was
 /// requested.
 async fn has_turn(admin: &Admin, trigger: Trigger, lease: &str, seconds: u64) -> Result<bool> {
     Ok(match trigger {
+        // The lease is a shared counter that expires. The first router to increment it gets the lease.
         Trigger::Timer => admin.increment_counter(lease, seconds).await? == 1,
         Trigger::Request => {
             BareJid::parse(&admin.config.default_domain).is_ok_and(|it| admin.router.leads_shard_of(&it))
@@ -90,7 +95,9 @@ async fn roll_up_and_prune(admin: &Admin, trigger: Trigger) -> Result<()> {
 }
 
 async fn measure_storage_daily(admin: &Admin, trigger: Trigger) -> Result<()> {
-    if has_turn(admin, trigger, &format!("storage {}", now() / DAY_MS), DAY_MS / 1000).await? {
+    let lease_of_today = format!("storage {}", now() / DAY_MS);
+    let lease_seconds = DAY_MS / 1000;
+    if has_turn(admin, trigger, &lease_of_today, lease_seconds).await? {
         measure_storage(admin, &admin.hosts()).await?;
     }
     Ok(())
@@ -103,8 +110,8 @@ pub(crate) fn client_name(session: &Session) -> String {
     let node = presence.as_ref().and_then(|it| it.child("http://jabber.org/protocol/caps", "c")?.attribute("node"));
     let site =
         node.map(|node| node.rsplit("://").next().unwrap_or(node).trim_start_matches("www.").trim_end_matches('/'));
-    let prefix = || Some(session.jid.resource().split_once('.')?.0);
-    site.or_else(prefix).unwrap_or("unknown").chars().take(60).collect()
+    let prefix = || session.jid.resource().split_once('.').map(|(prefix, _)| prefix);
+    site.or_else(prefix).unwrap_or("unknown").chars().take(CLIENT_NAME_CHARS_MAX).collect()
 }
 
 /// Adds this router's counts to the database.
@@ -128,19 +135,27 @@ pub(crate) async fn flush(admin: &Admin) -> Result<()> {
         for (account, count) in &counts.logins {
             let Ok(account) = BareJid::parse(account) else { continue };
             add(account.domain(), "logins", "", *count);
-            // The start time and the client of the account's newest session.
-            let mut newest = (0, "unknown".to_owned());
-            admin.router.visit_sessions(Some(&account), |it| {
-                newest = newest.clone().max((it.session.bound_at.0, client_name(it.session)))
-            });
-            let (_, client) = newest;
-            active.insert(account.to_string(), client);
+            active.insert(account.to_string(), newest_client_name(admin, &account));
         }
     }
 
     let counts = sums.into_iter().map(|((host, metric, subject), count)| (host, metric, subject, count));
     admin.store.add_daily_counts(now() / DAY_MS, &Vec::from_iter(counts)).await?;
     mark_active(admin, active).await
+}
+
+/// The client of the account's newest session.
+fn newest_client_name(admin: &Admin, account: &BareJid) -> String {
+    // The session's start time, and its client.
+    let mut newest = (0, "unknown".to_owned());
+    admin.router.visit_sessions(Some(account), |view| {
+        let candidate = (view.session.bound_at.0, client_name(view.session));
+        if candidate > newest {
+            newest = candidate;
+        }
+    });
+    let (_, client) = newest;
+    client
 }
 
 /// Marks accounts as active now. `clients` maps each account to its client's name.

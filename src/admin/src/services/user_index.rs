@@ -31,9 +31,11 @@ pub(crate) async fn update_periodically(admin: Arc<Admin>) {
         let is_requested = schedule.wait(UPDATE_INTERVAL).await == Trigger::Request;
         let time_limit = if is_requested { Duration::MAX } else { UPDATE_INTERVAL };
         for host in admin.hosts() {
-            if BareJid::parse(&host).is_ok_and(|host| admin.router.leads_shard_of(&host))
-                && let Err(error) = update(&admin, &host, time_limit).await
-            {
+            let leads_host = BareJid::parse(&host).is_ok_and(|host| admin.router.leads_shard_of(&host));
+            if !leads_host {
+                continue;
+            }
+            if let Err(error) = update(&admin, &host, time_limit).await {
                 tracing::warn!(host, %error, "cannot update the index of users; trying again later");
             }
         }
@@ -57,7 +59,8 @@ async fn update(admin: &Admin, domain: &str, time_limit: Duration) -> Result<boo
 
 /// Like [`update`], but fails if entries remain.
 pub(crate) async fn complete(admin: &Admin, domain: &str, time_limit: Duration) -> Result<()> {
-    if !update(admin, domain, time_limit).await? {
+    let is_complete = update(admin, domain, time_limit).await?;
+    if !is_complete {
         return Err(failure!(
             Unavailable,
             "user-index-incomplete",
