@@ -72,7 +72,7 @@ impl FirstAdministrator {
     }
 
     /// Tries until a router has created the administrator, so a corrected password file needs no restart. Cancels
-    /// `decided` on success and at the first refusal.
+    /// `decided` on success and at the first refusal. An unavailable database or shard is not a refusal.
     pub async fn run(self, admin: Arc<Admin>, decided: CancellationToken) {
         while let Err(error) = self.attempt(&admin).await {
             if error.kind == ErrorKind::Unavailable {
@@ -87,20 +87,23 @@ impl FirstAdministrator {
         decided.cancel();
     }
 
-    /// Makes one attempt under a lock, which the router holds that raises the counter to 1. The lock only avoids
-    /// duplicate audit entries, because each step is idempotent.
+    /// Makes one attempt under a lock. The lock is a counter, and the router that raises it to 1 holds the lock. Each
+    /// step is idempotent, so the lock only avoids duplicate audit entries.
     async fn attempt(&self, admin: &Arc<Admin>) -> Result<()> {
         if admin.store.find_deployment_secret(MARKER).await?.as_deref() == Some(DONE) {
             return Ok(());
         }
-        let outcome = match admin.increment_counter(MARKER, LOCK_SECONDS).await? {
-            1 => self.complete(admin).await,
-            _ => Err(failure!(Unavailable, "first-administrator-pending", "another router holds the lock")),
+        let contenders = admin.increment_counter(MARKER, LOCK_SECONDS).await?;
+        let outcome = if contenders == 1 {
+            self.complete(admin).await
+        } else {
+            Err(failure!(Unavailable, "first-administrator-pending", "another router holds the lock"))
         };
         admin.store.decrement_counter(MARKER).await?;
         outcome
     }
 
+    /// Creates the account and grants its role, as far as that is not done yet, and sets the marker to `DONE`.
     async fn complete(&self, admin: &Arc<Admin>) -> Result<()> {
         let account = &self.account;
         let marker = admin.store.find_deployment_secret(MARKER).await?;

@@ -21,6 +21,7 @@ const LOCK_ROLE_KEY: &str = "lock-role";
 
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(2);
 
+/// Unlocks the accounts whose locks have expired, and writes their audit entries. Runs until shutdown.
 pub(crate) async fn end_expired_locks(admin: Arc<Admin>) {
     let schedule = Schedule::new("account-locks");
     let host = BareJid::parse(&admin.config.default_domain);
@@ -49,12 +50,9 @@ pub(crate) async fn end_expired_locks(admin: Arc<Admin>) {
 impl Admin {
     /// When the account's lock expires.
     pub(crate) async fn lock_end(&self, account: &BareJid) -> Result<Option<Time>> {
-        Ok(self
-            .store
-            .data(account, LOCK_END_KEY)
-            .await?
-            .and_then(|it| str::from_utf8(&it).ok()?.parse().ok())
-            .map(Time))
+        let Some(stored) = self.store.data(account, LOCK_END_KEY).await? else { return Ok(None) };
+        let end_ms = str::from_utf8(&stored).ok().and_then(|text| text.parse::<u64>().ok());
+        Ok(end_ms.map(Time))
     }
 
     /// Whether a role above the caller's has locked the account. A lock from an import or an earlier release has no
@@ -76,7 +74,8 @@ impl Admin {
         }
     }
 
-    /// Stores a lock with the caller's role and its end, unless the account has a higher role's lock.
+    /// Locks the account, until `end` if that is given. Records the caller's role with the lock, unless a higher role
+    /// has locked the account already.
     pub(crate) async fn store_lock(&self, caller: &Caller, account: &BareJid, end: Option<u64>) -> Result<()> {
         // A lock with an end would let a higher role's lock expire, so it counts as unlocking.
         if end.is_some() {

@@ -25,6 +25,13 @@ pub(crate) fn parse_login_name(name: &str, default_domain: &str) -> std::result:
         .or_else(|_| BareJid::parse(&format!("{}@{domain}", escape_local(local))))
 }
 
+/// A stored SCRAM verifier, with its hash function and the credential generation that it belongs to.
+struct FoundVerifier {
+    hash: Hash,
+    verifier: Verifier,
+    generation: CredentialGeneration,
+}
+
 impl Admin {
     /// Logs an administrator in. The error is the same for a missing account, a wrong password and an account without a
     /// role.
@@ -41,17 +48,21 @@ impl Admin {
         };
         let account = parse_login_name(name, &self.config.default_domain).map_err(|_| refused())?;
         let (attempt, generation) = self.attempt_login(&account, password, client, via).await?;
-        let Some((generation, grant)) = generation.zip(self.grant_of(&account).await?) else {
+        let grant = self.grant_of(&account).await?;
+        let is_password_correct = generation.is_some();
+        let (Some(generation), Some(grant)) = (generation, grant) else {
             tracing::warn!(%account, %client, via, "an administrator's login has failed");
-            if generation.is_some() {
+            // `attempt_login` has recorded a wrong password already.
+            if is_password_correct {
                 self.record_login(&account, client, via, LoginOutcome::NoRole);
             }
             return Err(refused());
         };
-        self.check_second_factor(&account, code).await.inspect_err(|error| {
+        if let Err(error) = self.check_second_factor(&account, code).await {
             tracing::warn!(%account, %client, via, %error, "an administrator's login has failed at the second factor");
             self.record_login(&account, client, via, LoginOutcome::WrongCode);
-        })?;
+            return Err(error);
+        }
         self.record_login_success(attempt).await?;
         self.record_login(&account, client, via, LoginOutcome::Success);
         Ok(Caller::for_account(&account, grant, Some(generation), via))
@@ -72,7 +83,8 @@ impl Admin {
         Ok(generation)
     }
 
-    /// Checks a password under the throttle, and adds a failure to the login history.
+    /// Checks a password under the throttle, and adds a failure to the login history. The returned credential
+    /// generation is `None` if the password is wrong.
     async fn attempt_login(
         &self,
         account: &BareJid,
@@ -110,7 +122,9 @@ impl Admin {
             access.as_ref().and_then(|access| policy.sole_password_provider(access, engine.is_privileged(account)));
         let (outcome, _) = policy.check_password_with_providers(owner, account, &password, internal).await;
         match outcome {
+            // The stored password is correct.
             Outcome::Accepted(None) => self.validate_credential_generation(account, generation).await,
+            // An identity provider has accepted the password, but the local account may still refuse the login.
             Outcome::Accepted(Some(identity)) => match self.provision_account(&identity, None).await {
                 Err(error) if error.kind == ErrorKind::Forbidden => Ok(None),
                 admitted => admitted.map(Some),
@@ -158,10 +172,13 @@ impl Admin {
 
     /// Returns any SCRAM verifier of the account; an imported account may have only one. It reads the verifiers of all
     /// hash functions, so that timing does not reveal whether the account exists.
-    async fn find_scram_verifier(&self, account: &BareJid) -> Result<Option<(Hash, (Verifier, CredentialGeneration))>> {
+    async fn find_scram_verifier(&self, account: &BareJid) -> Result<Option<FoundVerifier>> {
         let mut found = None;
         for hash in [Hash::Sha1, Hash::Sha512, Hash::Sha256] {
-            found = self.store.login_verifier(account, hash).await?.map(|verifier| (hash, verifier)).or(found);
+            // A later hash function replaces an earlier one, so SHA-256 is preferred.
+            if let Some((verifier, generation)) = self.store.login_verifier(account, hash).await? {
+                found = Some(FoundVerifier { hash, verifier, generation });
+            }
         }
         Ok(found)
     }
@@ -174,18 +191,21 @@ impl Admin {
         password: Secret,
     ) -> Result<(Outcome, Option<CredentialGeneration>)> {
         let found = self.find_scram_verifier(account).await?;
-        let (verifier, generation) = found.map(|(hash, (verifier, generation))| ((hash, verifier), generation)).unzip();
         let iterations = self.router.engine().settings().scram_iterations;
-        // For a missing account, verify against a decoy, so that the check takes the same time.
-        let key = || Secret::new([0; 32]);
-        let decoy = || Verifier {
-            salt: vec![0; 16],
-            iterations,
-            stored_key: key(),
-            server_key: key(),
-            alternatives: Vec::new(),
+        let (hash, verifier, generation) = match found {
+            Some(FoundVerifier { hash, verifier, generation }) => (hash, verifier, Some(generation)),
+            None => {
+                // For a missing account, verify against a decoy, so that the check takes the same time.
+                let decoy = Verifier {
+                    salt: vec![0; 16],
+                    iterations,
+                    stored_key: Secret::new([0; 32]),
+                    server_key: Secret::new([0; 32]),
+                    alternatives: Vec::new(),
+                };
+                (Hash::Sha256, decoy, None)
+            }
         };
-        let (hash, verifier) = verifier.unwrap_or_else(|| (Hash::Sha256, decoy()));
         let checked = tokio::task::spawn_blocking(move || verify_password(hash, verifier, password)).await;
         let is_correct = checked.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))?;
         let has_verifier = generation.is_some();
@@ -202,9 +222,9 @@ impl Admin {
     /// The password fingerprint that routers of release 0.1.1 expect in a console session's name, during a rolling
     /// upgrade.
     pub(super) async fn password_fingerprint(&self, account: &BareJid) -> Result<String> {
-        Ok(self
-            .find_scram_verifier(account)
-            .await?
-            .map_or_else(|| "external".into(), |(_, (verifier, _))| digest(&verifier.salt)))
+        match self.find_scram_verifier(account).await? {
+            Some(found) => Ok(digest(&found.verifier.salt)),
+            None => Ok("external".into()),
+        }
     }
 }

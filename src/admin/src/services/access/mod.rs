@@ -50,7 +50,8 @@ impl Admin {
         }
         let generation = self.validate_credential_generation(account, None).await?;
         // A user of another server has no local account, and therefore no credential generation.
-        let is_allowed = generation.is_some() || self.require_host(account.domain()).is_err();
+        let is_remote = || self.require_host(account.domain()).is_err();
+        let is_allowed = generation.is_some() || is_remote();
         Ok(is_allowed.then(|| Caller::for_account(account, grant, generation, via)))
     }
 

@@ -49,11 +49,9 @@ impl Admin {
             return Ok(Some(Grant::UNRESTRICTED));
         }
         // A role from single sign-on applies only to the console session of that login.
-        let granted = self
-            .roles(Some(account), "")
-            .await?
-            .into_iter()
-            .find(|assignment| assignment.provider != oidc::PROVIDER_NAME);
+        let any_domain = "";
+        let assignments = self.roles(Some(account), any_domain).await?;
+        let granted = assignments.into_iter().find(|assignment| assignment.provider != oidc::PROVIDER_NAME);
         Ok(granted.map(|assignment| assignment.grant))
     }
 
@@ -62,8 +60,8 @@ impl Admin {
         self.router.engine().login_policy(account.domain()).is_some_and(|policy| policy.has(provider))
     }
 
-    /// The stored roles of one account or of all, in one domain or in all. Omits roles from providers that the host no
-    /// longer enables.
+    /// The stored roles of one account (or of all, for `None`) in one domain (or in all, for an empty string). Omits
+    /// roles from providers that the host no longer enables.
     pub(crate) async fn roles(&self, account: Option<&BareJid>, domain: &str) -> Result<Vec<RoleAssignment>> {
         let stored = self.store.roles(account, domain).await?;
         let mut roles = Vec::new();
@@ -83,7 +81,8 @@ impl Admin {
         for rule in &mut plugins.rules {
             rule.enabled = true;
         }
-        if plugins.referenced_groups().contains(&format!("{group}@{host}")) {
+        let is_named_in_plugins = plugins.referenced_groups().contains(&format!("{group}@{host}"));
+        if is_named_in_plugins {
             return Ok(is_administrator && caller.grant.domain.is_none());
         }
         if is_administrator {

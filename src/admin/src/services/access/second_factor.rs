@@ -15,6 +15,8 @@ use crate::state::Admin;
 use crate::support::crypto::{digest, random_bytes};
 use crate::types::now;
 
+/// The length of the key that an authenticator app gets: 160 bits, as RFC 4226 recommends.
+const KEY_BYTES: usize = 20;
 const RECOVERY_CODE_COUNT: usize = 10;
 /// Wrong codes per account and window, from any address. Only somebody who knows the password can use them up.
 const FAILURES_MAX: u64 = 10;
@@ -68,12 +70,13 @@ impl Admin {
         let key = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.expose()), factor.seed.as_bytes());
         // In an app's label, a colon ends the issuer.
         let builder = Builder::new().with_issuer(Some("Vesta")).with_account_name(account.as_str().replace(':', "-"));
-        let generator = builder.with_secret(totp_rs::Secret::new(key.as_ref()[..20].into())).with_skew(1).build();
+        let generator =
+            builder.with_secret(totp_rs::Secret::new(key.as_ref()[..KEY_BYTES].into())).with_skew(1).build();
         generator.map_err(|error| ErrorKind::Unavailable.because(error.to_string()))
     }
 
-    /// Checks a code, and stores the factor with that code used up. With `recovery_codes`, they replace the earlier
-    /// ones.
+    /// Checks a code, and stores the factor with that code used up. If `recovery_codes` is given, those
+    /// codes replace the earlier ones.
     pub(crate) async fn use_code(
         &self,
         account: &BareJid,
@@ -82,22 +85,11 @@ impl Admin {
         recovery_codes: Option<&[String]>,
     ) -> Result<()> {
         let code = normalize(code);
-        let counter = format!("second factor {}", factor.seed);
         // Recovery codes cannot be guessed, so they work while an attacker keeps the account throttled.
         if let Some(index) = factor.recovery_codes.iter().position(|it| *it == digest(&code)) {
             factor.recovery_codes.remove(index);
-        } else if self.increment_counter(&counter, FAILURE_WINDOW_SECONDS).await? > FAILURES_MAX {
-            return Err(failure!(
-                Throttled,
-                "totp-throttled",
-                "too many wrong codes; wait 15 minutes, or use a recovery code"
-            ));
         } else {
-            // The attempt was counted as a failure above, and is taken back once the code proves correct. A code's time
-            // step must be later than the last one, so that no code works twice.
-            let step = self.code_generator(account, &factor).await?.check(&code, now() / 1000);
-            factor.last_step = step.filter(|step| *step > factor.last_step).ok_or_else(wrong_code)?;
-            self.store.decrement_counter(&counter).await?;
+            factor.last_step = self.check_time_based_code(account, &factor, &code).await?;
         }
         if let Some(codes) = recovery_codes {
             factor.recovery_codes = codes.iter().map(|it| digest(normalize(it))).collect();
@@ -106,6 +98,25 @@ impl Admin {
         // The swap fails if a concurrent request has changed the factor since it was read.
         let is_first_use = self.store.swap_second_factor(account, factor.stored.as_deref(), value.as_bytes()).await?;
         if is_first_use { Ok(()) } else { Err(wrong_code()) }
+    }
+
+    /// Checks a code from the authenticator app under the throttle, and returns the code's time step.
+    async fn check_time_based_code(&self, account: &BareJid, factor: &SecondFactor, code: &str) -> Result<u64> {
+        // The attempt counts as a failure until the code has proved correct.
+        let counter = format!("second factor {}", factor.seed);
+        let failures = self.increment_counter(&counter, FAILURE_WINDOW_SECONDS).await?;
+        if failures > FAILURES_MAX {
+            return Err(failure!(
+                Throttled,
+                "totp-throttled",
+                "too many wrong codes; wait 15 minutes, or use a recovery code"
+            ));
+        }
+        let step = self.code_generator(account, factor).await?.check(code, now() / 1000);
+        // A code's time step must be later than the last one, so that no code works twice.
+        let step = step.filter(|step| *step > factor.last_step).ok_or_else(wrong_code)?;
+        self.store.decrement_counter(&counter).await?;
+        Ok(step)
     }
 
     /// Checks a login's code, if the account has a second factor. `None` means that the front end cannot ask for one.

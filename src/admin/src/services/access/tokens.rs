@@ -62,6 +62,9 @@ impl Admin {
                 count = TOKEN_CHAIN_DEPTH_MAX
             ));
         }
+        let parent_expires_at = parent.map_or(u64::MAX, |parent| parent.expires_at);
+        // A console session's idle timer starts now. Other tokens start with 0, which means "never used".
+        let last_used_at = if kind == "session" { now } else { 0 };
         let token = StoredToken {
             hash: digest(&secret),
             kind: kind.into(),
@@ -70,8 +73,8 @@ impl Admin {
             generation: caller.credential_generation,
             parent: parent.map(|parent| parent.hash.clone()),
             role,
-            expires_at: (now + lifetime_ms).min(parent.map_or(u64::MAX, |parent| parent.expires_at)),
-            last_used_at: if kind == "session" { now } else { 0 },
+            expires_at: (now + lifetime_ms).min(parent_expires_at),
+            last_used_at,
         };
         self.store.insert_token(&token).await?;
         Ok(secret)
@@ -82,10 +85,12 @@ impl Admin {
     pub(super) async fn find_valid_token(&self, kind: &str, secret: &str) -> Result<(StoredToken, usize)> {
         let token = self.store.token(&digest(secret)).await?;
         let token = token.filter(|token| token.kind == kind && token.expires_at > now()).ok_or_else(expired_error)?;
-        let mut next = token.parent.clone();
+        // Walk up the chain. A revoked ancestor is missing from the database.
+        let mut next_ancestor = token.parent.clone();
         for depth in 1..=TOKEN_CHAIN_DEPTH_MAX {
-            let Some(hash) = next else { return Ok((token, depth)) };
-            next = self.store.token(&hash).await?.ok_or_else(expired_error)?.parent;
+            let Some(hash) = next_ancestor else { return Ok((token, depth)) };
+            let ancestor = self.store.token(&hash).await?.ok_or_else(expired_error)?;
+            next_ancestor = ancestor.parent;
         }
         Err(expired_error())
     }
@@ -107,13 +112,16 @@ impl Admin {
     pub(crate) async fn caller_for_token(&self, secret: &str, front_end: &'static str) -> Result<Caller> {
         let (token, depth) = self.find_valid_token("api", secret).await?;
         let (role, scopes, grant) = Grant::of_api_token(&token.role)?;
-        let mut credential_generation = None;
         let is_back_end = role == TokenRole::BackEnd;
         if is_back_end && front_end != "rest" {
             return Err(failure!(Forbidden, "token-only-for-rest", "a back-end token is valid only for /api/v1"));
         }
+        let mut credential_generation = None;
         if let Some(account) = &token.account {
-            self.grant_of(account).await?.filter(|own| own.covers(&grant)).ok_or_else(expired_error)?;
+            let still_has_role = self.grant_of(account).await?.is_some_and(|own| own.covers(&grant));
+            if !still_has_role {
+                return Err(expired_error());
+            }
             credential_generation =
                 Some(self.validate_credential_generation(account, token.generation).await?.ok_or_else(expired_error)?);
         }
@@ -129,7 +137,9 @@ impl Admin {
     /// provider's groups.
     pub(crate) async fn begin_session(&self, caller: &Caller, is_role_external: bool) -> Result<String> {
         let fingerprint = self.password_fingerprint(caller.account.as_ref().ok_or_else(expired_error)?).await?;
-        let name = [if is_role_external { EXTERNAL_ROLE_PREFIX } else { "" }, &fingerprint].concat();
+        // A session's name holds the password's fingerprint, which `caller_for_session` compares.
+        let prefix = if is_role_external { EXTERNAL_ROLE_PREFIX } else { "" };
+        let name = format!("{prefix}{fingerprint}");
         self.issue_token(caller, "session", &name, &caller.grant, SESSION_LIFETIME_MS).await
     }
 
@@ -143,8 +153,8 @@ impl Admin {
         let account = session.account.as_ref().ok_or_else(expired_error)?;
         let generation =
             self.validate_credential_generation(account, session.generation).await?.ok_or_else(expired_error)?;
-        // Compare the password's fingerprint too, because a router of release 0.1.1 changes a password without raising
-        // the credential generation, which would end this session.
+        // A password change must end this session. A router of release 0.1.1 changes a password without raising the
+        // credential generation, so compare the password's fingerprint too.
         if self.password_fingerprint(account).await? != session.name.trim_start_matches(EXTERNAL_ROLE_PREFIX) {
             return Err(expired_error());
         }

@@ -23,6 +23,8 @@ const RESET_KIND: &str = "reset";
 const ISSUER_KIND: &str = "reset-issuer";
 /// A further login ends the oldest session.
 const SESSIONS_PER_ACCOUNT_MAX: u64 = 20;
+/// Makes `trim_tokens` delete all of an account's tokens of one kind.
+const KEEP_NONE: u64 = 0;
 /// The name of a session from single sign-on. Another session's name is the password's fingerprint.
 const SSO_NAME: &str = "sso";
 
@@ -68,6 +70,7 @@ impl Admin {
         self.issue_token(&owner, SESSION_KIND, &name, &owner.grant, SESSION_LIFETIME_MS).await
     }
 
+    /// A valid token and its account. The account's domain must be served, and its logins must not have been revoked.
     async fn find_user_token(&self, kind: &str, secret: &str) -> Result<(BareJid, StoredToken)> {
         let (token, _) = self.find_valid_token(kind, secret).await?;
         let account =
@@ -76,6 +79,7 @@ impl Admin {
         Ok((account, token))
     }
 
+    /// Authenticates a session of the account pages, and resets its idle timer.
     pub(crate) async fn user_session(&self, secret: &str) -> Result<UserSession> {
         let (account, token) = self.find_user_token(SESSION_KIND, secret).await?;
         let began_at = token.expires_at.saturating_sub(SESSION_LIFETIME_MS);
@@ -85,7 +89,9 @@ impl Admin {
         } else {
             token.name == self.password_fingerprint(&account).await?
         };
-        if !is_current || token.last_used_at.max(began_at) + SESSION_IDLE_TIMEOUT_MS < now() {
+        let last_active_at = token.last_used_at.max(began_at);
+        let has_timed_out = last_active_at + SESSION_IDLE_TIMEOUT_MS < now();
+        if !is_current || has_timed_out {
             return Err(expired_error());
         }
         self.update_last_used(&token).await?;
@@ -100,7 +106,7 @@ impl Admin {
         email: &str,
         lifetime_ms: u64,
     ) -> Result<String> {
-        self.store.trim_tokens(account, CONFIRMATION_KIND, 0).await?;
+        self.store.trim_tokens(account, CONFIRMATION_KIND, KEEP_NONE).await?;
         let owner = token_owner(account, generation);
         self.issue_token(&owner, CONFIRMATION_KIND, email, &owner.grant, lifetime_ms).await
     }
@@ -112,7 +118,7 @@ impl Admin {
 
     /// Sets or removes the recovery address, and ends an open confirmation link.
     pub(crate) async fn replace_recovery_email(&self, account: &BareJid, new: Option<RecoveryEmail>) -> Result<()> {
-        self.store.trim_tokens(account, CONFIRMATION_KIND, 0).await?;
+        self.store.trim_tokens(account, CONFIRMATION_KIND, KEEP_NONE).await?;
         Ok(self.store.set_recovery_email(account, new.as_ref()).await?)
     }
 
@@ -143,14 +149,16 @@ impl Admin {
             ResetOrigin::Administrator(caller) => {
                 // The account's rights may have risen between the command's authorization and the fingerprint.
                 self.check_may_manage(caller, account).await?;
+                // This token only becomes the link's parent. Nobody gets its secret.
                 let secret = self.issue_token(caller, ISSUER_KIND, "", &caller.grant, lifetime_ms).await?;
                 let (StoredToken { hash, expires_at, .. }, depth) = self.find_valid_token(ISSUER_KIND, &secret).await?;
                 owner.token = Some(ParentToken { hash, expires_at, depth });
-                self.store.trim_tokens(account, RESET_KIND, 0).await?;
+                self.store.trim_tokens(account, RESET_KIND, KEEP_NONE).await?;
             }
         }
         let expires_at = owner.token.as_ref().map_or(now() + lifetime_ms, |parent| parent.expires_at);
-        Ok((self.issue_token(&owner, RESET_KIND, &name, &owner.grant, lifetime_ms).await?, expires_at))
+        let secret = self.issue_token(&owner, RESET_KIND, &name, &owner.grant, lifetime_ms).await?;
+        Ok((secret, expires_at))
     }
 
     /// Looks up a reset link without using it.
