@@ -97,7 +97,7 @@ fn failure_of<T>(outcome: &Result<T>) -> Option<Notice> {
     outcome.as_ref().err().map(|error| error.notice.clone())
 }
 
-/// Runs a command if its audit entry can be written.
+/// Runs a command if its audit entry can be written. A back end's repeated call needs no entry (see `repeats`).
 pub(crate) fn run_command(command: &Command, call: Call, domain: String, input: Input) -> BoxFuture<'_, Result<Value>> {
     Box::pin(async move {
         let admin = call.admin.clone();
@@ -124,29 +124,44 @@ pub(crate) fn run_command(command: &Command, call: Call, domain: String, input: 
 
 /// The input as JSON, without passwords. JSON escapes line breaks, so no input can forge an entry (threat T46).
 fn redacted_input(command: &Command, input: &Input) -> String {
-    let is_secret = |text: &str| text.to_lowercase().contains("roomsecret");
-    let sets_secret = input.get("name").is_some_and(|name| is_secret(&text_of(name)))
-        || input.get("key").is_some_and(|key| crate::state::settings::is_secret_setting(&text_of(key)));
+    let fields = input.iter().map(|(name, value)| (name.clone(), redacted_value(command, input, name, value)));
+    Value::Object(fields.collect()).to_string()
+}
+
+/// The value of one input field, without the secrets that it may contain.
+fn redacted_value(command: &Command, input: &Input, name: &str, value: &Value) -> Value {
+    if let ("setting.update", "set", Value::Array(items)) = (command.name, name, value) {
+        return Value::from_iter(items.iter().map(|item| redacted_assignment(&text_of(item))));
+    }
+    if command.name.starts_with("webhook.") && name == "url" {
+        return without_path(&text_of(value)).into();
+    }
+    if holds_server_urls(command, input, name) {
+        let redact = |urls: &Value| Value::from(redact_url_lines(&text_of(urls)));
+        return match value {
+            Value::Array(items) => items.iter().map(redact).collect(),
+            single => redact(single),
+        };
+    }
+    let is_hidden = command.input(name).is_some_and(|field| field.is_private())
+        || (name == "value" && sets_secret(command, input))
+        || (name == "settings" && names_room_password(value));
+    if is_hidden { "(hidden)".into() } else { value.clone() }
+}
+
+/// Whether the input's `value` is that of a secret: a room's password, a secret setting, or a property.
+fn sets_secret(command: &Command, input: &Input) -> bool {
+    let sets_room_password = input.get("name").is_some_and(names_room_password);
+    let sets_secret_setting =
+        input.get("key").is_some_and(|key| crate::state::settings::is_secret_setting(&text_of(key)));
     // Any property may hold a secret that its key does not suggest.
-    let sets_secret = sets_secret || command.name == "property.set";
-    let entries = input.iter().map(|(name, value)| {
-        if let ("setting.update", "set", Value::Array(items)) = (command.name, name.as_str(), value) {
-            return (name.clone(), Value::from_iter(items.iter().map(|item| redacted_assignment(&text_of(item)))));
-        }
-        if command.name.starts_with("webhook.") && name == "url" {
-            return (name.clone(), without_path(&text_of(value)).into());
-        }
-        if holds_server_urls(command, input, name) {
-            let redact = |urls: &Value| Value::from(redact_url_lines(&text_of(urls)));
-            let redacted = value.as_array().map_or_else(|| redact(value), |it| it.iter().map(redact).collect());
-            return (name.clone(), redacted);
-        }
-        let is_hidden = command.input(name).is_some_and(|field| field.is_private())
-            || (name == "value" && sets_secret)
-            || (name == "settings" && is_secret(&text_of(value)));
-        (name.clone(), if is_hidden { "(hidden)".into() } else { value.clone() })
-    });
-    Value::Object(entries.collect()).to_string()
+    let sets_property = command.name == "property.set";
+    sets_room_password || sets_secret_setting || sets_property
+}
+
+/// Whether the value mentions `muc#roomconfig_roomsecret`, the form field for a room's password.
+fn names_room_password(value: &Value) -> bool {
+    text_of(value).to_lowercase().contains("roomsecret")
 }
 
 /// Whether an input field holds the URLs of servers, which may include credentials.
@@ -175,6 +190,7 @@ fn redact_url_lines(urls: &str) -> String {
 /// An error without the credentials of the URLs that it quotes.
 fn redacted_error(error: &str) -> String {
     let redact = |word: &str| if word.contains("://") { without_path(word) } else { word.to_owned() };
+    // A URL ends at a double quote or at a space.
     let parts = error.split('"').map(|part| Vec::from_iter(part.split(' ').map(redact)).join(" "));
     Vec::from_iter(parts).join("\"")
 }
@@ -182,6 +198,7 @@ fn redacted_error(error: &str) -> String {
 /// A setting's `KEY=VALUE` without secrets.
 fn redacted_assignment(assignment: &str) -> String {
     match assignment.split_once('=') {
+        // `true` and `false` are not hidden, even if the key suggests a secret.
         Some((key, value)) if is_secret_key(key) && value.parse::<bool>().is_err() => format!("{key}={HIDDEN}"),
         Some((key, urls)) if is_url_key(key) => {
             format!("{key}={}", redact_url_lines(urls))
@@ -253,7 +270,9 @@ pub(crate) async fn record_automatic_resharding(admin: Arc<Admin>) {
     let mut shards = admin.router.watch_automatic_resharding();
     while shards.changed().await.is_ok() {
         let input = json!({ "shards": *shards.borrow_and_update() });
-        record_entry(&admin, &Caller::unrestricted("the server", "server"), "cluster.reshard", "", &input, None).await;
+        let caller = Caller::unrestricted("the server", "server");
+        let no_domain = "";
+        record_entry(&admin, &caller, "cluster.reshard", no_domain, &input, None).await;
     }
 }
 

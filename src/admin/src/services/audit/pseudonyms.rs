@@ -67,9 +67,9 @@ pub(crate) async fn pseudonymize_account(admin: &Admin, account: &BareJid, scope
     let mut next = Some(0);
     let mut remaining = 0;
     while let Some(after) = next {
-        let skipped;
-        (skipped, next) = pseudonymize_batch(admin, &erasure, scope, after).await?;
+        let (skipped, next_batch) = pseudonymize_batch(admin, &erasure, scope, after).await?;
         remaining += skipped;
+        next = next_batch;
     }
     if remaining == 0 {
         admin.store.finish_erasure(account).await?;
@@ -92,9 +92,10 @@ async fn pseudonymize_batch(
             let Some(new) = erasure.rewrite(&old) else { continue };
             if scope.permits_rewrite(&old, &new) {
                 // The replacement fails if the entry has changed since it was read. The batch is then repeated.
-                is_complete &= admin.store.replace_audit_entry(id, &old, &new).await?
+                let is_replaced = admin.store.replace_audit_entry(id, &old, &new).await?;
+                is_complete &= is_replaced;
             } else {
-                skipped += 1
+                skipped += 1;
             }
         }
         if is_complete {
@@ -108,6 +109,7 @@ async fn pseudonymize_batch(
     ))
 }
 
+/// The replacement of one account by its pseudonym.
 struct Erasure<'a> {
     account: &'a BareJid,
     pseudonym: &'a str,
@@ -132,31 +134,37 @@ impl Erasure<'_> {
         let mut input = serde_json::from_str::<Input>(&old.input).unwrap_or_default();
         for index in matching {
             let field = subjects[index].field.clone();
-            if let Some(original_text) = self.replace_subject(&mut entry.actor, &mut input, &mut subjects, index) {
+            let replaced = self.replace_subject(&mut entry.actor, &mut input, &mut subjects, index);
+            if let Some(original_text) = replaced {
                 replace_quoted(&mut entry.outcome, &original_text, self.pseudonym);
             }
             match field {
                 Some(field) => erase_personal_fields(&mut entry, &mut input, &subjects, &field),
+                // A subject without a field is the entry's actor.
                 None => self.erase_token_names(&mut entry, &mut input, &mut subjects[index]),
             }
         }
-        // If the account's address stayed elsewhere in the same audit entry, it would reveal whom the pseudonym stands
-        // for.
-        for (field, value) in &mut input {
-            for text in strings_without_subjects(field, value, &subjects) {
-                mentions::replace(text, self.account, self.pseudonym);
-            }
-        }
-        mentions::replace(&mut entry.outcome, self.account, self.pseudonym);
-        // The outcome is stored with escapes, so the address may also appear in its escaped form.
-        let escaped = self.account.as_str().escape_debug().to_string();
-        if escaped != self.account.as_str() {
-            entry.outcome = entry.outcome.replace(&escaped, self.pseudonym);
-        }
+        self.replace_other_mentions(&mut entry.outcome, &mut input, &subjects);
         if !input.is_empty() {
             entry.input = Value::Object(input).to_string();
         }
         Some(Entry { mentioned_accounts: Some(Annotations::new(subjects).to_stored()), ..entry })
+    }
+
+    /// Replaces the account's address in the free text of an entry's input, and in its outcome. If the address stayed
+    /// there, it would reveal whom the pseudonym stands for.
+    fn replace_other_mentions(&self, outcome: &mut String, input: &mut Input, subjects: &[Subject]) {
+        for (field, value) in input.iter_mut() {
+            for text in strings_without_subjects(field, value, subjects) {
+                mentions::replace(text, self.account, self.pseudonym);
+            }
+        }
+        mentions::replace(outcome, self.account, self.pseudonym);
+        // The outcome is stored with escapes, so the address may also appear in its escaped form.
+        let escaped = self.account.as_str().escape_debug().to_string();
+        if escaped != self.account.as_str() {
+            *outcome = outcome.replace(&escaped, self.pseudonym);
+        }
     }
 
     /// Replaces the address that `subjects[index]` points to with the pseudonym, and returns the original text. `None`
@@ -172,14 +180,12 @@ impl Erasure<'_> {
         let Subject { field, item, bytes, .. } = subjects[index].clone();
         let text = match &field {
             Some(field) => strings_mut(input.get_mut(field)?).into_iter().nth(item)?,
-            None => Some(actor).filter(|actor| *actor != ERASED_PLACEHOLDER)?,
+            None if actor.as_str() == ERASED_PLACEHOLDER => return None,
+            None => actor,
         };
         let original_text = text.get(bytes.clone())?.to_owned();
-        let new = if original_text.contains('/') {
-            format!("{}/{ERASED_PLACEHOLDER}", self.pseudonym)
-        } else {
-            self.pseudonym.into()
-        };
+        let has_resource = original_text.contains('/');
+        let new = if has_resource { format!("{}/{ERASED_PLACEHOLDER}", self.pseudonym) } else { self.pseudonym.into() };
         text.replace_range(bytes.clone(), &new);
         // The pseudonym has another length, so the later addresses in the same text have moved.
         let shift_offset = |offset: usize| if offset >= bytes.end { offset - bytes.len() + new.len() } else { offset };
@@ -192,8 +198,10 @@ impl Erasure<'_> {
     /// Erases a token's name from the entry if it contains the account's user name.
     fn erase_token_names(&self, entry: &mut Entry, input: &mut Input, actor: &mut Subject) {
         let has_user_name = |name: &str| self.account.local().is_some_and(|user| name.to_lowercase().contains(user));
-        let token = entry.actor.get(..actor.bytes.start).and_then(|it| it.strip_prefix("token ")?.strip_suffix(" of "));
-        if token.is_some_and(has_user_name) {
+        // The actor of a call with a token is `token "NAME" of ACCOUNT`.
+        let before_account = entry.actor.get(..actor.bytes.start);
+        let token_name = before_account.and_then(|it| it.strip_prefix("token ")?.strip_suffix(" of "));
+        if token_name.is_some_and(has_user_name) {
             entry.actor = format!("token {ERASED_PLACEHOLDER:?} of {}", self.pseudonym);
             actor.bytes = entry.actor.len() - self.pseudonym.len()..entry.actor.len();
         }

@@ -1,6 +1,6 @@
-//! Omits the audit entries for a back end's repeated calls. It runs some commands at the rate of its chat, and each
-//! entry costs two commits. A call is omitted only if an entry of the same hour shows that the token has run the
-//! command for the same addresses (T77).
+//! Omits the audit entries for a back end's repeated calls. A back end runs some commands as often as its users chat,
+//! and each entry costs two database commits. A call is omitted only if an entry of the same hour shows that the token
+//! has run the command for the same addresses (threat T77).
 
 use serde_json::json;
 use vesta_management::command::BackEndAccess;
@@ -18,7 +18,9 @@ pub(crate) fn key(caller: &Caller, command: &Command, input: &Input, now: u64) -
     }
     let token = caller.token.as_ref()?;
     let addresses = ADDRESS_FIELDS.map(|name| input.get(name));
-    Some(digest128(&[json!([token.hash, command.name, now / HOUR_MS, addresses]).to_string().as_bytes()]))
+    let hour = now / HOUR_MS;
+    let identity = json!([token.hash, command.name, hour, addresses]).to_string();
+    Some(digest128(&[identity.as_bytes()]))
 }
 
 #[cfg(test)]

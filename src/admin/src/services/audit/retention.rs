@@ -18,7 +18,8 @@ pub(crate) async fn delete_expired_entries(admin: &Admin) -> Result<()> {
     let Some(retention) = admin.configuration.audit_retention() else { return Ok(()) };
     let before = now().saturating_sub(retention.as_millis().try_into().unwrap_or(u64::MAX));
     for _ in 0..BATCHES_PER_RUN_MAX {
-        if admin.store.expire_audit_entries(before, BATCH_SIZE).await? < BATCH_SIZE {
+        let deleted = admin.store.expire_audit_entries(before, BATCH_SIZE).await?;
+        if deleted < BATCH_SIZE {
             break;
         }
         tokio::time::sleep(BATCH_PAUSE).await;

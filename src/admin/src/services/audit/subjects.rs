@@ -82,18 +82,20 @@ pub(super) fn strings_mut(value: &mut Value) -> Vec<&mut String> {
 /// Finds the accounts that an audit entry names in its actor and input. This also works for entries that were stored
 /// without a list of subjects.
 pub(super) fn find_subjects(entry: &Entry, default_domain: &str) -> Vec<Subject> {
-    let subject =
-        |field, item, (account, bytes): AddressMatch| Subject { account: account.to_string(), field, item, bytes };
-    let mut subjects = Vec::from_iter(find_in_actor(&entry.actor).map(|found| subject(None, 0, found)));
-    let domain = if entry.domain.is_empty() { default_domain } else { &entry.domain };
+    let mut subjects = Vec::new();
+    if let Some((account, bytes)) = find_in_actor(&entry.actor) {
+        subjects.push(Subject { account: account.to_string(), field: None, item: 0, bytes });
+    }
     // An input that is not an object has no fields.
     let input: Input = serde_json::from_str(&entry.input).unwrap_or_default();
-    let domain = input.get("domain").and_then(Value::as_str).map_or(domain, str::trim).to_owned();
+    // This domain completes bare user names.
+    let entry_domain = if entry.domain.is_empty() { default_domain } else { &entry.domain };
+    let domain = input.get("domain").and_then(Value::as_str).map_or(entry_domain, str::trim).to_owned();
     for (field, mut value) in input {
         let Some(syntax) = field_syntax(&entry.command, &field) else { continue };
         for (item, text) in strings_mut(&mut value).into_iter().enumerate() {
-            for found in find_in_text(text, syntax, &domain) {
-                subjects.push(subject(Some(field.clone()), item, found));
+            for (account, bytes) in find_in_text(text, syntax, &domain) {
+                subjects.push(Subject { account: account.to_string(), field: Some(field.clone()), item, bytes });
             }
         }
     }
@@ -105,8 +107,9 @@ pub(super) fn find_subjects(entry: &Entry, default_domain: &str) -> Vec<Subject>
 pub(super) async fn record_missing(admin: &Admin) -> Result<()> {
     let mut next = Some(0);
     while let Some(after) = next {
-        let entries;
-        (entries, next) = admin.store.audit_entries_about(None, after).await?;
+        // Without an account, the store returns the entries that have no recorded subjects.
+        let (entries, next_batch) = admin.store.audit_entries_about(None, after).await?;
+        next = next_batch;
         let domain = &admin.config.default_domain;
         let subjects =
             Vec::from_iter(entries.iter().map(|(id, it)| (*id, json!(find_subjects(it, domain)).to_string())));
@@ -138,19 +141,24 @@ fn find_in_text(text: &str, syntax: AddressSyntax, domain: &str) -> Vec<AddressM
             text.find(separator).and_then(|at| parse_address(text, at + separator.len_utf8()..text.len(), None)),
         ),
         AddressSyntax::XmlRequest => find_in_request(text, domain),
-        AddressSyntax::List | AddressSyntax::AssignedList => {
-            let separator = if matches!(syntax, AddressSyntax::AssignedList) { text.find('=') } else { None };
-            let mut start = separator.map_or(0, |at| at + 1);
-            let values = text[start..].split([',', '\n']);
-            let mut found = Vec::new();
-            for value in values {
-                let end = start + value.len();
-                found.extend(parse_address(text, start..end, None));
-                start = end + 1;
-            }
-            found
+        AddressSyntax::List => find_in_list(text, 0),
+        AddressSyntax::AssignedList => {
+            let start_of_list = text.find('=').map_or(0, |at| at + 1);
+            find_in_list(text, start_of_list)
         }
     }
+}
+
+/// Finds the addresses among the values that follow the byte offset `start`, separated by commas or line breaks.
+fn find_in_list(text: &str, mut start: usize) -> Vec<AddressMatch> {
+    let values = text[start..].split([',', '\n']);
+    let mut found = Vec::new();
+    for value in values {
+        let end = start + value.len();
+        found.extend(parse_address(text, start..end, None));
+        start = end + 1;
+    }
+    found
 }
 
 /// Finds the addresses in the attributes of serialized XML. It scans for quoted values instead of parsing, because the
@@ -161,7 +169,9 @@ fn find_in_request(xml: &str, domain: &str) -> Vec<AddressMatch> {
     while let Some(open) = xml[position..].find(['\'', '"']).map(|offset| position + offset)
         && let Some(close) = xml[open + 1..].find(&xml[open..=open]).map(|offset| open + 1 + offset)
     {
-        match xml[position..open].rsplit(' ').next() {
+        // `open` and `close` are the offsets of the quotes around an attribute's value.
+        let name_and_equals_sign = xml[position..open].rsplit(' ').next();
+        match name_and_equals_sign {
             Some("jid=" | "creator=" | "by=" | "from=" | "to=") => {
                 found.extend(parse_address(xml, open + 1..close, None))
             }
@@ -178,9 +188,11 @@ fn parse_address(text: &str, part: Range<usize>, domain: Option<&str>) -> Option
     let address_text = text[part.clone()].trim();
     let start = part.end - text[part].trim_start().len();
     let bare = address_text.split('/').next()?;
-    let account = match domain {
+    let parsed = match domain {
         Some(domain) if !bare.contains('@') => BareJid::parse(&format!("{bare}@{domain}")),
         _ => BareJid::parse(bare),
     };
-    Some((account.ok().filter(|account| account.local().is_some())?, start..start + address_text.len()))
+    // A domain alone is not an account.
+    let account = parsed.ok().filter(|account| account.local().is_some())?;
+    Some((account, start..start + address_text.len()))
 }
