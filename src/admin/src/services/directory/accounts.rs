@@ -25,11 +25,12 @@ pub(super) async fn read_accounts(admin: &Admin, host: &str) -> Result<IdentityR
     let mut after = None;
     loop {
         let page = admin.store.access_by_account(host, after.as_ref(), PAGE_SIZE).await?;
+        // Only a full page can be followed by another one.
         after = page.get(PAGE_SIZE as usize - 1).map(|(account, _)| account.clone());
         for (account, access) in page {
             let is_owned = access.owning_provider() == Some(ldap::PROVIDER_NAME);
-            let link = if is_owned { access.provider_link(ldap::PROVIDER_NAME).cloned() } else { None };
-            accounts.insert(account, link);
+            let record = if is_owned { access.provider_link(ldap::PROVIDER_NAME).cloned() } else { None };
+            accounts.insert(account, record);
         }
         if after.is_none() {
             return Ok(accounts);
@@ -51,14 +52,11 @@ pub(super) async fn synchronize_accounts<'a>(
     keeps_missing: bool,
     report: &mut Report,
 ) -> BTreeSet<&'a BareJid> {
-    // `link` is the stored identity record, which an account has only if the directory owns it.
-    let to_disable = accounts.iter().filter(|(account, link)| match link {
-        _ if listing.users.contains_key(*account) => false,
-        Some(link) => !Identity::is_disabled(link) && (!keeps_missing || listing.disabled_accounts.contains(*account)),
-        None => listing.disabled_accounts.contains(*account),
-    });
+    let to_disable =
+        accounts.iter().filter(|(account, record)| must_disable(listing, account, record.as_ref(), keeps_missing));
+    // The users whose accounts differ from the directory, or have to be created.
     let changed = listing.users.iter().filter(|(account, user)| match accounts.get(*account) {
-        Some(link) => !link.as_ref().is_some_and(|link| user.identity.is_stored_as(link)),
+        Some(record) => !record.as_ref().is_some_and(|record| user.identity.is_stored_as(record)),
         None => to_create.contains(account),
     });
     let updates = to_disable
@@ -82,6 +80,20 @@ pub(super) async fn synchronize_accounts<'a>(
         }
     }
     unowned
+}
+
+/// Whether an existing account must lose its access. It has a `record` only if the directory owns it.
+fn must_disable(listing: &DirectoryListing, account: &BareJid, record: Option<&Bytes>, keeps_missing: bool) -> bool {
+    let is_enabled_in_directory = listing.users.contains_key(account);
+    if is_enabled_in_directory {
+        return false;
+    }
+    let is_disabled_already = record.is_some_and(|record| Identity::is_disabled(record));
+    if is_disabled_already {
+        return false;
+    }
+    let is_owned = record.is_some();
+    listing.disabled_accounts.contains(account) || (is_owned && !keeps_missing)
 }
 
 /// Applies `identity` to the account, or disables the account if it is `None`. Returns whether the account is enabled.

@@ -34,14 +34,16 @@ impl GroupWriter<'_> {
         let mut claimed = BTreeSet::new();
         for (name, planned) in &self.plan.groups {
             let is_possible = self.supports_references || planned.selection.is_shared() || state.groups.contains(name);
-            let outcome = match planned.selection {
-                _ if is_possible => self.claim_group(name, planned, state).await,
+            let outcome = if is_possible {
+                self.claim_group(name, planned, state).await
+            } else if planned.selection == Selection::Room {
                 // The room gets personal affiliations instead of a reference to this group.
-                Selection::Room => continue,
-                _ => Err(invalid!(
+                continue;
+            } else {
+                Err(invalid!(
                     "directory-group-unsupported",
                     "unshared_groups needs modules.groups, and all routers upgraded"
-                )),
+                ))
             };
             if report.record_failure(format!("the group {name:?}"), outcome).is_some() {
                 claimed.insert(name.clone());
@@ -50,8 +52,10 @@ impl GroupWriter<'_> {
         claimed
     }
 
+    /// Records in `state` that the directory owns the group. Fails if a local group of that name must be left alone.
     async fn claim_group(&self, name: &str, planned: &PlannedGroup<'_>, state: &mut SyncState) -> Result<()> {
         let group = self.group(name);
+        // `None` means that the directory has not applied any sharing to this group yet.
         let was_shared = match none_if_not_found(group.sharing(self.call).await)? {
             None => None,
             // A group without a recorded source comes from an earlier release, which synchronized only shared groups.
@@ -89,7 +93,8 @@ impl GroupWriter<'_> {
             if has_failed && !is_known_to_be_hidden {
                 continue;
             }
-            match self.add_members(name, planned).await {
+            let has_no_other_members = self.add_members(name, planned).await;
+            match has_no_other_members {
                 Ok(true) => {
                     current.insert(name.clone());
                 }
@@ -122,6 +127,8 @@ impl GroupWriter<'_> {
             }
         }
         let (label, sharing) = group.sharing(self.call).await?;
+        // A hidden group becomes shared only if the directory has hidden it. A shared group is hidden if it is not in
+        // `shared_groups`, and otherwise keeps the audience that it has.
         let is_outdated = match sharing {
             Sharing::Nobody => source.was_shared == Some(false),
             _ => !is_shared,
@@ -151,7 +158,8 @@ impl GroupWriter<'_> {
             Vec::from_iter(state.groups.iter().filter(|name| !self.plan.groups.contains_key(*name)).cloned());
         for name in unplanned {
             let outcome = self.empty_or_delete(&name).await;
-            match report.record_failure(format!("the group {name:?}"), outcome) {
+            let still_exists = report.record_failure(format!("the group {name:?}"), outcome);
+            match still_exists {
                 Some(true) => report.missing_groups.push(name),
                 Some(false) => {
                     state.groups.remove(&name);
@@ -162,14 +170,20 @@ impl GroupWriter<'_> {
         }
     }
 
-    /// Returns whether the group still exists.
+    /// Empties the group if it may only be missing from the directory, and otherwise deletes it. Returns whether the
+    /// group still exists.
     async fn empty_or_delete(&self, name: &str) -> Result<bool> {
         let group = self.group(name);
-        match none_if_not_found(group.sharing(self.call).await)? {
-            Some(_) if self.plan.may_miss_groups => group.set_members(self.call, &BTreeSet::new()).await.map(|()| true),
-            Some(_) => group.delete(self.call).await.map(|()| false),
-            None => Ok(false),
+        let exists = none_if_not_found(group.sharing(self.call).await)?.is_some();
+        if !exists {
+            return Ok(false);
         }
+        if self.plan.may_miss_groups {
+            group.set_members(self.call, &BTreeSet::new()).await?;
+            return Ok(true);
+        }
+        group.delete(self.call).await?;
+        Ok(false)
     }
 }
 

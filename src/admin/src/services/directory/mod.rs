@@ -24,10 +24,11 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use vesta_common::jobs::{Schedule, Trigger};
-use vesta_identity::ldap::{self, Ldap};
+use vesta_identity::ldap::{self, DirectoryListing, Ldap};
 use vesta_wire::levels;
 use vesta_xmpp::BareJid;
 
+use self::accounts::IdentityRecordsByAccount;
 use self::groups::GroupWriter;
 use self::plan::Plan;
 use self::preview::{Preview, directory_size};
@@ -43,6 +44,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How often a router tries to take a host's lease within one synchronization interval.
 const LEASE_ATTEMPTS_PER_INTERVAL: u64 = 20;
 
+/// Starts the synchronization of each host when it is due. Runs until shutdown.
 pub(crate) async fn run(admin: Arc<Admin>) {
     // When this router last tried to take each host's synchronization lease.
     let mut last_lease_attempt = BTreeMap::<String, u64>::new();
@@ -85,6 +87,8 @@ async fn update_metric(admin: &Admin) {
     vesta_identity::metrics::set_pending_removals(count);
 }
 
+/// Synchronizes the host if that is this router's turn. On the timer, the first router to raise a counter holds the
+/// lease for one interval. On an administrator's request, the leader of the host's shard does the work.
 async fn synchronize_if_due(admin: &Arc<Admin>, host: String, interval: Duration, trigger: Trigger) {
     // The lease is 10% shorter than the synchronization interval, because routers poll for the lease and so take it a
     // little late.
@@ -110,46 +114,10 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str, confirmed: Optio
     let mut state = load_state(admin, host).await?;
     let mut report = Report::default();
     let mut pending = state.report.pending_removal.take();
-    if let Some(listing) = &report.record_failure("the directory", listing) {
-        for problem in &listing.problems {
-            report.record_problem(problem.clone());
-        }
-        let mut plan =
-            if listing.has_partial_groups { Plan::default() } else { Plan::new(config, listing, &state, &mut report) };
-
-        // Find out what would be removed. Users are counted even if the groups are unreadable, so that a removed user
-        // still loses access.
-        let preview = Preview { admin, domain, config, listing, plan: &plan, state: &state };
-        let mut removal = preview.missing_users(&existing);
-        let are_groups_known = !listing.has_partial_groups
-            && report.record_failure("the groups", preview.add_groups_and_roles(&mut removal).await).is_some();
-        let allows_role_changes = removal.allows_role_changes();
-        pending = removal
-            .into_pending(config.removal_percent_max, pending.as_ref())
-            .filter(|it| Some(it.id.as_str()) != confirmed);
-
-        // Update the accounts.
-        let keeps_missing = pending.as_ref().is_some_and(|it| it.users > 0);
-        let to_create = if config.create_accounts { listing.users.keys().collect() } else { plan.accounts() };
-        report.users = listing.users.len();
-        let unowned =
-            accounts::synchronize_accounts(admin, listing, &existing, &to_create, keeps_missing, &mut report).await;
-        plan.exclude_accounts(&unowned);
-
-        // Updating the accounts can take minutes, in which another synchronization may have created groups.
-        state = load_state(admin, host).await?;
-        let listed_size = if keeps_missing { None } else { directory_size(listing) };
-        state.directory_size = listed_size.or(state.directory_size).or(Some(state.report.users));
-
-        // Apply the roles and groups, as far as they do not wait for confirmation.
-        if (pending.is_none() || allows_role_changes) && are_groups_known {
-            let may_change = |account: &BareJid| pending.is_none() || listing.users.contains_key(account);
-            report.record_failure("the roles", roles::apply_roles(admin, host, &plan, may_change).await);
-        }
-        if pending.is_none() && are_groups_known {
-            state.directory_group_count = listing.group_names().len();
-            apply_groups(admin, domain, &plan, &mut state, &mut report).await?;
-        }
+    let listing = report.record_failure("the directory", listing);
+    if let Some(listing) = &listing {
+        let synchronization = Synchronization { admin, host, domain, config, listing, existing: &existing, confirmed };
+        pending = synchronization.apply(pending.as_ref(), &mut state, &mut report).await?;
     }
     if let Some(pending) = &pending {
         report.problems.insert(0, pending.describe(host));
@@ -163,6 +131,99 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str, confirmed: Optio
     Ok(state.report)
 }
 
+/// One synchronization of a host whose directory has been read.
+struct Synchronization<'a> {
+    admin: &'a Arc<Admin>,
+    host: &'a str,
+    domain: &'a Domain,
+    config: &'a ldap::Config,
+    listing: &'a DirectoryListing,
+    /// The host's accounts, as they were before the directory was read.
+    existing: &'a IdentityRecordsByAccount,
+    /// The id of the mass removal that an administrator has confirmed.
+    confirmed: Option<&'a str>,
+}
+
+/// Which parts of a plan may be applied.
+struct Assessment {
+    /// The mass removal that has to wait for confirmation.
+    pending: Option<PendingRemoval>,
+    /// Whether all groups could be read, both from the directory and from this server.
+    are_groups_known: bool,
+    /// Whether the roles of the users who stay in the directory may change while a removal waits.
+    allows_role_changes: bool,
+}
+
+impl Synchronization<'_> {
+    /// Updates the accounts, roles and groups. Returns the mass removal that waits for confirmation, if any. `previous`
+    /// is the one that waited after the last synchronization.
+    async fn apply(
+        &self,
+        previous: Option<&PendingRemoval>,
+        state: &mut SyncState,
+        report: &mut Report,
+    ) -> Result<Option<PendingRemoval>> {
+        let Self { admin, host, domain, config, listing, existing, .. } = *self;
+        for problem in &listing.problems {
+            report.record_problem(problem.clone());
+        }
+        let mut plan =
+            if listing.has_partial_groups { Plan::default() } else { Plan::new(config, listing, state, report) };
+        let Assessment { pending, are_groups_known, allows_role_changes } =
+            self.assess(&plan, previous, state, report).await;
+
+        // Update the accounts.
+        let keeps_missing = pending.as_ref().is_some_and(|it| it.users > 0);
+        let to_create = if config.create_accounts { listing.users.keys().collect() } else { plan.accounts() };
+        report.users = listing.users.len();
+        let unowned = accounts::synchronize_accounts(admin, listing, existing, &to_create, keeps_missing, report).await;
+        plan.exclude_accounts(&unowned);
+
+        // Updating the accounts can take minutes, in which another synchronization may have created groups.
+        *state = load_state(admin, host).await?;
+        // While a removal of users waits, the listing's size is not accepted, so the earlier size stays.
+        let listed_size = if keeps_missing { None } else { directory_size(listing) };
+        state.directory_size = listed_size.or(state.directory_size).or(Some(state.report.users));
+
+        // Apply the roles and groups, as far as they do not wait for confirmation.
+        if (pending.is_none() || allows_role_changes) && are_groups_known {
+            let may_change = |account: &BareJid| pending.is_none() || listing.users.contains_key(account);
+            let outcome = roles::apply_roles(admin, host, &plan, may_change).await;
+            report.record_failure("the roles", outcome);
+        }
+        if pending.is_none() && are_groups_known {
+            state.directory_group_count = listing.group_names().len();
+            apply_groups(admin, domain, &plan, state, report).await?;
+        }
+        Ok(pending)
+    }
+
+    /// Finds out what the plan would remove, and decides whether that has to wait for confirmation.
+    async fn assess(
+        &self,
+        plan: &Plan<'_>,
+        previous: Option<&PendingRemoval>,
+        state: &SyncState,
+        report: &mut Report,
+    ) -> Assessment {
+        let Self { admin, domain, config, listing, existing, confirmed, .. } = *self;
+        let preview = Preview { admin, domain, config, listing, plan, state };
+        // Users are counted even if the groups are unreadable, so that a removed user still loses access.
+        let mut removal = preview.missing_users(existing);
+        let are_groups_known = if listing.has_partial_groups {
+            false
+        } else {
+            let outcome = preview.add_groups_and_roles(&mut removal).await;
+            report.record_failure("the groups", outcome).is_some()
+        };
+        let allows_role_changes = removal.allows_role_changes();
+        let is_confirmed = |pending: &PendingRemoval| confirmed == Some(pending.id.as_str());
+        let pending = removal.into_pending(config.removal_percent_max, previous).filter(|it| !is_confirmed(it));
+        Assessment { pending, are_groups_known, allows_role_changes }
+    }
+}
+
+/// Creates, fills and removes the planned groups, and updates the members of the planned rooms.
 async fn apply_groups(
     admin: &Arc<Admin>,
     domain: &Domain,

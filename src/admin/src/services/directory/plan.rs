@@ -67,18 +67,24 @@ impl<'a> Plan<'a> {
             let name = planner.add_group(entry, Selection::Room);
             let room = planner.plan.rooms.entry(room.to_string()).or_default();
             room.has_missing_group |= name.is_none();
-            room.groups.extend(name);
+            if let Some(name) = name {
+                room.groups.insert(name);
+            }
         }
         let mut plan = planner.plan;
         for (role, groups) in config.roles.groups_by_role() {
-            let members = |name: &String| report.record_failure("a group", listing.members(name));
-            for account in groups.iter().filter_map(members).flatten() {
-                plan.roles.entry(account).or_insert(role);
+            for group in groups {
+                let Some(members) = report.record_failure("a group", listing.members(group)) else { continue };
+                for account in members {
+                    // An account in the groups of several roles keeps the highest role, which comes first.
+                    plan.roles.entry(account).or_insert(role);
+                }
             }
         }
         plan
     }
 
+    /// All accounts that have a planned membership or role.
     pub(super) fn accounts(&self) -> Members<'a> {
         self.groups.values().flat_map(|group| &group.members).chain(self.roles.keys()).copied().collect()
     }
@@ -117,13 +123,13 @@ impl<'a, 'b> Planner<'a, 'b> {
         }
     }
 
-    /// Adds the group with this `cn` or DN, and returns its name in Vesta.
+    /// Adds the group with this `cn` or DN, and returns its name in Vesta. `None` if the group is missing or ambiguous.
     fn add_group(&mut self, entry: &str, selection: Selection) -> Option<String> {
         let spelling = self.listing.display_name(entry);
         let name = self.known_names_by_lowercase.get(&spelling.to_lowercase()).copied().unwrap_or(spelling);
         let previous_dn = self.state.sources.get(name).map(|source| source.dn.as_str());
         let found = self.report.record_failure("a group", self.listing.group(entry));
-        // A name that has become ambiguous keeps its meaning.
+        // If the name has become ambiguous in the directory, it still means the group with the DN that it had before.
         let Some((dn, members)) = found.or_else(|| self.listing.group(previous_dn?).ok()) else {
             self.plan.may_miss_groups = true;
             return None;

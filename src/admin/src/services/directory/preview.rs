@@ -36,8 +36,9 @@ impl Preview<'_> {
         let before = self.state.directory_size.unwrap_or(self.state.report.users);
         let directory_sizes = directory_size(self.listing).map(|now| (before, now));
         let mut removal = Removal { directory_sizes, ..Removal::default() };
-        for (account, link) in accounts {
-            if link.as_ref().is_some_and(|link| !Identity::is_disabled(link)) {
+        for (account, record) in accounts {
+            let is_owned_and_enabled = record.as_ref().is_some_and(|record| !Identity::is_disabled(record));
+            if is_owned_and_enabled {
                 let is_missing = !self.listing.users.contains_key(account) && !self.is_disabled(account);
                 removal.users.count(account, is_missing);
             }
@@ -58,6 +59,7 @@ impl Preview<'_> {
         self.listing.disabled_accounts.contains(account)
     }
 
+    /// Counts one membership of the group or room `place`. That of a user whom the directory has disabled is no loss.
     fn count_membership(&self, removal: &mut Removal, account: &BareJid, place: &str, stays: bool) {
         removal.memberships.count(format_args!("{account} ({place})"), !stays && !self.is_disabled(account));
         if !stays && self.listing.users.contains_key(account) {
@@ -70,6 +72,7 @@ impl Preview<'_> {
         for name in &self.state.groups {
             let planned = self.plan.groups.get(name);
             let source = self.state.sources.get(name).map_or(name, |it| &it.dn);
+            // An unplanned group was taken out of the configuration, unless it may only be missing from the directory.
             let is_unconfigured =
                 planned.is_none() && (!self.plan.may_miss_groups || self.listing.group(source).is_ok());
             if is_unconfigured {
@@ -82,7 +85,8 @@ impl Preview<'_> {
             }
             for member in &members {
                 let account = member.to_bare();
-                self.count_membership(removal, &account, name, planned.is_some_and(|it| it.members.contains(&account)));
+                let stays = planned.is_some_and(|it| it.members.contains(&account));
+                self.count_membership(removal, &account, name, stays);
             }
         }
         Ok(())
@@ -92,12 +96,15 @@ impl Preview<'_> {
     fn count_rooms(&self, removal: &mut Removal) {
         for (room, planned) in &self.plan.rooms {
             let groups = Vec::from_iter(planned.groups.iter().filter_map(|name| self.plan.groups.get(name)));
-            for account in self.state.rooms.get(room).into_iter().flatten().filter_map(|it| BareJid::parse(it).ok()) {
-                self.count_membership(removal, &account, room, groups.iter().any(|it| it.members.contains(&account)));
+            let Some(affiliated) = self.state.rooms.get(room) else { continue };
+            for account in affiliated.iter().filter_map(|it| BareJid::parse(it).ok()) {
+                let stays = groups.iter().any(|group| group.members.contains(&account));
+                self.count_membership(removal, &account, room, stays);
             }
         }
     }
 
+    /// Counts the roles that the directory has granted, and the groups that confer a role but are missing.
     async fn count_roles(&self, removal: &mut Removal) -> Result<()> {
         let groups = BTreeSet::from_iter(self.config.role_groups());
         let is_counted = |name: &str| removal.groups.items.iter().any(|it| it.eq_ignore_ascii_case(name));

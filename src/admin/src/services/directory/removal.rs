@@ -21,12 +21,23 @@ pub(super) struct Loss {
 }
 
 impl Loss {
+    /// Counts an existing item, and records it if it would be lost.
     pub(super) fn count(&mut self, item: impl std::fmt::Display, is_lost: bool) {
         self.total += 1;
         if is_lost {
             self.items.insert(item.to_string());
         }
     }
+
+    /// Whether the loss is large both in number and as a share of the total.
+    fn is_mass(&self, percent_max: u8) -> bool {
+        self.items.len() >= MASS_REMOVAL_MIN && exceeds(self.items.len(), self.total, percent_max)
+    }
+}
+
+/// Whether more than one item is lost, and more than `percent_max` percent of `total`.
+fn exceeds(lost: usize, total: usize, percent_max: u8) -> bool {
+    lost > 1 && lost * 100 > total * usize::from(percent_max)
 }
 
 /// Everything that a synchronization would remove, apart from the users whom the directory marks as disabled.
@@ -100,37 +111,52 @@ impl Removal {
         {
             self.roles.items = &self.roles.items - revoked;
         }
-        let exceeds = |lost: usize, total: usize| lost > 1 && lost * 100 > total * usize::from(percent_max);
-        let is_mass = |loss: &Loss| loss.items.len() >= MASS_REMOVAL_MIN && exceeds(loss.items.len(), loss.total);
-        let [users, groups, roles] = [&self.users, &self.groups, &self.roles].map(|loss| loss.items.len());
-        let missing_groups = groups + self.missing_role_groups;
-        let has_shrunk = self.directory_sizes.is_some_and(|(before, now)| {
-            let lost = before.saturating_sub(now).max(users);
-            let has_lost_many = exceeds(lost, lost + now) && (lost >= MASS_REMOVAL_MIN || lost > now);
-            let looks_empty = now == 0 && missing_groups > 0;
-            has_lost_many || looks_empty
-        });
-        let were_users_held = previous.is_some_and(|it| it.users > 0);
-        let holds_users = (users > 0 && has_shrunk) || is_mass(&self.users) || (users > 1 && were_users_held);
-
-        let (groups_before, groups_now) = self.directory_group_counts;
-        let loses_many_memberships = is_mass(&self.memberships) && self.leaving_members.len() >= MASS_REMOVAL_MIN;
-        let loses_many = is_mass(&self.groups) || loses_many_memberships || is_mass(&self.roles);
-        let loses_all_roles = roles > 1 && roles == self.roles.total;
-        let lacks_several_groups = groups > 0 && missing_groups > 1;
-        let has_far_fewer_groups = exceeds(groups_before.saturating_sub(groups_now), groups_before);
-        let loses_roles_with_groups = roles > 0 && (lacks_several_groups || has_far_fewer_groups);
-        let is_still_incomplete =
-            groups > 0 || self.leaving_members.len() > 1 || (roles > 0 && self.missing_role_groups > 0);
-        let holds_groups =
-            loses_many || loses_all_roles || loses_roles_with_groups || (previous.is_some() && is_still_incomplete);
-
+        let holds_users = self.must_hold_users(percent_max, previous);
+        let holds_groups = self.must_hold_groups_and_roles(percent_max, previous);
         if !holds_users {
             self.users.items.clear();
         }
         (holds_users || holds_groups).then(|| self.summarize())
     }
 
+    /// The number of groups that the directory lacks, including those that only confer a role.
+    fn missing_groups(&self) -> usize {
+        self.groups.items.len() + self.missing_role_groups
+    }
+
+    /// Whether the removal of the missing users must wait for confirmation.
+    fn must_hold_users(&self, percent_max: u8, previous: Option<&PendingRemoval>) -> bool {
+        let users = self.users.items.len();
+        let has_shrunk = self.directory_sizes.is_some_and(|(before, now)| {
+            let lost = before.saturating_sub(now).max(users);
+            let has_lost_many = exceeds(lost, lost + now, percent_max) && (lost >= MASS_REMOVAL_MIN || lost > now);
+            let looks_empty = now == 0 && self.missing_groups() > 0;
+            has_lost_many || looks_empty
+        });
+        let were_users_held = previous.is_some_and(|it| it.users > 0);
+        (users > 0 && has_shrunk) || self.users.is_mass(percent_max) || (users > 1 && were_users_held)
+    }
+
+    /// Whether the removal of groups, memberships and roles must wait for confirmation.
+    fn must_hold_groups_and_roles(&self, percent_max: u8, previous: Option<&PendingRemoval>) -> bool {
+        let groups = self.groups.items.len();
+        let roles = self.roles.items.len();
+        let loses_many_memberships =
+            self.memberships.is_mass(percent_max) && self.leaving_members.len() >= MASS_REMOVAL_MIN;
+        let loses_many = self.groups.is_mass(percent_max) || loses_many_memberships || self.roles.is_mass(percent_max);
+        let loses_all_roles = roles > 1 && roles == self.roles.total;
+
+        let (groups_before, groups_now) = self.directory_group_counts;
+        let lacks_several_groups = groups > 0 && self.missing_groups() > 1;
+        let has_far_fewer_groups = exceeds(groups_before.saturating_sub(groups_now), groups_before, percent_max);
+        let loses_roles_with_groups = roles > 0 && (lacks_several_groups || has_far_fewer_groups);
+
+        let is_still_incomplete =
+            groups > 0 || self.leaving_members.len() > 1 || (roles > 0 && self.missing_role_groups > 0);
+        loses_many || loses_all_roles || loses_roles_with_groups || (previous.is_some() && is_still_incomplete)
+    }
+
+    /// The counts, examples and id by which an administrator reviews and confirms this removal.
     fn summarize(&self) -> PendingRemoval {
         let kinds = [&self.roles, &self.groups, &self.users, &self.memberships].map(|loss| &loss.items);
         let [roles, groups, users, memberships] = kinds.map(BTreeSet::len);

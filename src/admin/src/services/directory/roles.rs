@@ -20,25 +20,7 @@ pub(super) async fn apply_roles(
     plan: &Plan<'_>,
     may_change: impl Fn(&BareJid) -> bool,
 ) -> Result<()> {
-    let domain = admin.role_scope(host).unwrap_or_default();
-    // The new role of each account. `None` revokes the role.
-    let mut changes = BTreeMap::new();
-    for (account, role) in &plan.roles {
-        changes.insert((*account).clone(), Some(StoredRole { role: (*role).into(), domain: domain.into() }));
-    }
-    for (account, role, source) in admin.store.roles_of_host(host).await? {
-        match changes.entry(account) {
-            // The account's role does not come from the directory, or it is the planned role already.
-            Entry::Occupied(wanted) if source != PROVIDER_NAME || *wanted.get() == Some(role) => {
-                wanted.remove();
-            }
-            // The directory has granted a role that is no longer planned.
-            Entry::Vacant(unwanted) if source == PROVIDER_NAME => {
-                unwanted.insert(None);
-            }
-            _ => {}
-        }
-    }
+    let mut changes = role_changes(admin, host, plan).await?;
     changes.retain(|account, _| may_change(account));
     // A failure does not stop the other changes. The last error is returned.
     let mut outcome = Ok(());
@@ -50,4 +32,31 @@ pub(super) async fn apply_roles(
         }
     }
     outcome
+}
+
+/// Compares the planned roles with the stored ones. Returns the new role of each account whose role has to change,
+/// where `None` revokes the role.
+async fn role_changes(admin: &Admin, host: &str, plan: &Plan<'_>) -> Result<BTreeMap<BareJid, Option<StoredRole>>> {
+    let domain = admin.role_scope(host).unwrap_or_default();
+    let mut changes = BTreeMap::new();
+    for (account, role) in &plan.roles {
+        changes.insert((*account).clone(), Some(StoredRole { role: (*role).into(), domain: domain.into() }));
+    }
+    for (account, role, source) in admin.store.roles_of_host(host).await? {
+        let is_from_directory = source == PROVIDER_NAME;
+        match changes.entry(account) {
+            Entry::Occupied(planned) => {
+                let has_planned_role = *planned.get() == Some(role);
+                if has_planned_role || !is_from_directory {
+                    planned.remove();
+                }
+            }
+            // The directory has granted a role that is no longer planned.
+            Entry::Vacant(unplanned) if is_from_directory => {
+                unplanned.insert(None);
+            }
+            Entry::Vacant(_) => {}
+        }
+    }
+    Ok(changes)
 }

@@ -19,6 +19,7 @@ use crate::types::Domain;
 /// The number of room affiliations that one request changes.
 const BATCH_SIZE: usize = 500;
 
+/// Applies the rooms of a host's plan.
 pub(super) struct RoomWriter<'a> {
     pub(super) call: &'a CommandContext,
     pub(super) host: &'a str,
@@ -32,6 +33,7 @@ pub(super) fn has_groups_module(call: &CommandContext, host: &str) -> bool {
 }
 
 impl RoomWriter<'_> {
+    /// Updates the planned rooms, and those that earlier synchronizations have changed. Failures go into `report`.
     pub(super) async fn update(&self, state: &mut SyncState, report: &mut Report) {
         let all = BTreeSet::from_iter(
             self.plan.rooms.keys().chain(state.rooms.keys()).chain(state.references.keys()).cloned(),
@@ -44,13 +46,16 @@ impl RoomWriter<'_> {
         state.references.retain(|_, added| !added.is_empty());
     }
 
+    /// Makes the members of the planned groups members of one room, and undoes earlier additions that are no longer
+    /// planned. A missing room is an error only if the plan names it.
     async fn update_room(&self, address: &str, state: &mut SyncState) -> Result<()> {
         let room = BareJid::parse(address)
             .map_err(|_| not_found!("room-not-found", "there is no such room", room = address))?;
         let planned = self.plan.rooms.get(address);
         let unplanned = PlannedRoom::default();
         let host = self.call.engine().host_of(room.domain()).and_then(|host| BareJid::parse(host).ok());
-        let Some((host, existing)) = host.zip(none_if_not_found(rooms::groups_of(self.call, &room).await)?) else {
+        let existing = none_if_not_found(rooms::groups_of(self.call, &room).await)?;
+        let (Some(host), Some(existing)) = (host, existing) else {
             state.rooms.remove(address);
             state.references.remove(address);
             let missing = not_found!("room-not-created", "there is no such room; create it first");
@@ -58,8 +63,9 @@ impl RoomWriter<'_> {
         };
         let planned = planned.unwrap_or(&unplanned);
         let is_own_room = host.as_str() == self.host;
-        let references = if is_own_room {
-            self.update_references(&room, planned, &existing, state.references.entry(address.into()).or_default()).await
+        let references_outcome = if is_own_room {
+            let added_groups = state.references.entry(address.into()).or_default();
+            self.update_references(&room, planned, &existing, added_groups).await
         } else {
             Ok(())
         };
@@ -71,14 +77,16 @@ impl RoomWriter<'_> {
             .copied()
             .collect();
         // The members whom no group reference covers need personal affiliations.
-        let is_covered = is_own_room && references.is_ok() && planned.groups.is_subset(&self.usable_groups);
+        let is_covered = is_own_room && references_outcome.is_ok() && planned.groups.is_subset(&self.usable_groups);
         let uncovered =
             if is_covered { Members::new() } else { self.without_group_members(&room, host, members.clone()).await? };
-        let added = state.rooms.entry(address.into()).or_default();
-        references.and(self.update_personal_affiliations(&room, &members, uncovered, added).await)
+        let added_accounts = state.rooms.entry(address.into()).or_default();
+        let affiliations_outcome = self.update_personal_affiliations(&room, &members, uncovered, added_accounts).await;
+        references_outcome.and(affiliations_outcome)
     }
 
-    /// Adds and removes references. An affiliation other than member is an administrator's, and stays.
+    /// Adds references to the planned groups, and removes the other references in `added`, which lists the groups that
+    /// synchronization has added. If an administrator has given a group an affiliation other than member, that stays.
     async fn update_references(
         &self,
         room: &BareJid,
@@ -94,7 +102,8 @@ impl RoomWriter<'_> {
                 rooms::set_group_affiliation(self.call, room, grant).await?;
             }
         }
-        for name in &*added - &planned.groups {
+        let no_longer_planned = &*added - &planned.groups;
+        for name in no_longer_planned {
             // The group may only be missing from the directory for the moment, so its reference stays.
             if planned.has_missing_group && !self.plan.groups.contains_key(&name) {
                 continue;
@@ -116,7 +125,8 @@ impl RoomWriter<'_> {
         mut users: Members<'m>,
     ) -> Result<Members<'m>> {
         for GroupAffiliation { group: name, affiliation } in rooms::groups_of(self.call, room).await? {
-            if affiliation == Affiliation::Outcast || has_groups_module(self.call, host.as_str()) {
+            let is_in_effect = affiliation == Affiliation::Outcast || has_groups_module(self.call, host.as_str());
+            if is_in_effect {
                 let group = Group { domain: Domain(host.clone()), name };
                 let members = none_if_not_found(group.members(self.call).await)?.unwrap_or_default();
                 users.retain(|user| !members.contains(user.as_str()));

@@ -40,12 +40,21 @@ pub(crate) struct Report {
 impl Report {
     /// Adds an error to `problems` and returns `None`, so that the synchronization can continue.
     pub(super) fn record_failure<T>(&mut self, subject: impl Display, outcome: Result<T, impl Display>) -> Option<T> {
-        outcome.map_err(|error| self.record_problem(format!("{subject}: {error}"))).ok()
+        match outcome {
+            Ok(value) => Some(value),
+            Err(error) => {
+                self.record_problem(format!("{subject}: {error}"));
+                None
+            }
+        }
     }
 
+    /// Adds a problem that is not listed yet. When the list is full, one last line says that there are more.
     pub(super) fn record_problem(&mut self, problem: String) {
+        if self.problems.contains(&problem) {
+            return;
+        }
         match self.problems.len() {
-            _ if self.problems.contains(&problem) => {}
             ..REPORTED_PROBLEMS_MAX => self.problems.push(problem),
             REPORTED_PROBLEMS_MAX => self.problems.push("more problems are listed once these are solved".into()),
             _ => {}
