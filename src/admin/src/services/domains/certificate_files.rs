@@ -10,6 +10,9 @@ use crate::error::{ErrorKind, Notice, Result};
 const PEM_BEGIN: &str = "-----BEGIN ";
 /// The encoded object identifier 1.2.840.113549.1, which the number of a PKCS standard follows.
 const PKCS_OID: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01";
+/// The identifier of a container or cipher starts within this many bytes from the start of a file.
+const PKCS_OID_OFFSET_MAX: usize = 20;
+const JAVA_KEYSTORE_MAGIC: &[u8] = b"\xfe\xed\xfe\xed";
 
 /// The certificates and keys of all files, in DER.
 #[derive(Default)]
@@ -26,12 +29,18 @@ impl Contents {
         outcome.map_err(|problem| ErrorKind::Invalid.because(problem.reworded(|it| format!("{field} {it}"))).at(field))
     }
 
+    /// Adds a file in PEM or DER. An empty file is ignored.
     fn add_bytes(&mut self, bytes: Vec<u8>) -> std::result::Result<(), Notice> {
         // PEM is ASCII, so dropping the zero bytes decodes the UTF-16 that PowerShell writes.
         let text = String::from_utf8_lossy(&bytes).replace('\0', "");
         if !text.contains(PEM_BEGIN) {
             return if bytes.is_empty() { Ok(()) } else { self.add_der(bytes) };
         }
+        self.add_pem(&text)
+    }
+
+    /// Adds the sections that hold certificates or keys, and skips the others.
+    fn add_pem(&mut self, text: &str) -> std::result::Result<(), Notice> {
         // This error stands unless the file has at least one usable section.
         let mut outcome = Err(if text.contains("CERTIFICATE REQUEST-----") {
             notice!(
@@ -56,27 +65,40 @@ impl Contents {
         outcome
     }
 
+    /// Adds one certificate or private key.
     fn add_der(&mut self, der: Vec<u8>) -> std::result::Result<(), Notice> {
         // OpenSSL's TRUSTED CERTIFICATE has trust settings after the certificate.
         if let Ok(length) = parse_x509_certificate(&der).map(|(rest, _)| der.len() - rest.len()) {
             self.certificates.push(der[..length].to_vec());
             return Ok(());
         }
-        // Recognize the formats that cannot be used by the PKCS identifier near their start, to give a specific remedy.
-        // PKCS#5 and PKCS#12 identifiers name the ciphers of encrypted keys.
-        match der.windows(PKCS_OID.len() + 2).take(20).find_map(|window| window.strip_prefix(PKCS_OID)) {
-            Some([7, 1]) => return Err(container("PKCS#12", "openssl pkcs12 -in FILE -nodes -out server.pem")),
-            Some([7, 2]) => return Err(container("PKCS#7", "openssl pkcs7 -print_certs -in FILE -out chain.pem")),
-            Some([5 | 12, _]) => return Err(encrypted()),
-            _ if der.starts_with(b"\xfe\xed\xfe\xed") => return Err(keystore()),
-            _ => {}
-        }
+        reject_unusable_format(&der)?;
         let key = PrivateKeyDer::try_from(der).map_err(|_| unreadable())?;
         if !self.keys.contains(&key) {
             self.keys.push(key);
         }
         Ok(())
     }
+}
+
+/// Fails with a specific remedy for containers, encrypted keys and Java keystores.
+fn reject_unusable_format(der: &[u8]) -> std::result::Result<(), Notice> {
+    // The two numbers that follow `PKCS_OID`: a PKCS standard, and an identifier within that standard.
+    let pkcs_numbers =
+        der.windows(PKCS_OID.len() + 2).take(PKCS_OID_OFFSET_MAX).find_map(|window| window.strip_prefix(PKCS_OID));
+    match pkcs_numbers {
+        // A PKCS#12 file wraps its contents in the PKCS#7 type "data".
+        Some([7, 1]) => return Err(container("PKCS#12", "openssl pkcs12 -in FILE -nodes -out server.pem")),
+        // The PKCS#7 type "signed data" holds a certificate chain.
+        Some([7, 2]) => return Err(container("PKCS#7", "openssl pkcs7 -print_certs -in FILE -out chain.pem")),
+        // PKCS#5 and PKCS#12 identifiers name the ciphers of encrypted keys.
+        Some([5 | 12, _]) => return Err(encrypted()),
+        _ => {}
+    }
+    if der.starts_with(JAVA_KEYSTORE_MAGIC) {
+        return Err(keystore());
+    }
+    Ok(())
 }
 
 fn encrypted() -> Notice {

@@ -69,14 +69,19 @@ pub(crate) struct Certificate {
 
 impl CertificateReport {
     fn status(&self, now: u64) -> Status {
-        let problems = [
-            (Status::Expired, self.validity.end < now),
-            (Status::NotYetValid, now < self.validity.start),
-            (Status::WrongName, !self.covers_name),
-            (Status::SelfSigned, self.is_self_signed),
-            (Status::Expiring, self.validity.end < now + EXPIRY_WARNING_MS && !self.will_be_renewed(now)),
-        ];
-        problems.into_iter().find(|(_, applies)| *applies).map_or(Status::Valid, |(status, _)| status)
+        if self.validity.end < now {
+            Status::Expired
+        } else if now < self.validity.start {
+            Status::NotYetValid
+        } else if !self.covers_name {
+            Status::WrongName
+        } else if self.is_self_signed {
+            Status::SelfSigned
+        } else if self.validity.end < now + EXPIRY_WARNING_MS && !self.will_be_renewed(now) {
+            Status::Expiring
+        } else {
+            Status::Valid
+        }
     }
 }
 
@@ -98,10 +103,15 @@ fn merge(nodes: &Nodes, reports: &[(String, CertificateReport)], now: u64) -> Op
     let (_, worst) = reports.iter().min_by_key(|(_, it)| (it.status(now), it.validity.end))?;
     let (reporter, latest) = reports.iter().max_by_key(|(_, it)| &it.acme_failure)?;
     let failure = latest.acme_failure.as_ref();
-    let managers = |has_worst: bool| {
-        let matching = reports.iter().filter(|(_, it)| (it.fingerprint == worst.fingerprint) == has_worst);
-        Vec::from_iter(matching.map(|(manager, _)| manager.clone()))
-    };
+    let mut managers = Vec::new();
+    let mut other_managers = Vec::new();
+    for (manager, report) in reports {
+        if report.fingerprint == worst.fingerprint {
+            managers.push(manager.clone());
+        } else {
+            other_managers.push(manager.clone());
+        }
+    }
     let shows_expiry = worst.source != CertificateSource::Generated || worst.validity.end < now;
     let acme = if !worst.uses_acme {
         AcmeState::Off
@@ -121,8 +131,8 @@ fn merge(nodes: &Nodes, reports: &[(String, CertificateReport)], now: u64) -> Op
         names: worst.names.clone(),
         fingerprint: worst.fingerprint.clone(),
         trusted: worst.is_trusted,
-        managers: managers(true),
-        other_managers: managers(false),
+        managers,
+        other_managers,
         acme,
         acme_renewal: worst.acme_renewal.map(Time),
         acme_failed_at: failure.map(|(at, _)| Time(*at)),

@@ -41,6 +41,13 @@ pub enum Finding {
     TargetWithoutAddress(String),
 }
 
+/// The target of an SRV record for which no address was found.
+struct UnresolvedTarget {
+    host: String,
+    /// `None` if DNS has answered that there is no address.
+    lookup_error: Option<Notice>,
+}
+
 impl Checker {
     /// Uses these DNS servers, or the system's if there is none.
     ///
@@ -70,20 +77,21 @@ impl Checker {
         records.truncate(TARGETS_MAX);
         let answers = join_all(records.iter().map(|record| self.addresses(&record.host))).await;
         let mut targets = Vec::new();
-        // The first target without an address, with the error if its lookup has failed.
-        let mut unresolved = None;
+        let mut first_unresolved = None;
         for (record, answer) in records.into_iter().zip(answers) {
-            match answer {
-                Ok(addresses) if !addresses.is_empty() => targets.push((record.host, record.port)),
-                answer => unresolved = unresolved.or(Some((record.host, answer.err()))),
+            let has_address = answer.as_ref().is_ok_and(|addresses| !addresses.is_empty());
+            if has_address {
+                targets.push((record.host, record.port));
+            } else if first_unresolved.is_none() {
+                first_unresolved = Some(UnresolvedTarget { host: record.host, lookup_error: answer.err() });
             }
         }
-        match (targets.is_empty(), unresolved) {
-            (false, None) => Ok(Finding::Targets(targets)),
-            (false, Some((host, _))) => Ok(Finding::SomeTargets(targets, host)),
-            (true, None) => Ok(Finding::Disabled),
-            (true, Some((host, None))) => Ok(Finding::TargetWithoutAddress(host)),
-            (true, Some((_, Some(error)))) => Err(error),
+        match first_unresolved {
+            None if targets.is_empty() => Ok(Finding::Disabled),
+            None => Ok(Finding::Targets(targets)),
+            Some(UnresolvedTarget { host, .. }) if !targets.is_empty() => Ok(Finding::SomeTargets(targets, host)),
+            Some(UnresolvedTarget { host, lookup_error: None }) => Ok(Finding::TargetWithoutAddress(host)),
+            Some(UnresolvedTarget { lookup_error: Some(error), .. }) => Err(error),
         }
     }
 
@@ -95,7 +103,8 @@ impl Checker {
             _ => return Ok(false),
         };
         let (found, addresses) = tokio::join!(self.0.service_records(role, domain), self.addresses(domain));
-        Ok((found.uses_fallback || !found.targets.is_empty()) && !addresses?.is_empty())
+        let peers_try_to_connect = found.uses_fallback || !found.targets.is_empty();
+        Ok(peers_try_to_connect && !addresses?.is_empty())
     }
 
     async fn addresses(&self, name: &str) -> Result<Vec<String>, Notice> {
@@ -185,9 +194,13 @@ pub fn suggested_target(host: &str, findings: &[Result<Finding, String>]) -> Str
     known_target(findings).unwrap_or_else(|| ascii_name(host))
 }
 
+/// The first target of the existing SRV records that has an address.
 fn known_target<E>(findings: &[Result<Finding, E>]) -> Option<String> {
     findings.iter().flatten().find_map(|finding| match finding {
-        Finding::Targets(targets) | Finding::SomeTargets(targets, _) => Some(targets.first()?.0.clone()),
+        Finding::Targets(targets) | Finding::SomeTargets(targets, _) => {
+            let (host, _port) = targets.first()?;
+            Some(host.clone())
+        }
         _ => None,
     })
 }
@@ -196,6 +209,7 @@ fn lookup_failed(error: LookupError) -> Notice {
     notice!("dns-lookup-failed", "{error}", name = error.name, cause = error.cause)
 }
 
+/// Runs a lookup, which fails if it has not finished by the deadline.
 async fn before<T>(deadline: Instant, lookup: impl Future<Output = Result<T, Notice>>) -> Result<T, Notice> {
     timeout_at(deadline, lookup).await.map_err(|_| notice!("dns-timed-out", "the DNS server did not answer in time"))?
 }
@@ -213,6 +227,7 @@ fn address_record(purpose: &'static str, name: &str, addresses: Result<Vec<Strin
     Record { status, purpose, name: name.into(), found: addresses.unwrap_or_default(), add, port: None, error }
 }
 
+/// Describes a service's SRV record. If the record is absent or disabled, it suggests one that points to `target`.
 fn service_record(service: &Service, finding: Result<Finding, Notice>, target: &str, is_optional: bool) -> Record {
     let name = service.record_name();
     let error = finding.as_ref().err().cloned();

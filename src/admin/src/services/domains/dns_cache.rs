@@ -28,6 +28,7 @@ impl Admin {
         };
         let mut cache = self.dns_cache.0.lock();
         cache.insert(host.into(), (now(), outcome));
+        // Drop the entries of hosts that no longer exist.
         cache.retain(|host, _| self.require_host(host).is_ok());
         records.map_err(|cause| ErrorKind::Unavailable.because(cause))
     }
@@ -38,7 +39,8 @@ impl Admin {
             deployment.dns_servers.is_empty() && RESERVED_TOP_LEVEL_DOMAINS.iter().any(|it| host.ends_with(it));
         let mut cache = self.dns_cache.0.lock();
         let (checked_at, outcome) = cache.entry(host.into()).or_default();
-        if !is_reserved && checked_at.abs_diff(now()) > REFRESH_INTERVAL_MS {
+        let needs_check = !is_reserved && checked_at.abs_diff(now()) > REFRESH_INTERVAL_MS;
+        if needs_check {
             // Set the time now, so that further calls start no second check.
             *checked_at = now();
             let admin = self.clone();

@@ -1,5 +1,7 @@
 //! Checks an uploaded certificate against its key and its domain, and puts its chain in order.
 
+use std::cmp::Reverse;
+
 use tokio_rustls::rustls::client::verify_server_name;
 use tokio_rustls::rustls::crypto::aws_lc_rs::sign::any_supported_type;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -13,6 +15,8 @@ use crate::state::deployment::ascii_name;
 use crate::types::{Time, now};
 
 const PEM_BYTES_MAX: usize = 32 * 1024;
+/// This many bytes make a line of 64 characters in base64.
+const PEM_LINE_BYTES: usize = 48;
 /// How many of a certificate's names an error lists.
 const SHOWN_NAMES_MAX: usize = 5;
 
@@ -24,6 +28,7 @@ pub(crate) struct Upload {
     pub(crate) unused_count: usize,
 }
 
+/// An uploaded certificate, which may become part of the chain.
 struct Candidate<'a> {
     der: &'a [u8],
     x509: X509Certificate<'a>,
@@ -32,6 +37,10 @@ struct Candidate<'a> {
 impl Candidate<'_> {
     fn is_issued_by(&self, other: &Candidate<'_>) -> bool {
         self.x509.issuer().as_raw() == other.x509.subject().as_raw()
+    }
+
+    fn is_self_signed(&self) -> bool {
+        self.is_issued_by(self)
     }
 }
 
@@ -46,42 +55,17 @@ pub(crate) fn prepare(domain: &str, files: &[(&str, Option<String>)]) -> Result<
     let Contents { mut certificates, keys } = contents;
     certificates.sort();
     certificates.dedup();
-    let key = match &keys[..] {
-        _ if certificates.is_empty() => {
-            return Err(invalid!("certificate-missing", "the files hold no certificate").at("certificate"));
-        }
-        [] => return Err(invalid!("private-key-missing", "the files hold no private key").at("private_key")),
-        [key] => key,
-        _ => {
-            return Err(invalid!("private-key-ambiguous", "the files hold more than one private key").at("private_key"));
-        }
-    };
-    let mut candidates = Vec::from_iter(
-        certificates
-            .iter()
-            .filter_map(|der| Some(Candidate { der, x509: x509_parser::parse_x509_certificate(der).ok()?.1 })),
-    );
-    // Prefer a valid certificate to an expired one, a cross-signed CA to its self-signed form, and then the newest.
-    candidates.sort_by_key(|it| {
-        (!it.x509.validity().is_valid(), it.is_issued_by(it), -it.x509.validity().not_after.timestamp())
-    });
-    let leaf_position = position_of_leaf(&candidates, key).map_err(|error| error.at("private_key"))?;
-    let mut last = candidates.remove(leaf_position);
-    check_name(&last, domain).and_then(|()| check_usable(&last.x509)).map_err(|error| error.at("certificate"))?;
-    let mut pem = encode_pem("CERTIFICATE", last.der);
-    // Append each issuer, up to a self-signed certificate or one whose issuer was not uploaded.
-    while !last.is_issued_by(&last)
-        && let Some(issuer) = candidates.iter().position(|it| last.is_issued_by(it))
-    {
-        last = candidates.remove(issuer);
-        pem += &encode_pem("CERTIFICATE", last.der);
+    if certificates.is_empty() {
+        return Err(invalid!("certificate-missing", "the files hold no certificate").at("certificate"));
     }
-    let label = match key {
-        PrivateKeyDer::Pkcs1(_) => "RSA PRIVATE KEY",
-        PrivateKeyDer::Sec1(_) => "EC PRIVATE KEY",
-        _ => "PRIVATE KEY",
-    };
-    pem += &encode_pem(label, key.secret_der());
+    let key = only_key(&keys)?;
+    let mut candidates = candidates_by_preference(&certificates);
+    let leaf_position = position_of_leaf(&candidates, key).map_err(|error| error.at("private_key"))?;
+    let leaf = candidates.remove(leaf_position);
+    check_name(&leaf, domain).map_err(|error| error.at("certificate"))?;
+    check_usable(&leaf.x509).map_err(|error| error.at("certificate"))?;
+    let mut pem = take_chain_as_pem(leaf, &mut candidates);
+    pem += &encode_key(key);
     if pem.len() > PEM_BYTES_MAX {
         return Err(invalid!("certificate-too-large", "the certificate with its chain and key must be at most 32 KiB")
             .at("certificate"));
@@ -89,6 +73,54 @@ pub(crate) fn prepare(domain: &str, files: &[(&str, Option<String>)]) -> Result<
     Ok(Upload { pem, unused_count: candidates.len() })
 }
 
+fn only_key<'a>(keys: &'a [PrivateKeyDer<'static>]) -> Result<&'a PrivateKeyDer<'static>> {
+    match keys {
+        [] => Err(invalid!("private-key-missing", "the files hold no private key").at("private_key")),
+        [key] => Ok(key),
+        _ => Err(invalid!("private-key-ambiguous", "the files hold more than one private key").at("private_key")),
+    }
+}
+
+/// Parses and sorts the certificates. It prefers a valid certificate to an expired one, a cross-signed CA to its
+/// self-signed form, and then the one that expires last.
+fn candidates_by_preference(certificates: &[Vec<u8>]) -> Vec<Candidate<'_>> {
+    let mut candidates = Vec::new();
+    for der in certificates {
+        if let Ok((_, x509)) = x509_parser::parse_x509_certificate(der) {
+            candidates.push(Candidate { der, x509 });
+        }
+    }
+    candidates.sort_by_key(|candidate| {
+        let validity = candidate.x509.validity();
+        (!validity.is_valid(), candidate.is_self_signed(), Reverse(validity.not_after.timestamp()))
+    });
+    candidates
+}
+
+/// Encodes the leaf and then each issuer, up to a self-signed certificate or one whose issuer was not uploaded. It
+/// removes those issuers from `candidates`.
+fn take_chain_as_pem<'a>(leaf: Candidate<'a>, candidates: &mut Vec<Candidate<'a>>) -> String {
+    let mut pem = encode_pem("CERTIFICATE", leaf.der);
+    let mut last = leaf;
+    while !last.is_self_signed()
+        && let Some(issuer) = candidates.iter().position(|it| last.is_issued_by(it))
+    {
+        last = candidates.remove(issuer);
+        pem += &encode_pem("CERTIFICATE", last.der);
+    }
+    pem
+}
+
+fn encode_key(key: &PrivateKeyDer<'_>) -> String {
+    let label = match key {
+        PrivateKeyDer::Pkcs1(_) => "RSA PRIVATE KEY",
+        PrivateKeyDer::Sec1(_) => "EC PRIVATE KEY",
+        _ => "PRIVATE KEY",
+    };
+    encode_pem(label, key.secret_der())
+}
+
+/// Finds the certificate that belongs to the private key.
 fn position_of_leaf(candidates: &[Candidate<'_>], key: &PrivateKeyDer<'_>) -> Result<usize> {
     let signer = any_supported_type(key).map_err(|_| {
         invalid!(
@@ -101,6 +133,7 @@ fn position_of_leaf(candidates: &[Candidate<'_>], key: &PrivateKeyDer<'_>) -> Re
     position.ok_or_else(|| invalid!("private-key-mismatch", "the key does not belong to the certificate"))
 }
 
+/// Fails unless clients would accept the certificate for the domain. The error lists the names that it has instead.
 fn check_name(leaf: &Candidate<'_>, domain: &str) -> Result<()> {
     let Ok(Some(extension)) = leaf.x509.subject_alternative_name() else {
         return Err(invalid!(
@@ -126,6 +159,7 @@ fn check_name(leaf: &Candidate<'_>, domain: &str) -> Result<()> {
     Err(invalid!("certificate-wrong-name", "the certificate is for {names}, not for {domain}", names, domain))
 }
 
+/// Fails unless the certificate is valid now, and may be used by a TLS server.
 fn check_usable(leaf: &X509Certificate<'_>) -> Result<()> {
     let time = |time: ASN1Time| Time(u64::try_from(time.timestamp()).unwrap_or(0) * 1000);
     let start = time(leaf.validity().not_before);
@@ -137,7 +171,10 @@ fn check_usable(leaf: &X509Certificate<'_>) -> Result<()> {
         let (date, time) = date_and_time(&start);
         return Err(invalid!("certificate-not-yet-valid", "the certificate is not valid before {start}", date, time));
     }
-    if leaf.extended_key_usage().ok().flatten().is_some_and(|usage| !usage.value.server_auth && !usage.value.any) {
+    if let Ok(Some(usage)) = leaf.extended_key_usage()
+        && !usage.value.server_auth
+        && !usage.value.any
+    {
         return Err(invalid!("certificate-wrong-usage", "the certificate is not issued for TLS servers"));
     }
     Ok(())
@@ -151,6 +188,6 @@ pub(crate) fn date_and_time(timestamp: &impl ToString) -> (String, String) {
 }
 
 fn encode_pem(label: &str, der: &[u8]) -> String {
-    let lines = Vec::from_iter(der.chunks(48).map(vesta_xmpp::sasl::encode_base64));
+    let lines = Vec::from_iter(der.chunks(PEM_LINE_BYTES).map(vesta_xmpp::sasl::encode_base64));
     format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", lines.join("\n"))
 }
