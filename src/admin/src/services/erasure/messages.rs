@@ -17,13 +17,16 @@ use crate::support::mentions;
 
 /// Marks the account's rows in the index of message holders, before any module reads its messages.
 pub(super) async fn mark_holders(admin: &Admin, account: &BareJid) -> Result<MarkedHolders> {
-    let ids = admin.store.ids_of_name(account, true).await?;
+    let only_being_erased = true;
+    let ids = admin.store.ids_of_name(account, only_being_erased).await?;
     let authors = indexed_authors(&*admin.store, &ids).await?;
     let authors = authors.unwrap_or_else(|| ids.iter().map(|it| it.as_str().to_owned()).collect());
     Ok(admin.store.mark_mentions(account, &authors).await?)
 }
 
-/// Deletes the account's messages from other accounts.
+/// Deletes the account's messages from other accounts: first those in the memory of rooms, then direct conversations,
+/// and then the stored messages that only mention the account. At last it drops the `marked` rows of the index that no
+/// later erasure needs.
 pub(super) async fn erase(
     admin: &Admin,
     call: &CommandContext,
@@ -32,8 +35,9 @@ pub(super) async fn erase(
 ) -> Result<()> {
     let account = &erasure.account.clone();
     // Messages up to this id belong to earlier owners of the account's name, and stay.
-    let predecessors = admin.store.end_of_predecessors(account, account).await?;
-    let ids = admin.store.ids_of_name(account, true).await?;
+    let last_predecessor_id = admin.store.end_of_predecessors(account, account).await?;
+    let only_being_erased = true;
+    let ids = admin.store.ids_of_name(account, only_being_erased).await?;
     super::unarchived::erase(admin, call, account, &ids).await?;
     let (mut count, mut changed_owners) = admin.store.erase_conversations(account).await?;
     let authors = indexed_authors(call.database(), &ids).await?;
@@ -42,7 +46,7 @@ pub(super) async fn erase(
     let is_served = |domain: &str| call.engine().host_of(domain).is_some();
     let mut mentions = Mentions::new(&admin.store, &hosts, account, authors.as_deref()).await?;
     while let Some(messages) = mentions.next_batch().await? {
-        for message in messages.into_iter().filter(|it| it.id > predecessors) {
+        for message in messages.into_iter().filter(|it| it.id > last_predecessor_id) {
             let (Ok(owner), Ok(stanza)) = (BareJid::parse(&message.owner), Element::parse(&message.stanza)) else {
                 continue;
             };
@@ -64,7 +68,7 @@ pub(super) async fn erase(
     admin.store.invalidate_caches(&changed_owners).await?;
     // A later erasure needs the index for the name's earlier owners, and for the messages in or from domains that are
     // not served now.
-    let had_earlier_owners = predecessors.0 != 0;
+    let had_earlier_owners = last_predecessor_id.0 != 0;
     if !had_earlier_owners {
         let is_erased_from = |holder: &BareJid| is_served(holder.domain()) && !undecided_owners.contains(holder);
         admin.store.forget_holders(marked, is_erased_from).await?;

@@ -45,13 +45,9 @@ pub(crate) struct Report {
     pub(crate) is_purged_from_disk: bool,
 }
 
+/// Removes the account if it exists, and then deletes its traces.
 pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>) -> Result<Report> {
-    // During a rename, the account's data is spread over two names.
-    for pending in admin.store.pending_renames().await? {
-        if [&pending.rename.old, &pending.rename.new].contains(&account) {
-            super::rename::complete(&admin.admin, &pending.rename).await?;
-        }
-    }
+    complete_renames(admin, account).await?;
     let call = admin.to_module_call();
     let modules = CommandSet::get().modules.account_data();
     let mut erasure = Erasure::new(account.clone(), options.keep_conversations);
@@ -59,18 +55,7 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
         module.prepare_erasure(&call, &mut erasure).await?;
     }
     admin.store.mark_ids_for_erasure(account).await?;
-    let account_existed = admin.store.account_exists(account).await?;
-    if account_existed {
-        admin.run_account_action(account, AccountAction::Remove).await?;
-    }
-    // A router of an older release refuses the request to finish the account's removal now, and completes the removal
-    // later.
-    let was_refused = none_if_not_found(admin.finish_account_removal(account).await)?.is_none();
-    if was_refused {
-        erasure.refused_request_count += 1;
-    }
-    // With a cutoff of zero, this deletes only the stored messages of removed accounts.
-    while admin.store.log_prune("", StoredId(0), PRUNE_BATCH_SIZE).await? > 0 {}
+    let account_existed = remove_account(admin, account, &mut erasure).await?;
     let roster_entry_count = rosters::erase(admin, account).await?;
     let marked = if options.keep_conversations { None } else { Some(messages::mark_holders(admin, account).await?) };
     for module in &modules {
@@ -86,4 +71,37 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
         audit::pseudonyms::pseudonymize_account(admin, account, options.audit_scope).await?;
     let is_purged_from_disk = admin.store.purge_deleted().await?;
     Ok(Report { account_existed, erasure, roster_entry_count, remaining_audit_entry_count, is_purged_from_disk })
+}
+
+/// Completes the pending renames from or to this name, because they spread the account's data over two names.
+async fn complete_renames(admin: &Call, account: &BareJid) -> Result<()> {
+    for pending in admin.store.pending_renames().await? {
+        if [&pending.rename.old, &pending.rename.new].contains(&account) {
+            super::rename::complete(&admin.admin, &pending.rename).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Removes the account with its own stored messages. Returns whether the account existed.
+async fn remove_account(admin: &Call, account: &BareJid, erasure: &mut Erasure) -> Result<bool> {
+    let account_existed = admin.store.account_exists(account).await?;
+    if account_existed {
+        admin.run_account_action(account, AccountAction::Remove).await?;
+    }
+    // A router of an older release refuses the request to finish the account's removal now, and completes the removal
+    // later.
+    let was_refused = none_if_not_found(admin.finish_account_removal(account).await)?.is_none();
+    if was_refused {
+        erasure.refused_request_count += 1;
+    }
+    // No message is older than this cutoff, so pruning deletes only the stored messages of removed accounts.
+    let cutoff = StoredId(0);
+    let no_host = "";
+    loop {
+        let deleted_count = admin.store.log_prune(no_host, cutoff, PRUNE_BATCH_SIZE).await?;
+        if deleted_count == 0 {
+            return Ok(account_existed);
+        }
+    }
 }

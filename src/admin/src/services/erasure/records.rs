@@ -49,7 +49,8 @@ async fn erase_deliveries(admin: &Admin, status: &str, account: &BareJid) -> Res
 /// not count.
 fn event_involves(body: &str, account: &BareJid) -> bool {
     let Ok(event) = serde_json::from_str::<Value>(body) else { return false };
-    let fields = event["data"].as_object().into_iter().flatten().filter(|(name, _)| *name != "body");
+    let Some(data) = event["data"].as_object() else { return false };
+    let fields = data.iter().filter(|(name, _)| *name != "body");
     fields.filter_map(|(_, value)| Jid::parse(value.as_str()?).ok()).any(|jid| jid.bare_str() == account.as_str())
 }
 
@@ -62,10 +63,13 @@ async fn erase_from_document(
     old: &str,
     account: &BareJid,
 ) -> Result<()> {
-    if let Ok(mut document) = serde_json::from_str(old)
-        && remove_mentions(&mut document, account)
-        && !admin.store.replace_document(table, key, old, &document.to_string()).await?
-    {
+    let Ok(mut document) = serde_json::from_str::<Value>(old) else { return Ok(()) };
+    let has_changed = remove_mentions(&mut document, account);
+    if !has_changed {
+        return Ok(());
+    }
+    let was_replaced = admin.store.replace_document(table, key, old, &document.to_string()).await?;
+    if !was_replaced {
         let text = notice!(
             "erasure-interrupted",
             "the data of {key} has changed during the erasure; run the command again",

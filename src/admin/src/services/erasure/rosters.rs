@@ -12,17 +12,18 @@ use crate::state::Admin;
 /// roster's owner may be renamed meanwhile.
 pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<usize> {
     let mut seen = BTreeSet::new();
-    let mut count = None;
+    // The result is the number of entries that the first search finds.
+    let mut first_count = None;
     loop {
         let mut entries = admin.store.roster_entries_for(account).await?;
+        // Skip the entries that an earlier search has returned, so that the loop ends.
         entries.retain(|entry| seen.insert(entry.clone()));
-        let count = *count.get_or_insert(entries.len());
+        let count = *first_count.get_or_insert(entries.len());
         if entries.is_empty() {
             return Ok(count);
         }
-        for (owner, contact) in
-            entries.iter().filter_map(|(owner, jid)| BareJid::parse(owner).ok().zip(Jid::parse(jid).ok()))
-        {
+        for (owner, contact) in &entries {
+            let (Ok(owner), Ok(contact)) = (BareJid::parse(owner), Jid::parse(contact)) else { continue };
             let item = Item { subscription: Subscription::Remove, ..Item::new(contact) };
             none_if_not_found(admin.set_roster_item(&owner, item).await)?;
         }

@@ -22,20 +22,24 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// The shards that a router leads, and the rooms that it has found.
 type Answer = (Vec<u32>, Vec<String>);
 
+/// Erases the account's messages from the rooms that hold them only in memory.
 pub(super) async fn erase(admin: &Admin, call: &CommandContext, account: &BareJid, ids: &[AccountId]) -> Result<()> {
     let query = || admin.query_all_routers(Request::RoomsWithUnarchivedMessages(Account(account.clone())));
     for room in query_all_shards(answering_shard_count(admin), query).await? {
         if let Ok(room) = BareJid::from_prepared(&room) {
-            erase_from_room(call, &room, account, ids, None).await?;
+            let archived_subject = None;
+            erase_from_room(call, &room, account, ids, archived_subject).await?;
         }
     }
     Ok(())
 }
 
+/// Has the leader of every shard erase the account's stanzas from the queues of its sessions.
 pub(super) async fn erase_queued(admin: &Admin, account: &BareJid, keep_conversations: bool) -> Result<()> {
     let query =
         || admin.query_all_routers(Request::EraseQueued { account: Account(account.clone()), keep_conversations });
-    query_all_shards(answering_shard_count(admin), query).await.map(drop)
+    query_all_shards(answering_shard_count(admin), query).await?;
+    Ok(())
 }
 
 /// The number of shards whose answers a query must wait for. Routers of earlier releases do not answer, so it is zero
