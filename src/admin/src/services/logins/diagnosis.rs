@@ -15,6 +15,7 @@ use crate::types::{DAY_MS, Time};
 /// How long a throttled or delayed attempt suggests that the next one will be, too.
 const THROTTLE_MS: u64 = 300_000;
 
+/// The facts about one account from which the findings are derived.
 pub(crate) struct Evidence<'a> {
     pub(crate) access: &'a AccountAccess,
     pub(crate) policy: &'a Policy,
@@ -69,6 +70,7 @@ enum Cause {
 }
 
 impl Cause {
+    /// Explains the outcome of a login. What a wrong password means depends on the provider that owns the account.
     fn of(outcome: LoginOutcome, access: &AccountAccess) -> Self {
         let is_sso_user = match access.owning_provider() {
             Some(owner) => owner == vesta_identity::oidc::PROVIDER_NAME,
@@ -115,9 +117,10 @@ pub(crate) struct Finding {
 impl Finding {
     fn new(severity: Severity, cause: Cause, login: Option<&Login>) -> Self {
         let id = format!("login-finding-{}", text_of(&json!(cause)));
-        let [explanation, remedy] =
-            [id.clone(), id + ".remedy"].map(|id| Language::ENGLISH.text(&id, &Default::default()));
-        let (address, method) = login.map(|it| (it.address.clone(), it.method.clone())).unzip();
+        let explanation = Language::ENGLISH.text(&id, &Default::default());
+        let remedy = Language::ENGLISH.text(&(id + ".remedy"), &Default::default());
+        let address = login.map(|it| it.address.clone());
+        let method = login.map(|it| it.method.clone());
         Self { severity, cause, time: login.map(|it| it.time.clone()), address, method, explanation, remedy }
     }
 }
@@ -145,14 +148,18 @@ impl Evidence<'_> {
             add(Severity::Warning, Cause::Banned, self.banned);
         }
         for (index, login) in history.iter().enumerate() {
-            if self.is_unresolved_failure(login, &history[..index]) {
+            let later_logins = &history[..index];
+            if self.is_unresolved_failure(login, later_logins) {
                 add(Severity::Warning, Cause::of(login.result, self.access), Some(login));
                 if login.delayed && self.age_of(login) < THROTTLE_MS {
                     add(Severity::Warning, Cause::Delayed, Some(login));
                 }
             }
         }
-        findings.extend(self.summary(findings.first().map(|it| it.severity)));
+        let worst = findings.first().map(|it| it.severity);
+        if let Some(summary) = self.summary(worst) {
+            findings.push(summary);
+        }
         findings
     }
 
@@ -160,16 +167,18 @@ impl Evidence<'_> {
     /// there is no other finding.
     fn summary(&self, worst: Option<Severity>) -> Option<Finding> {
         let last = self.history.and_then(<[Login]>::first);
-        let cause = match (worst, last) {
-            (None | Some(Severity::Warning), Some(last))
-                if last.result == LoginOutcome::Success && self.banned.is_none() =>
-            {
-                Cause::Working
-            }
-            (Some(_), _) => return None,
-            (None, Some(_)) => Cause::ChangedSince,
-            (None, None) if self.history.is_some() => Cause::NoAttempt,
-            (None, None) => Cause::HistoryOff,
+        let has_last_succeeded = last.is_some_and(|login| login.result == LoginOutcome::Success);
+        let has_only_warnings = matches!(worst, None | Some(Severity::Warning));
+        let cause = if has_last_succeeded && has_only_warnings && self.banned.is_none() {
+            Cause::Working
+        } else if worst.is_some() {
+            return None;
+        } else if last.is_some() {
+            Cause::ChangedSince
+        } else if self.history.is_some() {
+            Cause::NoAttempt
+        } else {
+            Cause::HistoryOff
         };
         Some(Finding::new(Severity::Info, cause, last))
     }
@@ -179,11 +188,14 @@ impl Evidence<'_> {
         use LoginOutcome::*;
         // A success elsewhere may come from another device, so it resolves only a failure that has not recurred for a
         // day.
-        let resolves = |it: &Login| {
-            (it.address == login.address && it.front_end() == login.front_end()) || self.age_of(login) > DAY_MS
+        let resolves = |success: &Login| {
+            let is_same_client = success.address == login.address && success.front_end() == login.front_end();
+            is_same_client || self.age_of(login) > DAY_MS
         };
+        if later.iter().any(|it| it.result == Success && resolves(it)) {
+            return false;
+        }
         match login.result {
-            _ if later.iter().any(|it| it.result == Success && resolves(it)) => false,
             Success | Locked | Disabled | NoPassword | ProviderRemoved => false,
             Throttled => self.age_of(login) < THROTTLE_MS,
             NoRole if self.access.has_role => false,

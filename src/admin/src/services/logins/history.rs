@@ -74,6 +74,7 @@ impl Admin {
     }
 }
 
+/// The time before which login attempts have expired, in milliseconds since 1970.
 fn retention_start(admin: &Admin) -> u64 {
     now().saturating_sub(admin.configuration.login_history_retention().as_millis().try_into().unwrap_or(u64::MAX))
 }
@@ -94,6 +95,7 @@ pub(crate) async fn read(admin: &Admin, account: &BareJid) -> Result<Vec<Login>,
     Ok(stored.into_iter().filter(|it| it.last_at >= start).map(to_login).collect())
 }
 
+/// Writes the buffered attempts, forever. During a database outage, a batch goes back into the buffer.
 pub(crate) async fn store_batches(admin: Arc<Admin>) {
     loop {
         let batch = admin.login_buffer.next_batch().await;
@@ -116,6 +118,7 @@ pub(crate) async fn store_batches(admin: Arc<Admin>) {
     }
 }
 
+/// Writes one batch. For a failure, it stores the cause in place of the refusal that the client has seen.
 async fn store(admin: &Admin, batch: &LoginBatch) -> Result<(), StoreError> {
     let failed = BTreeSet::from_iter(
         batch.logins.iter().filter(|(it, _)| it.outcome != LoginOutcome::Success).map(|(it, _)| it.account.as_str()),
@@ -127,6 +130,7 @@ async fn store(admin: &Admin, batch: &LoginBatch) -> Result<(), StoreError> {
         // Rooms are stored like accounts, but their domains have no login policy.
         let policy = engine.login_policy(domain)?;
         let (outcome, generation) = match attempt.outcome {
+            // The diagnosis reads the credential generation only for failures.
             LoginOutcome::Success => (LoginOutcome::Success, 0),
             seen => {
                 // A failure for an account that does not exist is not stored.
