@@ -36,6 +36,7 @@ pub(crate) fn start(admin: &Arc<Admin>) {
     admin.router.spawn(webhooks::enqueue_messages(admin.clone(), wakers));
 }
 
+/// Polls the configuration, and restarts the tasks of each part that has changed. Runs until the router stops.
 async fn watch_config(admin: Arc<Admin>, wakers: Wakers) {
     let mut current = Config::default();
     let mut streams = PluginStreams::default();
@@ -51,13 +52,7 @@ async fn watch_config(admin: Arc<Admin>, wakers: Wakers) {
         }
         if config.webhooks != current.webhooks {
             senders.shutdown().await;
-            for webhook in config.webhooks.iter().filter(|it| it.enabled) {
-                for queue in [Queue::General, Queue::Messages] {
-                    let admin = admin.clone();
-                    let webhook = webhook.clone();
-                    senders.spawn(webhook_delivery::deliver(admin, webhook, queue, config.clone(), wakers.clone()));
-                }
-            }
+            spawn_senders(&admin, &config, &wakers, &mut senders);
         }
         if config.rules != current.rules {
             groups.shutdown().await;
@@ -65,6 +60,17 @@ async fn watch_config(admin: Arc<Admin>, wakers: Wakers) {
         }
         current = config;
         tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Starts a delivery task for each queue of each enabled webhook.
+fn spawn_senders(admin: &Arc<Admin>, config: &Config, wakers: &Wakers, senders: &mut JoinSet<()>) {
+    for webhook in config.webhooks.iter().filter(|it| it.enabled) {
+        for queue in [Queue::General, Queue::Messages] {
+            let admin = admin.clone();
+            let webhook = webhook.clone();
+            senders.spawn(webhook_delivery::deliver(admin, webhook, queue, config.clone(), wakers.clone()));
+        }
     }
 }
 
@@ -92,10 +98,14 @@ fn update_streams(admin: &Admin, config: &Config, streams: &mut PluginStreams) {
     }
 }
 
+/// Keeps the members of the groups that rules name up to date in the plug-in hub, until the task is aborted.
 async fn refresh_groups(admin: Arc<Admin>, groups: Vec<String>) {
     let schedule = Schedule::new("rule-groups");
+    if groups.is_empty() {
+        return;
+    }
     let mut pause = Duration::ZERO;
-    while !groups.is_empty() {
+    loop {
         schedule.wait(pause).await;
         pause = match load_group_members(&admin, &groups).await {
             Ok(members) => {
@@ -129,11 +139,8 @@ async fn load_group_members(admin: &Arc<Admin>, groups: &[String]) -> Result<Has
 
 /// Routes the stanzas that plug-ins and rules send.
 async fn route_outbox(admin: Arc<Admin>) {
-    let (Some(mut outbox), Ok(default_sender)) =
-        (admin.plugin_hub.take_outbox(), Jid::parse(&admin.config.default_domain))
-    else {
-        return;
-    };
+    let Some(mut outbox) = admin.plugin_hub.take_outbox() else { return };
+    let Ok(default_sender) = Jid::parse(&admin.config.default_domain) else { return };
     admin.router.wait_until_bootstrapped().await;
     while let Some(mut stanza) = outbox.recv().await {
         let from = stanza.from.get_or_insert_with(|| default_sender.clone());

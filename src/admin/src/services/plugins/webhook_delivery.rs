@@ -34,6 +34,7 @@ struct Outcome {
     retry_delay_seconds: u64,
 }
 
+/// The endpoint of a webhook. If its HTTP client could not be built, every attempt fails with that error.
 struct Receiver {
     webhook: String,
     sender: Result<Sender, vesta_notice::Notice>,
@@ -56,7 +57,7 @@ struct QueueReader {
 pub(super) async fn deliver(admin: Arc<Admin>, webhook: Webhook, queue: Queue, config: Config, wakers: Wakers) {
     let name = queue.name(&webhook.name);
     let is_used = queue == Queue::General || MessageEventKind::ALL.iter().any(|it| webhook.subscribes_to_messages(*it));
-    // A webhook that no longer names messages still gets those that were queued for it.
+    // A webhook that no longer subscribes to messages still gets those that were queued for it.
     if !is_used && !has_undelivered_events(&admin, &name).await {
         return;
     }
@@ -109,34 +110,50 @@ impl QueueReader {
         while let Some(finished) = self.requests.try_join_next() {
             self.add_finished(finished);
         }
-        let store = &self.admin.store;
-        let name = &self.name;
+        self.record_outcomes().await?;
+        self.start_due_attempts().await?;
+        let is_prune_due = self.prune_at.is_some_and(|time| time <= Instant::now());
+        if is_prune_due {
+            self.prune_at = None;
+            self.admin.store.prune_deliveries(&self.name, DELIVERY_HISTORY_MAX).await?;
+        }
+        Ok(())
+    }
+
+    /// Writes the outcomes of the finished attempts. An outcome stays in `finished` until its write has succeeded.
+    async fn record_outcomes(&mut self) -> Result<(), StoreError> {
         while let Some((Outcome { status, response, retry_delay_seconds }, ids)) = self.finished.first_key_value() {
-            store.finish_delivery_attempts(name, ids, status, response, now() + 1000 * retry_delay_seconds).await?;
+            let retry_at = now() + 1000 * retry_delay_seconds;
+            self.admin.store.finish_delivery_attempts(&self.name, ids, status, response, retry_at).await?;
             self.finished.pop_first();
             self.prune_at.get_or_insert_with(|| Instant::now() + PRUNE_INTERVAL);
         }
+        Ok(())
+    }
+
+    /// Claims as many due events as the limit on requests allows, and starts a request for each.
+    async fn start_due_attempts(&mut self) -> Result<(), StoreError> {
         let free = (self.requests_max - self.requests.len()) as u64;
-        if free > 0 {
-            let lease_until = now() + 2 * REQUEST_TIMEOUT.as_millis() as u64;
-            for claimed in store.claim_deliveries(name, now(), lease_until, free).await? {
-                self.requests.spawn(attempt(self.admin.clone(), self.receiver.clone(), claimed));
-            }
+        if free == 0 {
+            return Ok(());
         }
-        if self.prune_at.take_if(|time| *time <= Instant::now()).is_some() {
-            store.prune_deliveries(name, DELIVERY_HISTORY_MAX).await?;
+        let lease_until = now() + 2 * REQUEST_TIMEOUT.as_millis() as u64;
+        for claimed in self.admin.store.claim_deliveries(&self.name, now(), lease_until, free).await? {
+            self.requests.spawn(attempt(self.admin.clone(), self.receiver.clone(), claimed));
         }
         Ok(())
     }
 }
 
+/// Sends one event, and returns its id with the outcome. A failure is permanent once all retry delays are used up.
 async fn attempt(
     admin: Arc<Admin>,
     receiver: Arc<Receiver>,
     ClaimedDelivery { id, body, attempts, created_at }: ClaimedDelivery,
 ) -> (String, Outcome) {
     let Receiver { webhook, sender } = &*receiver;
-    let sent = match (sender, super::webhook_withdrawal::current_body(&admin, body, created_at).await) {
+    let body = super::webhook_withdrawal::current_body(&admin, body, created_at).await;
+    let sent = match (sender, body) {
         (Ok(sender), Ok(body)) => sender.send(&id, &body, now()).await,
         (Err(error), _) => Err(error.to_string()),
         (_, Err(error)) => Err(error.to_string()),

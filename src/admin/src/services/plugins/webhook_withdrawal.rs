@@ -28,9 +28,19 @@ pub(super) async fn current_body(admin: &Admin, body: String, time: u64) -> Resu
     Ok(body)
 }
 
+/// The query for the messages that were archived in the millisecond `time`. An event has the time of its archive entry.
+fn archived_at(time: u64) -> StoredQuery {
+    let first = StoredId::first_at_or_after(Timestamp(time));
+    // Both bounds are exclusive.
+    let after = first.0.checked_sub(1).map(StoredId);
+    let before = Some(StoredId::first_at_or_after(Timestamp(time + 1)));
+    StoredQuery { view: View::Archived, peer: None, after, before, ids: None, limit: u32::MAX, backwards: false }
+}
+
 /// Whether the event's message was archived, and its archive no longer has an intact copy.
 async fn is_withdrawn(admin: &Admin, data: &Value, time: u64) -> Result<bool, StoreError> {
     let has = |name| data.get(name).is_some();
+    // Look in the recipient's archive, or in the sender's if the recipient is not local.
     let mut addresses = ["to", "from"].into_iter().filter_map(|name| BareJid::parse(data[name].as_str()?).ok());
     let owner = addresses.find(|it| admin.router.engine().routes().is_local(it.domain()));
     let has_content = has("body") || has("payload");
@@ -38,12 +48,7 @@ async fn is_withdrawn(admin: &Admin, data: &Value, time: u64) -> Result<bool, St
         return Ok(false);
     }
     let Some(owner) = owner else { return Ok(false) };
-    // The event has the time of its archive entry.
-    let [first, end] = [time, time + 1].map(|it| StoredId::first_at_or_after(Timestamp(it)));
-    let after = first.0.checked_sub(1).map(StoredId);
-    let before = Some(end);
-    let query =
-        StoredQuery { view: View::Archived, peer: None, after, before, ids: None, limit: u32::MAX, backwards: false };
+    let query = archived_at(time);
     let is_intact = |stanza: &[u8]| {
         let has_id = |id| Element::parse(stanza).is_ok_and(|it| it.attribute("id") == Some(id));
         !is_tombstone(stanza) && data["id"].as_str().is_none_or(has_id)

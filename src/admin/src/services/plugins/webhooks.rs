@@ -73,7 +73,9 @@ pub(super) async fn enqueue_events(admin: Arc<Admin>, mut events: EventSubscript
     while let Some(first) = events.next().await {
         let mut batch = vec![first];
         while batch.len() < BATCH_SIZE && events.has_more() {
-            batch.extend(events.next().await);
+            if let Some(event) = events.next().await {
+                batch.push(event);
+            }
         }
         for webhook in admin.configuration.plugins().webhooks {
             let mut wanted = Vec::new();
@@ -94,6 +96,7 @@ pub(super) async fn enqueue_messages(admin: Arc<Admin>, wakers: Wakers) {
     let mut writer = QueueWriter { admin: &admin, queue: Queue::Messages, wakers, levels: HashMap::new() };
     loop {
         let mut batch = admin.plugin_hub.take_messages().await;
+        // Webhooks get no messages of probe sessions.
         let is_probe =
             |session: &str| vesta_xmpp::FullJid::parse(session).is_ok_and(|it| admin.router.inspection.is_probe(&it));
         batch.retain(|event| !event.data.iter().any(|(name, value)| *name == "session" && is_probe(value)));
@@ -128,6 +131,7 @@ struct QueueLevel {
 }
 
 impl QueueLevel {
+    /// Counts one more event, unless the queue is full or the party has used up its share. Returns whether it did.
     fn try_add(&mut self, party: &str, queue: Queue) -> bool {
         let capacity = queue.capacity();
         let is_admitted = self.length < capacity && self.fair_share.admits_party(party, self.length, capacity);
