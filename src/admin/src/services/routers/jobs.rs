@@ -30,6 +30,7 @@ pub(crate) struct JobStatus {
     postponed_until: Option<Time>,
 }
 
+/// Carries out the action at this router. Returns the status of the job that it names, or of all jobs.
 pub(super) async fn apply_locally(admin: &Admin, action: &Action) -> Vec<JobStatus> {
     let name = match action {
         Action::List => None,

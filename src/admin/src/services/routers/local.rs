@@ -63,17 +63,17 @@ pub(crate) fn local_peers(admin: &Admin, dial: Option<&str>) -> Vec<PeerReport> 
     if let Some(queue) = dial.and_then(|queue| BareJid::parse(queue).ok()) {
         admin.router.dial_peer(&queue);
     }
-    let peers = admin.router.peer_statuses().into_iter().map(|(queue, it)| {
-        let ConnectionLog { text, notices } = it.connection_trace;
+    let peers = admin.router.peer_statuses().into_iter().map(|(queue, status)| {
+        let ConnectionLog { text, notices } = status.connection_trace;
         let peer = Peer {
             peer: queue.domain().into(),
             local: queue.local().map(Into::into),
-            status: it.state.into(),
-            outgoing: it.outgoing_auth_method.as_deref().map(Into::into),
-            incoming: it.incoming_auth_method.as_deref().map(Into::into),
-            queued: it.stored_message_count,
-            waiting_since: it.oldest_queued_at.map(|since| Time(since.0)),
-            managers: it.managers.iter().map(ToString::to_string).collect(),
+            status: status.state.into(),
+            outgoing: status.outgoing_auth_method.as_deref().map(Into::into),
+            incoming: status.incoming_auth_method.as_deref().map(Into::into),
+            queued: status.stored_message_count,
+            waiting_since: status.oldest_queued_at.map(|since| Time(since.0)),
+            managers: status.managers.iter().map(ToString::to_string).collect(),
             description: text.lines().last().unwrap_or_default().into(),
         };
         PeerReport(PeerWithNotices { peer, notices: notices.to_string() }, text.to_string())
@@ -91,6 +91,7 @@ pub(crate) struct Stanza {
     stanza: String,
 }
 
+/// The account's stanzas that this router has traced, newest first.
 pub(crate) fn local_traced_stanzas(admin: &Admin, account: &Account) -> Vec<Stanza> {
     let stanzas = admin.router.inspection.stanza_tracer.stanzas(account).into_iter().rev().map(|it| Stanza {
         time: Time(it.recorded_at.0),
@@ -101,6 +102,7 @@ pub(crate) fn local_traced_stanzas(admin: &Admin, account: &Account) -> Vec<Stan
     stanzas.collect()
 }
 
+/// Sends a message to this router's available sessions, in one domain or in all. Returns the number of sessions.
 pub(crate) async fn broadcast_locally(admin: &Admin, domain: Option<String>, body: &str) -> Result<usize> {
     let mut by_host = BTreeMap::<String, Vec<String>>::new();
     admin.router.visit_sessions(None, |SessionView { session, .. }| {

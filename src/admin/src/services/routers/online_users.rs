@@ -24,10 +24,11 @@ pub(crate) async fn among(admin: &Admin, accounts: Vec<String>) -> Result<Option
         return Ok(None);
     }
     let lookup = admin.query_all_routers::<Vec<String>>(Request::OnlineAmong(accounts));
-    let answers = tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await.ok().transpose()?;
-    Ok(answers.map(|answers| answers.into_iter().flatten().collect()))
+    let Ok(answers) = tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await else { return Ok(None) };
+    Ok(Some(answers?.into_iter().flatten().collect()))
 }
 
+/// Those of `accounts` that have a session at this router.
 pub(crate) fn local_among(admin: &Admin, accounts: &[String]) -> BTreeSet<String> {
     let mut online = BTreeSet::new();
     for account in accounts.iter().filter_map(|it| BareJid::from_prepared(it).ok()) {
@@ -65,23 +66,31 @@ pub(crate) async fn page(admin: &Admin, domain: &str, start: &str, limit: usize)
         // The merged list is complete only below the first account that any router has left out.
         next = batches.iter().filter_map(|batch| batch.next.clone()).min();
         let accounts = batches.into_iter().flat_map(|batch| batch.accounts);
-        online.extend(BTreeSet::from_iter(accounts.filter(|it| next.as_ref().is_none_or(|next| it < next))));
+        let complete_part = accounts.filter(|account| next.as_ref().is_none_or(|next| account < next));
+        online.extend(BTreeSet::from_iter(complete_part));
     }
     online.truncate(limit);
     Ok(online)
 }
 
+/// This router's first online accounts of a domain in JID order, from `from` inclusive.
 pub(crate) fn local_batch(admin: &Admin, domain: &str, from: &str, limit: Option<usize>) -> Batch {
     let limit = limit.unwrap_or(usize::MAX).min(BATCH_ACCOUNTS_MAX);
     // One more than the limit, to begin the next batch. Within a domain, sessions sort like their accounts.
     let mut accounts = BTreeSet::<String>::new();
-    admin.router.visit_sessions_from(Some(domain), from, false, |view| {
+    let descending = false;
+    // The closure returns whether to go on.
+    admin.router.visit_sessions_from(Some(domain), from, descending, |view| {
         let account = view.session.jid.bare_str();
         if account >= from {
             accounts.insert(account.to_owned());
         }
-        // If the set is too large, drop its last account. If that is the new one, no later account fits either.
-        accounts.len() <= limit + 1 || accounts.pop_last().is_some_and(|displaced| displaced != account)
+        if accounts.len() <= limit + 1 {
+            return true;
+        }
+        // The set is too large, so drop its last account. If that is the new one, no later account fits either.
+        let displaced = accounts.pop_last();
+        displaced.as_deref() != Some(account)
     });
     let mut batch = Batch::default();
     let mut bytes = 0;

@@ -14,7 +14,8 @@ use crate::state::Admin;
 
 /// Erases the account's stanzas from the queues of the shards that this router leads. Returns the shards that are done.
 pub(crate) async fn erase_locally(admin: &Admin, account: &BareJid, keep_conversations: bool) -> Result<Vec<u32>> {
-    let ids = admin.store.ids_of_name(account, true).await?;
+    let only_being_erased = true;
+    let ids = admin.store.ids_of_name(account, only_being_erased).await?;
     // The account's occupant ids in each room that has come up so far.
     let mut rooms = BTreeMap::new();
     let mut shards = Vec::new();
@@ -24,23 +25,26 @@ pub(crate) async fn erase_locally(admin: &Admin, account: &BareJid, keep_convers
         for session in sessions {
             for stanza in leader.queued_stanzas(session) {
                 tokio::task::consume_budget().await;
-                // A presence with a status text is always examined. A message is examined unless conversations are
-                // kept.
-                let element = match without_status(&stanza) {
-                    Some(_) => stanza.to_element().ok(),
-                    None if keep_conversations => None,
-                    None => inner_message(&stanza),
+                let has_status_text = without_status(&stanza).is_some();
+                let element = if has_status_text {
+                    // Status texts are erased even if conversations are kept.
+                    stanza.to_element().ok()
+                } else if keep_conversations {
+                    None
+                } else {
+                    inner_message(&stanza)
                 };
                 let Some(element) = element else { continue };
                 let (from, occupant) = author(&element);
-                if !occupant.is_empty()
+                let is_from_room = !occupant.is_empty();
+                if is_from_room
                     && !rooms.contains_key(from)
                     && let Ok(room) = BareJid::parse(from)
                 {
                     rooms.insert(from.to_owned(), by_occupant_id(&*admin.store, &room, &ids).await?);
                 }
                 let is_own_occupant = rooms.get(from).is_some_and(|it| it.contains_key(occupant));
-                if names(&element, account) || is_authored_by(&stanza, account) || is_own_occupant {
+                if is_from_or_to(&element, account) || is_authored_by(&stanza, account) || is_own_occupant {
                     erased.entry(session).or_default().insert(&stanza);
                 }
             }
@@ -54,7 +58,7 @@ pub(crate) async fn erase_locally(admin: &Admin, account: &BareJid, keep_convers
 }
 
 /// Whether the message, or the invitation in it, is from or to the account.
-fn names(message: &Element, account: &BareJid) -> bool {
+fn is_from_or_to(message: &Element, account: &BareJid) -> bool {
     let elements = message.child(ns::MUC_USER, "x").into_iter().flat_map(Element::children).chain([message]);
     let addresses = elements.flat_map(|it| [it.attribute("from"), it.attribute("to")]).flatten();
     addresses.filter_map(|it| Jid::parse(it).ok()).any(|it| it.bare_str() == account.as_str())

@@ -65,10 +65,17 @@ impl Admin {
         };
         let others = self.router.call_other_routers(json!(request).to_string().into());
         let (own, others) = tokio::join!(self.answer_locally(request), others);
-        let others = others.iter().map(|answer| serde_json::from_slice::<Result<T>>(answer).map_err(on_parse_error)?);
-        [serde_json::from_value(own?).map_err(on_parse_error)].into_iter().chain(others).collect()
+        let own_answer: T = serde_json::from_value(own?).map_err(on_parse_error)?;
+        let mut answers = vec![own_answer];
+        for encoded in &others {
+            // Another router's answer is the `Result` of its `answer_locally`.
+            let outcome = serde_json::from_slice::<Result<T>>(encoded).map_err(on_parse_error)?;
+            answers.push(outcome?);
+        }
+        Ok(answers)
     }
 
+    /// This router's own answer to a request.
     pub(crate) async fn answer_locally(&self, request: Request) -> Result<Value> {
         Ok(match request {
             Request::Sessions { filter, order, from, limit } => {
@@ -88,7 +95,8 @@ impl Admin {
                 json!([super::queues::erase_locally(self, &account, keep_conversations).await?, []])
             }
             Request::RoomsWithUnarchivedMessages(account) => {
-                let rooms = rooms_with_unarchived_messages(&self.store.ids_of_name(&account, true).await?);
+                let only_being_erased = true;
+                let rooms = rooms_with_unarchived_messages(&self.store.ids_of_name(&account, only_being_erased).await?);
                 let shards = Vec::from_iter(self.router.active_shard_leaders().iter().map(|leader| leader.shard.0));
                 json!([shards, Vec::from_iter(rooms.iter().map(|room| room.as_str()))])
             }

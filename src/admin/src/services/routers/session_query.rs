@@ -59,15 +59,19 @@ impl Filter {
     fn prefix(&self) -> String {
         let prefix = if self.anywhere { None } else { self.search.as_deref() };
         let prefix = prefix.unwrap_or_default().trim();
-        prefix
-            .split_once('/')
-            .map_or_else(|| prefix.to_lowercase(), |(bare, resource)| format!("{}/{resource}", bare.to_lowercase()))
+        // Only the resource is case-sensitive.
+        match prefix.split_once('/') {
+            Some((bare, resource)) => format!("{}/{resource}", bare.to_lowercase()),
+            None => prefix.to_lowercase(),
+        }
     }
 
+    /// Whether the filter has no condition other than the domain.
     fn selects_whole_domains(&self) -> bool {
         self.is_basic() && self.account.is_none() && self.away.is_none() && self.prefix().is_empty()
     }
 
+    /// Checks the conditions that are cheap, because they need no presence stanza.
     fn matches_connection(&self, view: &SessionView<'_>) -> bool {
         self.domain.as_ref().is_none_or(|domain| domain.as_str() == view.session.jid.domain())
             && self.manager.as_ref().is_none_or(|manager| manager == view.manager)
@@ -78,15 +82,20 @@ impl Filter {
     /// Checks the conditions that may have to parse the session's presence stanza.
     fn matches_presence(&self, view: &SessionView<'_>, names: &BTreeMap<String, String>) -> bool {
         let session = view.session;
-        let search = self.search_anywhere();
         let is_away = || matches!(session_row::presence_text(session, "show").as_deref(), Some("away" | "xa"));
         self.away.is_none_or(|away| away == is_away())
             && self.presence.is_none_or(|it| it == session_row::presence(view))
             && self.client.as_deref().is_none_or(|client| matches(Some(client), &client_name(session)))
-            && (matches(search, session.jid.as_str())
-                || names.get(session.jid.bare_str()).is_some_and(|name| matches_words(search, name))
-                || matches(search, session_row::ip_address(session).unwrap_or_default())
-                || matches(search, &client_name(session)))
+            && self.matches_search(session, names)
+    }
+
+    /// Checks the search in all fields, if there is one. `names` maps accounts to their users' full names.
+    fn matches_search(&self, session: &Session, names: &BTreeMap<String, String>) -> bool {
+        let search = self.search_anywhere();
+        matches(search, session.jid.as_str())
+            || names.get(session.jid.bare_str()).is_some_and(|name| matches_words(search, name))
+            || matches(search, session_row::ip_address(session).unwrap_or_default())
+            || matches(search, &client_name(session))
     }
 
     /// Visits at least the matches from the cursor `from` on. `visit` returns whether it needs sessions that are later
@@ -101,9 +110,8 @@ impl Filter {
         mut visit: impl FnMut(&SessionView<'_>) -> bool,
     ) {
         let prefix = self.prefix();
-        let is_slow = !order.is_by_jid()
-            || self.search_anywhere().is_some()
-            || !matches!(self, Self { away: None, presence: None, client: None, .. });
+        let needs_presence = self.away.is_some() || self.presence.is_some() || self.client.is_some();
+        let is_slow = !order.is_by_jid() || self.search_anywhere().is_some() || needs_presence;
         let mut copies = Vec::new();
         // Returns whether to go on. Sessions come in JID order, so the first one without the prefix ends the scan.
         let mut select = |view: SessionView<'_>| {
@@ -123,6 +131,16 @@ impl Filter {
             let start = order.first_jid(&prefix, from);
             admin.router.visit_sessions_from(domain, &start, order.descending, select);
         }
+        self.visit_matching_copies(admin, copies, visit).await;
+    }
+
+    /// Checks the slow conditions, and visits every copy that meets them, whatever `visit` returns.
+    async fn visit_matching_copies(
+        &self,
+        admin: &Admin,
+        copies: Vec<SessionCopy>,
+        mut visit: impl FnMut(&SessionView<'_>) -> bool,
+    ) {
         let mut names = BTreeMap::new();
         if self.search_anywhere().is_some() {
             let accounts = copies.iter().map(|it| it.session.jid.bare_str()).collect();
@@ -186,6 +204,7 @@ impl SortOrder {
 
     /// Where to begin reading the JIDs with `prefix`, for the page at the cursor `from`.
     fn first_jid(self, prefix: &str, from: &str) -> String {
+        // In any other order, the cursor is not a JID, so all JIDs with the prefix must be read.
         let from = if self.is_by_jid() { from } else { "" };
         let end = format!("{prefix}{}", char::MAX);
         if !self.descending {
@@ -281,7 +300,8 @@ pub(crate) async fn local_session_count(admin: &Admin, filter: &Filter) -> Count
         users.insert(view.session.jid.to_bare());
         true
     };
-    filter.for_each_match(admin, SortOrder::default(), "", visit).await;
+    let no_cursor = "";
+    filter.for_each_match(admin, SortOrder::default(), no_cursor, visit).await;
     Count { sessions, users: users.len() as u64 }
 }
 

@@ -12,6 +12,8 @@ use vesta_xmpp::{Element, ns};
 
 use crate::types::Time;
 
+const STATUS_TEXT_CHARS_MAX: usize = 500;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Transport {
@@ -88,7 +90,11 @@ impl Row {
         Self {
             session: session.jid.to_string(),
             presence: presence(view),
-            status_text: presence_text(session, "status").unwrap_or_default().chars().take(500).collect(),
+            status_text: presence_text(session, "status")
+                .unwrap_or_default()
+                .chars()
+                .take(STATUS_TEXT_CHARS_MAX)
+                .collect(),
             client: crate::services::statistics::client_name(session),
             manager: view.manager.into(),
             since: Time(session.bound_at.0),
@@ -110,12 +116,14 @@ impl Row {
 const IP_ADDRESS_INDEX: usize = 4;
 const TRANSPORT_INDEX: usize = 5;
 
-/// The address and the transport follow the four fields of [`SessionLogin`]. A connection manager of an earlier release
-/// sends neither.
+/// One of the space-separated fields of the session's login slot. The address and the transport follow the four fields
+/// of [`SessionLogin`]. A connection manager of an earlier release sends neither.
 fn login_field(session: &Session, index: usize) -> Option<&str> {
-    std::str::from_utf8(session.slots.get(vesta_engine::Slot::LOGIN)?).ok()?.split(' ').nth(index)
+    let fields = std::str::from_utf8(session.slots.get(vesta_engine::Slot::LOGIN)?).ok()?;
+    fields.split(' ').nth(index)
 }
 
+/// Parses the serialized name of an enum's variant.
 fn parse_variant<T: DeserializeOwned>(name: &str) -> Option<T> {
     T::deserialize(StrDeserializer::<Error>::new(name)).ok()
 }
@@ -136,16 +144,19 @@ pub(crate) fn security(session: &Session) -> Option<Security> {
 }
 
 pub(crate) fn presence(view: &SessionView<'_>) -> Presence {
-    match view.session.available {
-        _ if view.is_detached => Presence::Detached,
-        None => Presence::Unavailable,
-        Some(_) => match presence_text(view.session, "show").as_deref().and_then(parse_variant) {
-            Some(show @ (Presence::Chat | Presence::Away | Presence::Xa | Presence::Dnd)) => show,
-            _ => Presence::Online,
-        },
+    if view.is_detached {
+        return Presence::Detached;
+    }
+    if view.session.available.is_none() {
+        return Presence::Unavailable;
+    }
+    match presence_text(view.session, "show").as_deref().and_then(parse_variant) {
+        Some(show @ (Presence::Chat | Presence::Away | Presence::Xa | Presence::Dnd)) => show,
+        _ => Presence::Online,
     }
 }
 
+/// The text of a child element, such as `show`, of the session's current presence.
 pub(crate) fn presence_text(session: &Session, name: &str) -> Option<String> {
     session.available.as_ref()?.stanza.to_element().ok()?.child(ns::CLIENT, name).map(Element::text)
 }
