@@ -62,7 +62,7 @@ pub(crate) fn granting_fields<'a>(rule: &'a Rule, account: &BareJid) -> Vec<(&'s
     fields
 }
 
-/// The items of a list in a settings row.
+/// The items of a list in a settings row. They are separated by line breaks, or by commas if there is no line break.
 pub(crate) fn stored_items(value: &str) -> Vec<String> {
     let items = value.split(if value.contains('\n') { '\n' } else { ',' });
     items.map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
@@ -84,15 +84,23 @@ pub(crate) fn rewrite(entry: &Entry, old: &BareJid, new: Option<&BareJid>) -> Re
     if updated.is_empty() && entry.key == ALLOWED_KEY {
         updated.push(NOBODY.into());
     }
+    if !contains(&list, old) {
+        return Ok(None);
+    }
     // The final line break keeps a single name with a comma from being read as two.
-    Ok(contains(&list, old).then(|| updated.into_iter().map(|item| item + "\n").collect()))
+    Ok(Some(updated.into_iter().map(|item| item + "\n").collect()))
 }
 
+/// Like `rewrite`, for a row that holds a filter rule as JSON. The JSON object is edited in place, so that the rule's
+/// other fields stay as they were written.
 fn rewrite_rule(text: &str, old: &BareJid, new: Option<&BareJid>) -> serde_json::Result<Option<String>> {
     let rule: Rule = serde_json::from_str(text)?;
     let mut stored: serde_json::Map<String, Value> = serde_json::from_str(text)?;
     let fields = granting_fields(&rule, old);
-    for &(field, list) in &fields {
+    if fields.is_empty() {
+        return Ok(None);
+    }
+    for (field, list) in fields {
         let list = replace(list, old, new);
         // Without senders or recipients, the rule would apply to everyone.
         if list.is_empty() && field != "notify" {
@@ -100,7 +108,7 @@ fn rewrite_rule(text: &str, old: &BareJid, new: Option<&BareJid>) -> serde_json:
         }
         stored.insert(field.into(), list.into());
     }
-    Ok((!fields.is_empty()).then(|| Value::Object(stored).to_string()))
+    Ok(Some(Value::Object(stored).to_string()))
 }
 
 #[cfg(test)]

@@ -62,8 +62,9 @@ impl Logo {
         if bytes.len() > LOGO_BYTES_MAX {
             return Err(notice!("logo-too-large", "the file is larger than 256 KiB"));
         }
-        // Without zero bytes, UTF-16 is recognised too. A saved web page may contain icons, but is no image.
+        // Dropping the zero bytes makes an SVG file in UTF-16 readable too.
         let text = String::from_utf8_lossy(&bytes).replace('\0', "");
+        // A saved web page may contain SVG icons, but it is not an image.
         let is_svg = text.split_once("<svg").is_some_and(|(before, _)| !before.contains("<html"));
         let media_type = Photo::from_bytes(&bytes).map(|it| it.media_type).or(is_svg.then_some("image/svg+xml"));
         let media_type = media_type
@@ -102,6 +103,7 @@ pub(crate) struct ResetRequest {
     pub(crate) client: IpAddr,
 }
 
+/// A router's requests, exports and downloads in progress, and its queue of reset emails.
 pub(crate) struct AccountPages {
     pub(crate) requests: Pool<IpAddr>,
     pub(crate) exports: Pool<String>,

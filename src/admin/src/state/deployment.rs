@@ -37,7 +37,11 @@ pub struct Service {
 
 /// Converts a domain to the form that DNS and certificates use.
 pub(crate) fn ascii_name(domain: &str) -> String {
-    url::Host::parse(domain).map_or_else(|_| domain.into(), |host| host.to_string().trim_matches(['[', ']']).into())
+    match url::Host::parse(domain) {
+        // An IPv6 address is printed in brackets.
+        Ok(host) => host.to_string().trim_matches(['[', ']']).into(),
+        Err(_) => domain.into(),
+    }
 }
 
 /// Whether a domain is an IP address or within `localhost`, and so has no DNS records.
@@ -45,6 +49,7 @@ pub(crate) fn is_local(domain: &str) -> bool {
     domain.rsplit('.').next() == Some("localhost") || ascii_name(domain).parse::<std::net::IpAddr>().is_ok()
 }
 
+/// The overall result of a host's DNS check.
 #[derive(Clone, Copy, Default)]
 pub(crate) enum Outcome {
     #[default]

@@ -17,6 +17,7 @@ const PART_BYTES_MAX: usize = 128 * 1024;
 /// A download ends if its next part is not fetched within this time.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Asks a download's task for its next part. Each request is the channel for the reply.
 type PartRequests = mpsc::Sender<oneshot::Sender<PageResponse>>;
 
 /// The downloads by key. The limit on exports bounds their number.
@@ -48,7 +49,8 @@ impl Downloads {
                 let body = pending.split_to(pending.len().min(PART_BYTES_MAX));
                 let continuation = (!is_last).then(|| key.clone());
                 let part = PageResponse { status: 200, headers: Vec::new(), body, continuation };
-                if reply.send(part).is_err() || is_last {
+                let is_delivered = reply.send(part).is_ok();
+                if is_last || !is_delivered {
                     break;
                 }
             }

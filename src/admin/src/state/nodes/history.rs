@@ -24,7 +24,7 @@ pub(crate) enum TimeRange {
     Week,
 }
 
-/// The length of each [`TimeRange`].
+/// The length of each [`TimeRange`], in the order of its variants.
 const RANGES_MS: [u64; 5] = [300_000, 3_600_000, 21_600_000, 86_400_000, 604_800_000];
 
 /// The measurements of one interval: the sums of the rates, and the peaks of sessions and latency.
@@ -34,6 +34,7 @@ struct Bucket {
     load: Load,
 }
 
+/// The buckets of each time range, oldest first.
 #[derive(Default)]
 pub(super) struct LoadHistory([VecDeque<Bucket>; RANGES_MS.len()]);
 
@@ -63,7 +64,9 @@ impl LoadHistory {
             }
             (bucket.start, load)
         };
-        self.0[range as usize].iter().filter(|it| it.start + RANGES_MS[range as usize] > now).map(sample).collect()
+        let buckets = &self.0[range as usize];
+        let range_ms = RANGES_MS[range as usize];
+        buckets.iter().filter(|bucket| bucket.start + range_ms > now).map(sample).collect()
     }
 }
 

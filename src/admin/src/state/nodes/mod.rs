@@ -150,13 +150,14 @@ pub struct Directive {
 /// Names of certificates, each with the time of the failed order to repeat, in milliseconds since 1970.
 pub type AcmeRetries = BTreeMap<String, Option<u64>>;
 
+/// This router's knowledge of the connection managers.
 #[derive(Default)]
 pub(crate) struct Nodes(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// By connection manager: the time of its last report, that report, and the order that waits for the next one.
-    reports: BTreeMap<String, (u64, Report, Option<Order>)>,
+    /// The last report of each connection manager.
+    reports: BTreeMap<String, ReceivedReport>,
     acme_retries_by_manager: BTreeMap<String, AcmeRetries>,
     acme_errors_by_manager: BTreeMap<String, BTreeMap<String, Notice>>,
     history: LoadHistory,
@@ -164,13 +165,21 @@ struct State {
     lost: VecDeque<(String, u64)>,
 }
 
+struct ReceivedReport {
+    received_at: u64,
+    report: Report,
+    /// The order that goes into the answer to the manager's next report.
+    pending_order: Option<Order>,
+}
+
 impl State {
+    /// Forgets the managers that have stopped reporting. One that had sessions and was not draining is listed as lost.
     fn remove_expired(&mut self) {
         let now = now();
-        self.reports.retain(|name, (at, report, _)| {
-            let is_current = *at + REPORT_LIFETIME_MS > now;
+        self.reports.retain(|name, ReceivedReport { received_at, report, .. }| {
+            let is_current = *received_at + REPORT_LIFETIME_MS > now;
             if !is_current && !report.is_draining && report.load.sessions > 0 {
-                self.lost.push_front((name.clone(), *at));
+                self.lost.push_front((name.clone(), *received_at));
             }
             is_current
         });
@@ -181,7 +190,7 @@ impl State {
     }
 
     fn total_load(&self) -> Load {
-        self.reports.values().fold(Load::default(), |total, (_, report, _)| total.plus(&report.load))
+        self.reports.values().fold(Load::default(), |total, received| total.plus(&received.report.load))
     }
 }
 
@@ -198,9 +207,9 @@ impl Nodes {
         let ExtendedReport { report, acme_errors } = report;
         let mut state = self.0.lock();
         let now = now();
-        let order = state.reports.get(manager).and_then(|(.., order)| *order);
+        let order = state.reports.get(manager).and_then(|previous| previous.pending_order);
         let report = Report { is_draining: report.is_draining || order.is_some(), ..report };
-        state.reports.insert(manager.to_owned(), (now, report, None));
+        state.reports.insert(manager.to_owned(), ReceivedReport { received_at: now, report, pending_order: None });
         state.acme_errors_by_manager.insert(manager.to_owned(), acme_errors);
         state.remove_expired();
         let total = state.total_load();
@@ -214,9 +223,9 @@ impl Nodes {
         let mut state = self.current();
         let targets = state.reports.iter_mut().filter(|(name, _)| manager.is_none_or(|manager| manager == *name));
         let mut count = 0;
-        for (_, (_, report, pending)) in targets {
-            report.is_draining = true;
-            *pending = Some(order);
+        for (_, received) in targets {
+            received.report.is_draining = true;
+            received.pending_order = Some(order);
             count += 1;
         }
         count
@@ -239,19 +248,19 @@ impl Nodes {
     }
 
     pub(crate) fn reports(&self) -> Vec<(String, Report)> {
-        self.current().reports.iter().map(|(name, (_, report, _))| (name.clone(), report.clone())).collect()
+        self.current().reports.iter().map(|(name, received)| (name.clone(), received.report.clone())).collect()
     }
 
     pub(crate) fn load_reports<'a>(&self, managers: impl Iterator<Item = &'a str>) -> Vec<serde_json::Value> {
         let state = self.current();
-        managers.filter_map(|name| state.reports.get(name)).map(|(_, report, _)| report.load_report.clone()).collect()
+        managers.filter_map(|name| state.reports.get(name)).map(|it| it.report.load_report.clone()).collect()
     }
 
     /// Whether a connection manager reports an active ban of this network.
     pub(crate) fn is_ban_reported(&self, network: &str) -> bool {
         let state = self.current();
         let now = now();
-        let mut bans = state.reports.values().flat_map(|(_, report, _)| &report.bans);
+        let mut bans = state.reports.values().flat_map(|received| &received.report.bans);
         bans.any(|(banned, until)| banned == network && *until > now)
     }
 
@@ -264,7 +273,7 @@ impl Nodes {
         let state = self.current();
         let mut messages = Outcomes::default();
         let mut logins = Outcomes::default();
-        for (_, report, _) in state.reports.values() {
+        for ReceivedReport { report, .. } in state.reports.values() {
             messages = messages.plus(report.messages);
             logins = logins.plus(report.logins);
         }

@@ -47,7 +47,9 @@ impl Outcomes {
 
     /// A count's share of the total, with one decimal.
     pub(crate) fn percent(self, count: u64) -> f64 {
-        (count as f64 * 1000.0 / self.total.max(count).max(1) as f64).round() / 10.0
+        let total = self.total.max(count).max(1);
+        let per_mille = (count as f64 * 1000.0 / total as f64).round();
+        per_mille / 10.0
     }
 
     /// Describes the counts if one exceeds its limit.
