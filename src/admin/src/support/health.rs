@@ -64,16 +64,19 @@ impl Health {
         let mut text = String::new();
         let mut ready = true;
         for NamedCheck { name, check, is_optional } in self.checks.read().iter() {
-            let _ = match check() {
-                _ if excluded.contains(name) => writeln!(text, "[excluded] {name}"),
+            let failure = check();
+            if excluded.contains(name) {
+                let _ = writeln!(text, "[excluded] {name}");
+                continue;
+            }
+            let must_pass = !*is_optional || required.contains(name);
+            let _ = match failure {
                 None => writeln!(text, "[ok] {name}"),
-                Some(reason) if *is_optional && !required.contains(name) => {
-                    writeln!(text, "[failing] {name}: {reason}")
-                }
-                Some(reason) => {
+                Some(reason) if must_pass => {
                     ready = false;
                     writeln!(text, "[not yet] {name}: {reason}")
                 }
+                Some(reason) => writeln!(text, "[failing] {name}: {reason}"),
             };
         }
         let _ = writeln!(text, "{}", if ready { "ready" } else { "not ready" });

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::crypto::{digest, random_secret};
 pub use super::mail_oauth::OAuth;
 use super::smtp_session::{Login, SendError, SmtpSession};
-use crate::error::{ErrorKind, Result};
+use crate::error::{Error, ErrorKind, Result};
 
 const SEND_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -75,17 +75,21 @@ impl Smtp {
         } else {
             self.password_file.is_some()
         };
-        // Each rule is a key, whether the rule is broken, and the remedy.
-        let rules = [
-            ("smtp.host", !self.host.as_deref().is_some_and(is_host), "set a host name, without a scheme or port"),
-            ("smtp.port", self.port == Some(0), "must not be 0"),
-            ("smtp.username", is_login_incomplete, "set both smtp.username and smtp.password_file or smtp.password"),
-            ("smtp.security", has_login && self.security == Security::None, "a login needs \"starttls\" or \"tls\""),
-        ];
-        match rules.into_iter().find(|(_, is_broken, _)| *is_broken) {
-            Some((key, _, reason)) => Err((key, reason.into())),
-            None => self.oauth.validate(has_login).and(self.sender().map(drop)),
+        if !self.host.as_deref().is_some_and(is_host) {
+            return Err(("smtp.host", "set a host name, without a scheme or port".into()));
         }
+        if self.port == Some(0) {
+            return Err(("smtp.port", "must not be 0".into()));
+        }
+        if is_login_incomplete {
+            return Err(("smtp.username", "set both smtp.username and smtp.password_file or smtp.password".into()));
+        }
+        if has_login && self.security == Security::None {
+            return Err(("smtp.security", "a login needs \"starttls\" or \"tls\"".into()));
+        }
+        self.oauth.validate(has_login)?;
+        self.sender()?;
+        Ok(())
     }
 
     /// Checks the password file and the CA.
@@ -120,7 +124,7 @@ impl Smtp {
             .map_err(|reason| ("smtp.password_file", reason))
     }
 
-    /// `secret` is the password or the access token.
+    /// Builds the settings of a connection, without connecting. `secret` is the password or the access token.
     fn session(&self, secret: Option<String>) -> std::result::Result<SmtpSession, InvalidKey> {
         let host = self.host.as_deref().unwrap_or_default();
         let parameters = || self.tls_parameters(host).map_err(|reason| ("smtp.ca", reason));
@@ -129,31 +133,48 @@ impl Smtp {
             Security::Tls => (Tls::Wrapper(parameters()?), 465),
             Security::None => (Tls::None, 25),
         };
-        let credentials = self.username.clone().zip(secret).map(|(name, secret)| Credentials::new(name, secret));
-        let login = if self.oauth.token_url.is_some() { Login::AccessToken } else { Login::Password };
+        let credentials = match (&self.username, secret) {
+            (Some(name), Some(secret)) => Some(Credentials::new(name.clone(), secret)),
+            _ => None,
+        };
+        let to_login = if self.oauth.token_url.is_some() { Login::AccessToken } else { Login::Password };
         Ok(SmtpSession {
             host: host.into(),
             port: self.port.unwrap_or(default_port),
             tls,
             hello_name: ClientId::Domain(self.sender()?.email.domain().into()),
-            login: credentials.map(login),
+            login: credentials.map(to_login),
         })
     }
 
     /// Sends a plain-text email. The error is `Unavailable` if another attempt may succeed.
     pub(crate) async fn send(&self, to: &Address, subject: &str, body: &str) -> Result<()> {
-        let misconfigured =
-            |(key, cause): InvalidKey| failure!(Conflict, "mail-misconfigured", "{key}: {cause}", key, cause);
+        let message = self.compose(to, subject, body)?;
+        let session = self.prepare_session().await?;
+        let (kind, cause) = match tokio::time::timeout(SEND_TIMEOUT, Box::pin(session.send(&message))).await {
+            Ok(Ok(())) => return Ok(()),
+            Ok(Err(SendError { is_permanent: true, cause })) => (ErrorKind::Conflict, cause),
+            Ok(Err(SendError { is_permanent: false, cause })) => (ErrorKind::Unavailable, cause),
+            Err(_) => (ErrorKind::Unavailable, "timed out".into()),
+        };
+        Err(kind.because(notice!("mail-refused", "the mail server has not accepted the email: {cause}", cause)))
+    }
+
+    fn compose(&self, to: &Address, subject: &str, body: &str) -> Result<Message> {
         let sender = self.sender().map_err(misconfigured)?;
-        let config = self.clone();
-        let message = Message::builder()
+        Message::builder()
             .message_id(Some(format!("<{}@{}>", &digest(random_secret()?)[..32], sender.email.domain())))
             .from(sender)
             .to(Mailbox::new(None, with_ascii_domain(to)))
             .subject(subject)
             .raw_header(HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".into()))
             .singlepart(lettre::message::SinglePart::builder().header(ContentType::TEXT_PLAIN).body(body.to_owned()))
-            .map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
+            .map_err(|error| ErrorKind::Invalid.because(error.to_string()))
+    }
+
+    /// Reads the password and the CA, and gets an access token if the login needs one.
+    async fn prepare_session(&self) -> Result<SmtpSession> {
+        let config = self.clone();
         let failed = |error: tokio::task::JoinError| ErrorKind::Unavailable.because(error.to_string());
         // These steps read files, so they run on a thread that may block.
         let prepare = move || {
@@ -165,24 +186,21 @@ impl Smtp {
         if let Some(request) = token_request {
             secret = Some(request.await?);
         }
-        let session = tokio::task::spawn_blocking(move || config.session(secret))
-            .await
-            .map_err(failed)?
-            .map_err(misconfigured)?;
-        let (kind, cause) = match tokio::time::timeout(SEND_TIMEOUT, Box::pin(session.send(&message))).await {
-            Ok(Ok(())) => return Ok(()),
-            Ok(Err(SendError { is_permanent: true, cause })) => (ErrorKind::Conflict, cause),
-            Ok(Err(SendError { is_permanent: false, cause })) => (ErrorKind::Unavailable, cause),
-            Err(_) => (ErrorKind::Unavailable, "timed out".into()),
-        };
-        Err(kind.because(notice!("mail-refused", "the mail server has not accepted the email: {cause}", cause)))
+        tokio::task::spawn_blocking(move || config.session(secret)).await.map_err(failed)?.map_err(misconfigured)
     }
+}
+
+fn misconfigured((key, cause): InvalidKey) -> Error {
+    failure!(Conflict, "mail-misconfigured", "{key}: {cause}", key, cause)
 }
 
 /// Converts an internationalized domain to Punycode, so that the mail server needs no SMTPUTF8 for it.
 fn with_ascii_domain(address: &Address) -> Address {
-    let domain = if address.domain().is_ascii() { None } else { url::Host::parse(address.domain()).ok() };
-    domain.and_then(|it| Address::new(address.user(), it.to_string()).ok()).unwrap_or_else(|| address.clone())
+    if address.domain().is_ascii() {
+        return address.clone();
+    }
+    let Ok(domain) = url::Host::parse(address.domain()) else { return address.clone() };
+    Address::new(address.user(), domain.to_string()).unwrap_or_else(|_| address.clone())
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use axum::http::{Method, header};
+use axum::http::{Method, StatusCode, header};
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,6 +16,7 @@ use crate::error::{self, ErrorKind};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_BYTES_MAX: usize = 64 * 1024;
+const REASON_BYTES_MAX: usize = 300;
 const MICROSOFT_SCOPE: &str = "https://outlook.office365.com/.default";
 
 type TokenRequest = BoxFuture<'static, error::Result<String>>;
@@ -40,15 +41,16 @@ impl OAuth {
         let is_loopback = |url: &Url| matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]"));
         let is_secure =
             Url::parse(url).is_ok_and(|it| it.scheme() == "https" || (it.scheme() == "http" && is_loopback(&it)));
-        let rules = [
-            ("smtp.oauth.token_url", is_secure, "must be an https:// URL"),
-            ("smtp.oauth.client_id", self.client_id.is_some(), "set the id of the OAuth client"),
-            ("smtp.username", has_login, "set the mailbox's address, and the client secret as smtp.password"),
-        ];
-        match rules.into_iter().find(|(_, holds, _)| !holds) {
-            Some((key, _, reason)) => Err((key, reason.into())),
-            None => Ok(()),
+        if !is_secure {
+            return Err(("smtp.oauth.token_url", "must be an https:// URL".into()));
         }
+        if self.client_id.is_none() {
+            return Err(("smtp.oauth.client_id", "set the id of the OAuth client".into()));
+        }
+        if !has_login {
+            return Err(("smtp.username", "set the mailbox's address, and the client secret as smtp.password".into()));
+        }
+        Ok(())
     }
 
     /// Reads the files for a request, and returns it unsent. `None` if XOAUTH2 is off.
@@ -56,15 +58,7 @@ impl OAuth {
         let Some(url) = &self.token_url else { return Ok(None) };
         let refresh_token = self.refresh_token_file.as_deref().map(vesta_common::secret::read).transpose();
         let refresh_token = refresh_token.map_err(|reason| ("smtp.oauth.refresh_token_file", reason))?;
-        let fields = [
-            ("grant_type", Some(if refresh_token.is_some() { "refresh_token" } else { "client_credentials" })),
-            ("client_id", self.client_id.as_deref()),
-            ("client_secret", client_secret),
-            ("refresh_token", refresh_token.as_deref()),
-            ("scope", self.scope.as_deref().or(refresh_token.is_none().then_some(MICROSOFT_SCOPE))),
-        ];
-        let fields = fields.into_iter().filter_map(|(name, value)| Some((name, value?)));
-        let form = url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
+        let form = self.encode_form(client_secret, refresh_token.as_deref());
         // The operator has chosen the URL, so its host may have a private address.
         let host = Url::parse(url).ok().and_then(|it| it.host_str().map(str::to_owned));
         let client = Client::new(AllowList { host, ..AllowList::default() }, None, TIMEOUT);
@@ -72,23 +66,44 @@ impl OAuth {
             client.and_then(|it| it.request(Method::POST, url)).map_err(|reason| ("smtp.oauth.token_url", reason))?;
         let request = request.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded").body(form);
         Ok(Some(Box::pin(async move {
-            let refused = |kind: ErrorKind, cause: String| {
-                kind.because(notice!(
-                    "mail-token-refused",
-                    "cannot get an access token for the mail server: {cause}",
-                    cause
-                ))
-            };
-            let (status, body) =
-                http::send(request, RESPONSE_BYTES_MAX).await.map_err(|it| refused(ErrorKind::Unavailable, it))?;
-            let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
-            let token = if status.is_success() { answer["access_token"].as_str() } else { None };
-            token.map(str::to_owned).ok_or_else(|| {
-                let is_temporary = status.is_server_error() || status == 429;
-                let kind = if is_temporary { ErrorKind::Unavailable } else { ErrorKind::Conflict };
-                let reason = answer["error_description"].as_str().or(answer["error"].as_str()).unwrap_or_default();
-                refused(kind, format!("{status} {:?}", vesta_common::text::truncated(reason, 300)))
-            })
+            let response = http::send(request, RESPONSE_BYTES_MAX).await;
+            let (status, body) = response.map_err(|cause| token_refused(ErrorKind::Unavailable, cause))?;
+            access_token_of(status, &body)
         })))
     }
+
+    /// The body of a token request. Without a refresh token, the client logs in as itself.
+    fn encode_form(&self, client_secret: Option<&str>, refresh_token: Option<&str>) -> String {
+        let (grant_type, default_scope) = match refresh_token {
+            Some(_) => ("refresh_token", None),
+            None => ("client_credentials", Some(MICROSOFT_SCOPE)),
+        };
+        let fields = [
+            ("grant_type", Some(grant_type)),
+            ("client_id", self.client_id.as_deref()),
+            ("client_secret", client_secret),
+            ("refresh_token", refresh_token),
+            ("scope", self.scope.as_deref().or(default_scope)),
+        ];
+        let fields = fields.into_iter().filter_map(|(name, value)| Some((name, value?)));
+        url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish()
+    }
+}
+
+/// Reads the token endpoint's response. The error is `Unavailable` if another attempt may succeed.
+fn access_token_of(status: StatusCode, body: &[u8]) -> error::Result<String> {
+    let answer: Value = serde_json::from_slice(body).unwrap_or_default();
+    if status.is_success()
+        && let Some(token) = answer["access_token"].as_str()
+    {
+        return Ok(token.to_owned());
+    }
+    let is_temporary = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
+    let kind = if is_temporary { ErrorKind::Unavailable } else { ErrorKind::Conflict };
+    let reason = answer["error_description"].as_str().or(answer["error"].as_str()).unwrap_or_default();
+    Err(token_refused(kind, format!("{status} {:?}", vesta_common::text::truncated(reason, REASON_BYTES_MAX))))
+}
+
+fn token_refused(kind: ErrorKind, cause: String) -> error::Error {
+    kind.because(notice!("mail-token-refused", "cannot get an access token for the mail server: {cause}", cause))
 }

@@ -16,22 +16,16 @@ const LEADING_PUNCTUATION: [char; 8] = [',', ';', '=', '(', '[', '{', '\\', '`']
 pub(crate) fn find(text: &str, account: &BareJid) -> Vec<Range<usize>> {
     let mut found: Vec<Range<usize>> = Vec::new();
     for (at, _) in text.match_indices('@') {
-        let is_in_domain = |it: char| it.is_alphanumeric() || matches!(it, '.' | '-' | '_');
-        let domain = text[at + 1..].split(|it| !is_in_domain(it)).next().unwrap_or_default().trim_end_matches('.');
+        let domain = leading_domain(&text[at + 1..]);
         if !BareJid::parse(domain).is_ok_and(|domain| domain.as_str() == account.domain()) {
             continue;
         }
-        let is_outside_localpart = |it: char| it.is_whitespace() || "\"&'/:<>@".contains(it);
-        let candidate = text[..at].rsplit(is_outside_localpart).next().unwrap_or_default();
-        let first = at - candidate.len();
         let end = at + 1 + domain.len();
-        // The localpart begins with the candidate, or after one of its punctuation marks. The first start that gives
-        // the account counts, unless it overlaps the previous match or continues a pseudonym.
-        let starts = [first]
-            .into_iter()
-            .chain(candidate.match_indices(LEADING_PUNCTUATION).map(|(offset, _)| first + offset + 1));
-        let earliest = found.last().map_or(0, |last| last.end).max(at.saturating_sub(LOCALPART_BYTES_MAX));
-        let start = starts
+        // The first start that gives the account counts, unless it overlaps the previous match or continues a
+        // pseudonym.
+        let previous_end = found.last().map_or(0, |last| last.end);
+        let earliest = previous_end.max(at.saturating_sub(LOCALPART_BYTES_MAX));
+        let start = localpart_starts(&text[..at])
             .filter(|start| *start >= earliest && !text[..*start].ends_with(PSEUDONYM_PREFIX))
             .find(|start| BareJid::parse(&text[*start..end]).is_ok_and(|jid| jid == *account));
         if let Some(start) = start {
@@ -39,6 +33,22 @@ pub(crate) fn find(text: &str, account: &BareJid) -> Vec<Range<usize>> {
         }
     }
     found
+}
+
+/// The domain at the start of `text`, without a full stop that follows it.
+fn leading_domain(text: &str) -> &str {
+    let is_in_domain = |it: char| it.is_alphanumeric() || matches!(it, '.' | '-' | '_');
+    text.split(|it| !is_in_domain(it)).next().unwrap_or_default().trim_end_matches('.')
+}
+
+/// The offsets at which a localpart that ends with `text` may begin, in ascending order: at the start of the last
+/// word, or after one of that word's punctuation marks.
+fn localpart_starts(text: &str) -> impl Iterator<Item = usize> {
+    let is_outside_localpart = |it: char| it.is_whitespace() || "\"&'/:<>@".contains(it);
+    let word = text.rsplit(is_outside_localpart).next().unwrap_or_default();
+    let word_start = text.len() - word.len();
+    let after_punctuation = word.match_indices(LEADING_PUNCTUATION).map(move |(offset, _)| word_start + offset + 1);
+    std::iter::once(word_start).chain(after_punctuation)
 }
 
 /// Whether `text` contains the account's bare JID.

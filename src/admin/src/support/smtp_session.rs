@@ -47,17 +47,22 @@ impl SmtpSession {
     pub(super) async fn send(self, message: &Message) -> Result<(), SendError> {
         let direct_tls = if let Tls::Wrapper(parameters) = &self.tls { Some(parameters.clone()) } else { None };
         let server = (self.host.as_str(), self.port);
+        let timeout = None;
+        let local_address = None;
         let mut connection =
-            AsyncSmtpConnection::connect_tokio1(server, None, &self.hello_name, direct_tls, None).await?;
+            AsyncSmtpConnection::connect_tokio1(server, timeout, &self.hello_name, direct_tls, local_address).await?;
         if let Tls::Required(parameters) = self.tls {
             connection.starttls(parameters, &self.hello_name).await?;
         }
         match self.login {
-            Some(Login::Password(credentials)) => drop(connection.auth(DEFAULT_MECHANISMS, &credentials).await?),
+            Some(Login::Password(credentials)) => {
+                connection.auth(DEFAULT_MECHANISMS, &credentials).await?;
+            }
             Some(Login::AccessToken(credentials)) => log_in_with_token(&mut connection, credentials).await?,
             None => {}
         }
         connection.send(message.envelope(), &message.formatted()).await?;
+        // The server has accepted the email. `abort` sends QUIT and ignores errors.
         connection.abort().await;
         Ok(())
     }

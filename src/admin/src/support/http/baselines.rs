@@ -39,11 +39,12 @@ pub(super) fn add_baselines(open_metrics: &str, previous: &mut Reading, now_unix
         }
         let samples =
             Vec::from_iter(point.iter().filter(|line| !line.starts_with('#')).filter_map(|line| Sample::parse(line)));
-        // `Reading::add` records the series, and returns whether it needs a baseline.
-        if let (Some(family), Some(first)) = (cumulative_family, samples.first())
-            && reading.add(family, first.series, previous)
-            && samples.iter().any(Sample::has_events)
-        {
+        // `Reading::add` records the series in this scrape, and returns whether the series needs a baseline.
+        let lacks_baseline = match (cumulative_family, samples.first()) {
+            (Some(family), Some(first)) => reading.add(family, first.series, previous),
+            _ => false,
+        };
+        if lacks_baseline && samples.iter().any(Sample::has_events) {
             text.extend(samples.iter().map(|it| dated_line(it.series, "0", previous)));
             text.extend(samples.iter().map(|it| dated_line(it.series, it.value, &reading)));
         } else {
@@ -60,6 +61,7 @@ fn are_same_histogram(line: &str, next: &str) -> bool {
     !line.starts_with('#') && (name.ends_with("_count") || name.ends_with("_bucket"))
 }
 
+/// A sample line with the reading's time as its timestamp, in seconds.
 fn dated_line(series: &str, value: &str, reading: &Reading) -> String {
     format!("{series} {value} {:.3}\n", reading.unix_millis() as f64 / 1000.0)
 }

@@ -81,23 +81,22 @@ async fn serve_metrics(
 ) -> Response {
     let accepted = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let mut text = String::new();
-    match encode(&mut text, &shared.registry) {
-        Ok(()) if accepted.contains("application/openmetrics-text") => {
-            // Other scrapers may ignore timestamps, or refuse a series that occurs twice.
-            if headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Prometheus/")) {
-                text = baselines::add_baselines(&text, &mut last_scrape.0.lock(), now());
-            }
-            ([(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")], text)
-                .into_response()
-        }
-        Ok(()) => ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], to_text_format(&text))
-            .into_response(),
-        // Formatting into a string fails only if a metric's own encoder does.
-        Err(error) => {
-            tracing::error!(%error, "cannot encode the metrics; report this bug");
-            StatusCode::INTERNAL_SERVER_ERROR.into_response()
-        }
+    // Formatting into a string fails only if a metric's own encoder does.
+    if let Err(error) = encode(&mut text, &shared.registry) {
+        tracing::error!(%error, "cannot encode the metrics; report this bug");
+        return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     }
+    if !accepted.contains("application/openmetrics-text") {
+        return ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], to_text_format(&text))
+            .into_response();
+    }
+    // Only Prometheus gets baselines. Other scrapers may ignore timestamps, or refuse a series that occurs twice.
+    let is_prometheus =
+        headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Prometheus/"));
+    if is_prometheus {
+        text = baselines::add_baselines(&text, &mut last_scrape.0.lock(), now());
+    }
+    ([(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")], text).into_response()
 }
 
 /// Converts OpenMetrics to the text format, which has no exemplars, and names a counter's metadata with its `_total`

@@ -12,9 +12,12 @@ static EMBEDDED: Dir = include_dir!("$CARGO_MANIFEST_DIR/web");
 /// change needs only a restart.
 const SOURCE_VARIABLE: &str = "WEB_SOURCE_DIRECTORY";
 
+/// Each file's text, by its path within `web`.
 type Files = BTreeMap<String, &'static str>;
 
-static FILES: LazyLock<Files> = LazyLock::new(|| {
+static FILES: LazyLock<Files> = LazyLock::new(load_files);
+
+fn load_files() -> Files {
     let mut files = Files::new();
     let mut module_files = Files::new();
     if cfg!(debug_assertions)
@@ -36,9 +39,9 @@ static FILES: LazyLock<Files> = LazyLock::new(|| {
         }
     }
     files
-});
+}
 
-/// The path that a module's file would have in this crate's `web`. `None` if it is no text or template.
+/// The path that a module's file would have in this crate's `web`. `None` if it is not in the module's `web`.
 fn place_among_own_files(path: &str) -> Option<String> {
     let (module, file) = path.split_once("/web/")?;
     match file.strip_suffix(".ftl") {
@@ -48,8 +51,14 @@ fn place_among_own_files(path: &str) -> Option<String> {
 }
 
 fn add_embedded(directory: &'static Dir, files: &mut Files) {
-    files.extend(directory.files().filter_map(|it| Some((it.path().to_str()?.to_owned(), it.contents_utf8()?))));
-    directory.dirs().for_each(|child| add_embedded(child, files));
+    for file in directory.files() {
+        if let (Some(path), Some(text)) = (file.path().to_str(), file.contents_utf8()) {
+            files.insert(path.to_owned(), text);
+        }
+    }
+    for child in directory.dirs() {
+        add_embedded(child, files);
+    }
 }
 
 fn add_from_disk(directory: &Path, prefix: &str, files: &mut Files) -> std::io::Result<()> {

@@ -11,7 +11,7 @@ use super::files;
 /// The folders in `web/locales`. The first is the default.
 const TAGS: [&str; 3] = ["en", "de", "es"];
 
-/// A language in which the pages exist.
+/// A language in which the pages exist, as its index in `TAGS`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Language(usize);
 
@@ -23,7 +23,8 @@ impl Language {
         let parse = |range: &str| {
             let (tag, weight) = range.split_once(';').unwrap_or((range, "q=1"));
             let primary = tag.trim().split('-').next()?;
-            let weight = weight.split_once('=')?.1.trim().parse::<f32>().ok()?;
+            let (_, weight) = weight.split_once('=')?;
+            let weight = weight.trim().parse::<f32>().ok()?;
             let index = TAGS.iter().position(|it| it.eq_ignore_ascii_case(primary))?;
             (weight > 0.0).then_some((index, weight))
         };
@@ -88,19 +89,22 @@ impl Language {
 
     /// Formats `message` or `message.attribute`, in English if it has no translation.
     pub(crate) fn optional_text(self, id: &str, arguments: &FluentArgs) -> Option<String> {
-        [self, Self::ENGLISH].into_iter().find_map(|language| {
-            let bundle = language.bundle();
-            let mut errors = Vec::new();
-            let pattern = match id.split_once('.') {
-                Some((message, attribute)) => bundle.get_message(message)?.get_attribute(attribute)?.value(),
-                None => bundle.get_message(id)?.value()?,
-            };
-            let text = bundle.format_pattern(pattern, Some(arguments), &mut errors).into_owned();
-            if !errors.is_empty() {
-                tracing::warn!(language = language.tag(), id, ?errors, "a translation is malformed");
-            }
-            Some(text)
-        })
+        self.text_without_fallback(id, arguments).or_else(|| Self::ENGLISH.text_without_fallback(id, arguments))
+    }
+
+    /// Formats a message or attribute of this language's bundle. `None` if the bundle lacks it.
+    fn text_without_fallback(self, id: &str, arguments: &FluentArgs) -> Option<String> {
+        let bundle = self.bundle();
+        let mut errors = Vec::new();
+        let pattern = match id.split_once('.') {
+            Some((message, attribute)) => bundle.get_message(message)?.get_attribute(attribute)?.value(),
+            None => bundle.get_message(id)?.value()?,
+        };
+        let text = bundle.format_pattern(pattern, Some(arguments), &mut errors).into_owned();
+        if !errors.is_empty() {
+            tracing::warn!(language = self.tag(), id, ?errors, "a translation is malformed");
+        }
+        Some(text)
     }
 
     /// The texts of a message and all its attributes, for a search. A variable appears as `{$name}`.

@@ -22,7 +22,10 @@ impl Language {
             }
         }
         let text = notice.code().and_then(|code| self.optional_text(code, &arguments));
-        text.map_or_else(|| as_sentence(notice.english().trim()), |text| text + &next)
+        match text {
+            Some(text) => text + &next,
+            None => as_sentence(notice.english().trim()),
+        }
     }
 
     /// Renders all notices in a command's output.

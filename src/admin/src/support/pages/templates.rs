@@ -20,6 +20,13 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
         ValueKind::Bool => Ok(write!(output, "{}", value.is_true())?),
         _ => minijinja::escape_formatter(output, state, value),
     });
+    add_functions(&mut engine);
+    add_filters_and_tests(&mut engine);
+    engine
+});
+
+fn add_functions(engine: &mut Environment<'static>) {
+    // `t` translates a message.
     engine.add_function("t", |state: &State, id: &str, arguments: Kwargs| {
         language(state).text(id, &fluent_arguments(&arguments))
     });
@@ -27,6 +34,9 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
         language(state).optional_text(id, &fluent_arguments(&arguments)).unwrap_or_default()
     });
     engine.add_function("url", |path: &str, arguments: Kwargs| url(path, query_arguments(&arguments)));
+}
+
+fn add_filters_and_tests(engine: &mut Environment<'static>) {
     engine.add_filter("text", |value: Value| to_text(&value));
     engine.add_filter("sentence", |text: Value| super::notices::complete_sentence(to_text(&text).trim()));
     engine.add_filter("number", |state: &State, value: Value| {
@@ -44,8 +54,7 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
         let text = fold_letters(text);
         term.split_whitespace().all(|word| text.contains(&fold_letters(word)))
     });
-    engine
-});
+}
 
 /// Lower case, without the accents of the translated languages.
 fn fold_letters(text: &str) -> String {
@@ -61,6 +70,7 @@ fn fold_letters(text: &str) -> String {
     text.to_lowercase().chars().map(fold).collect::<String>().replace('ß', "ss")
 }
 
+/// The language of the page that is being rendered.
 fn language(state: &State) -> Language {
     Language::negotiate(state.lookup("language").unwrap_or_default().as_str().unwrap_or_default())
 }
@@ -125,13 +135,17 @@ pub(crate) fn rendering_failed(cause: impl std::fmt::Display) -> Error {
 /// Renders a template with these variables. A later variable replaces an earlier one of the same name.
 pub(crate) fn render(name: &str, language: Language, mut variables: Vec<(&'static str, Value)>) -> Result<String> {
     variables.push(("language", language.tag().into()));
-    ENVIRONMENT.get_template(name).and_then(|it| it.render(Value::from_pairs(variables))).map_err(|error| {
-        let causes = || std::iter::successors(Some(&error as &dyn std::error::Error), |it| it.source());
-        match causes().find_map(|it| it.downcast_ref::<Error>()) {
-            Some(command_error) => command_error.clone(),
-            None => rendering_failed(Vec::from_iter(causes().map(ToString::to_string)).join(": ")),
-        }
-    })
+    let page = ENVIRONMENT.get_template(name).and_then(|it| it.render(Value::from_pairs(variables)));
+    page.map_err(original_error)
+}
+
+/// The command's error that a template function has wrapped, or else a rendering error with all its causes.
+fn original_error(error: minijinja::Error) -> Error {
+    let causes = || std::iter::successors(Some(&error as &dyn std::error::Error), |it| it.source());
+    match causes().find_map(|it| it.downcast_ref::<Error>()) {
+        Some(command_error) => command_error.clone(),
+        None => rendering_failed(Vec::from_iter(causes().map(ToString::to_string)).join(": ")),
+    }
 }
 
 #[cfg(test)]
