@@ -8,16 +8,18 @@ pub(crate) const BRIDGE_LOCALPART: &str = "bridge";
 /// Keeps `a-z0-9._-`, writes `/` as `+`, and any other byte as `=` and two hexadecimal digits.
 pub(crate) fn escape(name: &str) -> String {
     if name == BRIDGE_LOCALPART {
+        // The first letter is escaped, so that the result differs from the bridge's own localpart.
         return "=62ridge".into();
     }
-    name.bytes().fold(String::new(), |mut local, byte| {
+    let mut local = String::new();
+    for byte in name.bytes() {
         match byte {
             b'a'..=b'z' | b'0'..=b'9' | b'.' | b'_' | b'-' => local.push(byte.into()),
             b'/' => local.push('+'),
             _ => write!(local, "={byte:02x}").expect("writing to a string succeeds"),
         }
-        local
-    })
+    }
+    local
 }
 
 pub(crate) fn unescape(local: &str) -> String {

@@ -41,25 +41,27 @@ pub(crate) fn build_bridges<P: Protocol>(
     configs: &[P::Config],
     only: Option<&str>,
 ) -> Result<Vec<BridgeFuture>, String> {
-    let prepare = |config: &P::Config| {
-        let (component, url) = P::component_and_remote_url(config);
-        let with_bridge_name = |reason: String| format!("the {} bridge {:?}: {reason}", P::NAME, component.domain);
-        let (protocol, links) = P::new(config).map_err(with_bridge_name)?;
-        let (xmpp, events, connection) =
-            xmpp::build_component(component, links, Status::new(&component.domain, P::NAME, url))
-                .map_err(with_bridge_name)?;
-        let domain = component.domain.clone();
-        Ok(Box::pin(async move {
-            tokio::select! {
-                error = connection => format!("the XMPP server refuses the bridge {domain}: {error}"),
-                never = run_with_reconnect(protocol, &xmpp, events) => match never {},
-            }
-        }) as BridgeFuture)
-    };
     if only.is_some_and(|name| name != P::NAME) {
         return Ok(Vec::new());
     }
-    configs.iter().map(prepare).collect()
+    configs.iter().map(build_bridge::<P>).collect()
+}
+
+/// Validates one bridge. Its future runs both sides, until the XMPP server refuses the bridge.
+fn build_bridge<P: Protocol>(config: &P::Config) -> Result<BridgeFuture, String> {
+    let (component, url) = P::component_and_remote_url(config);
+    let with_bridge_name = |reason: String| format!("the {} bridge {:?}: {reason}", P::NAME, component.domain);
+    let (protocol, links) = P::new(config).map_err(with_bridge_name)?;
+    let (xmpp, events, connection) =
+        xmpp::build_component(component, links, Status::new(&component.domain, P::NAME, url))
+            .map_err(with_bridge_name)?;
+    let domain = component.domain.clone();
+    Ok(Box::pin(async move {
+        tokio::select! {
+            error = connection => format!("the XMPP server refuses the bridge {domain}: {error}"),
+            never = run_with_reconnect(protocol, &xmpp, events) => match never {},
+        }
+    }) as BridgeFuture)
 }
 
 async fn run_with_reconnect<P: Protocol>(mut protocol: P, xmpp: &Arc<XmppHandle>, mut events: Events) -> Infallible {

@@ -81,6 +81,7 @@ impl Entry {
         }
     }
 
+    /// Prefixes a problem with the end of the link at which it has occurred.
     fn describe(&self, part: Part, problem: &str) -> String {
         match part {
             // The refusal names its recipient.
@@ -166,7 +167,9 @@ impl Status {
             return;
         }
         match problem {
-            None => drop(entry.problems.remove(&part)),
+            None => {
+                entry.problems.remove(&part);
+            }
             Some(problem) => {
                 // `count_dropped` logs refusals, at a limited rate.
                 if !matches!(part, Part::Delivery(_)) {
@@ -192,14 +195,19 @@ impl Status {
 
     /// Counts a message that the receiving server has confirmed.
     pub(crate) fn count_delivered(&self, origin: &Origin) {
-        match (origin.direction, self.entries.lock().get(origin.link)) {
-            (Direction::ToXmpp, entry) => {
-                entry.received += 1;
-                self.metrics.received.inc();
-            }
-            (Direction::ToRemote, entry) => {
-                entry.sent += 1;
-                self.metrics.sent.inc();
+        {
+            // The block releases the lock before `set_problem` takes it.
+            let mut entries = self.entries.lock();
+            let entry = entries.get(origin.link);
+            match origin.direction {
+                Direction::ToXmpp => {
+                    entry.received += 1;
+                    self.metrics.received.inc();
+                }
+                Direction::ToRemote => {
+                    entry.sent += 1;
+                    self.metrics.sent.inc();
+                }
             }
         }
         if !origin.is_incidental {
@@ -232,12 +240,17 @@ impl Status {
             .with("status", if problems.is_empty() { "connected" } else { "failing" })
             .with_text(truncated(&problems.join("\n"), PROBLEMS_BYTES_MAX));
         let mut links = Vec::from_iter(&entries.links);
+        links.sort_by_key(|link| link.problems.is_empty());
+        let mut link_elements = Vec::new();
         let mut bytes = 0;
-        links.sort_by_key(|it| it.problems.is_empty());
-        let links = links.into_iter().map(|it| it.to_link_element(&entries.bridge)).take_while(|link| {
-            bytes += link.to_bytes(NAMESPACE).len();
-            bytes <= link_bytes_max
-        });
-        entries.bridge.add_errors(report).with_children(links)
+        for link in links {
+            let element = link.to_link_element(&entries.bridge);
+            bytes += element.to_bytes(NAMESPACE).len();
+            if bytes > link_bytes_max {
+                break;
+            }
+            link_elements.push(element);
+        }
+        entries.bridge.add_errors(report).with_children(link_elements)
     }
 }
