@@ -12,6 +12,7 @@ use crate::xmpp::{Action, QUEUE_CAPACITY, RemoteUser, XmppHandle};
 
 const CHANNEL_MEMBERS_MAX: usize = 20_000;
 
+/// Whether the bridge itself is in a channel.
 #[derive(PartialEq)]
 pub(super) enum Membership {
     Joining,
@@ -65,6 +66,7 @@ impl Channel {
         self.members.get(&features.fold(nick)).cloned()
     }
 
+    /// Records a member of the channel, and has its occupant join the room. Members beyond the limit are ignored.
     pub(super) fn add_member(&mut self, xmpp: &XmppHandle, features: &Features, nick: &str) {
         if self.members.len() < CHANNEL_MEMBERS_MAX {
             // The id does not depend on the server's case mapping, because the room's affiliations refer to it.

@@ -66,8 +66,10 @@ impl Features {
 
     /// The form in which the server compares nicknames and channel names.
     pub(super) fn fold(&self, name: &str) -> String {
+        if self.has_utf8_mapping {
+            return name.to_lowercase();
+        }
         let last_upper_case = match self.case_mapping {
-            _ if self.has_utf8_mapping => return name.to_lowercase(),
             CaseMapping::Unicode => return name.to_lowercase(),
             CaseMapping::Ascii => 'Z',
             CaseMapping::StrictRfc1459 => ']',
@@ -89,6 +91,7 @@ impl Features {
 
     /// The longest command that the server can forward whole, after it has added the sender's prefix.
     pub(super) fn command_bytes(&self, nick: &str) -> usize {
+        // The server forwards `:nick!~user@host COMMAND`, followed by a line break.
         self.line_bytes.saturating_sub(":!~@ \r\n".len() + nick.len() + self.user_bytes + self.host_bytes)
     }
 }

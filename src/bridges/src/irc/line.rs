@@ -4,6 +4,9 @@ use vesta_common::text::truncated;
 
 /// The maximum number of IRC lines that one XMPP message is split into.
 pub(super) const LINES_PER_MESSAGE_MAX: usize = 16;
+const MIDDLE_PARAMETER_BYTES_MAX: usize = 200;
+/// The lowest limit for a piece of a split text. Any character fits, so splitting always makes progress.
+const PIECE_BYTES_MIN: usize = 8;
 
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Line {
@@ -16,8 +19,11 @@ pub(super) struct Line {
 impl Line {
     /// Parses one line. A line that is not UTF-8 is read as Latin-1.
     pub(super) fn parse(bytes: &[u8]) -> Self {
-        let text =
-            str::from_utf8(bytes).map_or_else(|_| bytes.iter().map(|it| char::from(*it)).collect(), str::to_owned);
+        let text: String = match str::from_utf8(bytes) {
+            Ok(text) => text.to_owned(),
+            Err(_) => bytes.iter().map(|byte| char::from(*byte)).collect(),
+        };
+        // A line is `[@tags] [:source] COMMAND [middle parameters] [:trailing parameter]`.
         let mut rest = text.trim_end_matches(['\r', '\n']);
         let mut take_prefixed_word = |sigil| {
             let (word, after) = rest.strip_prefix(sigil)?.split_once(' ')?;
@@ -26,8 +32,10 @@ impl Line {
         };
         let _tags = take_prefixed_word('@');
         let source = take_prefixed_word(':').unwrap_or_default();
-        let (middle, trailing) =
-            rest.split_once(" :").map_or((rest, None), |(middle, trailing)| (middle, Some(trailing)));
+        let (middle, trailing) = match rest.split_once(" :") {
+            Some((middle, trailing)) => (middle, Some(trailing)),
+            None => (rest, None),
+        };
         let mut words = middle.split(' ').filter(|it| !it.is_empty()).chain(trailing).map(str::to_owned);
         // The source is `nick!user@host`, or the name of a server, which has a dot.
         let nick = source.split(['!', '@']).next().filter(|it| !it.contains('.')).unwrap_or_default();
@@ -55,7 +63,7 @@ impl Line {
 /// Whether `text` is valid as an IRC command parameter other than the last.
 pub(super) fn is_middle_parameter(text: &str) -> bool {
     !text.is_empty()
-        && text.len() <= 200
+        && text.len() <= MIDDLE_PARAMETER_BYTES_MAX
         && !text.starts_with(':')
         && !text.contains(|it: char| it.is_control() || it == ' ' || it == ',')
 }
@@ -83,7 +91,7 @@ pub(super) fn split_into_lines(text: &str, bytes_max: usize) -> Vec<String> {
                 pieces.push("[…]".into());
                 return pieces;
             }
-            let fitting = truncated(rest, bytes_max.max(8));
+            let fitting = truncated(rest, bytes_max.max(PIECE_BYTES_MIN));
             // Break at the last space, unless that would leave the piece less than half full.
             let needs_break = fitting.len() < rest.len();
             let space = fitting.rfind(' ').filter(|at| needs_break && *at > fitting.len() / 2);
@@ -95,22 +103,33 @@ pub(super) fn split_into_lines(text: &str, bytes_max: usize) -> Vec<String> {
     pieces
 }
 
-/// A message's text for XMPP, without colors and other formatting. `None` for CTCP other than an action.
+/// A message's text for XMPP, without colors and other formatting. `None` for blank text, and for CTCP other than an
+/// action.
 pub(super) fn strip_formatting(text: &str) -> Option<String> {
     let text = match text.strip_prefix('\u{1}') {
         Some(request) => format!("/me {}", request.strip_prefix("ACTION ")?),
         None => text.to_owned(),
     };
-    // A color code is U+0003, up to two digits for the foreground, and optionally a comma and the background.
+    // U+0003 begins a color code.
     let mut parts = text.split('\u{3}');
     let mut plain = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        let digits = |text: &str| text.bytes().take(2).take_while(u8::is_ascii_digit).count();
-        let rest = &part[digits(part)..];
-        let background = rest.strip_prefix(',').filter(|it| digits(part) > 0 && digits(it) > 0);
-        plain.push_str(background.map_or(rest, |it| &it[digits(it)..]));
+        plain.push_str(skip_colors(part));
     }
-    Some(strip_control_characters(&plain)).filter(|it| !it.trim().is_empty())
+    let plain = strip_control_characters(&plain);
+    if plain.trim().is_empty() { None } else { Some(plain) }
+}
+
+/// Skips the numbers of a color code: the foreground, and optionally a comma and the background.
+fn skip_colors(text: &str) -> &str {
+    let Some(after_foreground) = skip_color_number(text) else { return text };
+    after_foreground.strip_prefix(',').and_then(skip_color_number).unwrap_or(after_foreground)
+}
+
+/// Skips one or two digits. `None` if the text does not begin with a digit.
+fn skip_color_number(text: &str) -> Option<&str> {
+    let digit_count = text.bytes().take(2).take_while(u8::is_ascii_digit).count();
+    if digit_count == 0 { None } else { Some(&text[digit_count..]) }
 }
 
 #[cfg(test)]

@@ -23,12 +23,12 @@ pub(super) struct Login {
 }
 
 impl Login {
+    /// Writes the first commands of the registration to `output`.
     pub(super) fn begin(config: &Config, password: Option<&str>, output: &mut Vec<u8>) -> Self {
-        let sasl_response = config
-            .account
-            .as_ref()
-            .zip(password)
-            .map(|(account, password)| BASE64_STANDARD.encode(format!("\0{account}\0{password}")));
+        let sasl_response = match (&config.account, password) {
+            (Some(account), Some(password)) => Some(BASE64_STANDARD.encode(format!("\0{account}\0{password}"))),
+            _ => None,
+        };
         match (&sasl_response, password) {
             (Some(_), _) => write_line(output, "CAP REQ :sasl"),
             (None, Some(password)) => write_line(output, &format!("PASS :{password}")),
@@ -38,6 +38,7 @@ impl Login {
         Self { nick: config.nick.clone(), nick_attempts: 0, nick_bytes_max: usize::MAX, sasl_response }
     }
 
+    /// The configured nickname with the attempt's number, shortened to the known limit.
     fn current_nick(&self) -> String {
         let suffix = if self.nick_attempts == 0 { String::new() } else { self.nick_attempts.to_string() };
         format!("{}{suffix}", truncated(&self.nick, self.nick_bytes_max - suffix.len()))
@@ -47,29 +48,17 @@ impl Login {
     pub(super) fn on_line(&mut self, line: &Line, output: &mut Vec<u8>) -> Result<Option<String>, String> {
         match (line.command.as_str(), &self.sasl_response) {
             ("CAP", Some(_)) if line.parameter(1) == "ACK" => write_line(output, "AUTHENTICATE PLAIN"),
+            // The server has refused the capability, or has sent its welcome before SASL has succeeded.
             ("CAP" | "001", Some(_)) => return Err("the server offers no SASL".into()),
-            ("AUTHENTICATE", Some(response)) => {
-                // A short chunk ends the response. If the last chunk is full, an empty one follows, written as `+`.
-                for start in (0..=response.len()).step_by(SASL_CHUNK_BYTES) {
-                    let chunk = &response[start..response.len().min(start + SASL_CHUNK_BYTES)];
-                    write_line(output, &format!("AUTHENTICATE {}", if chunk.is_empty() { "+" } else { chunk }));
-                }
-            }
+            ("AUTHENTICATE", Some(response)) => write_sasl_response(output, response),
             // SASL has succeeded.
             ("903", _) => {
                 self.sasl_response = None;
                 write_line(output, "CAP END");
             }
-            // The nickname is in use or unavailable, so try it with the next number.
+            // The nickname is in use or unavailable.
             ("433" | "437", _) if self.nick_attempts < NICK_ATTEMPTS_MAX => {
-                // Some servers cut a long nickname, which would remove the suffix.
-                let echoed_bytes = line.parameter(1).len();
-                let was_cut = (2..self.current_nick().len()).contains(&echoed_bytes);
-                if was_cut {
-                    self.nick_bytes_max = echoed_bytes;
-                }
-                self.nick_attempts += 1;
-                write_line(output, &format!("NICK {}", self.current_nick()));
+                self.try_next_nick(line.parameter(1), output)
             }
             // The nickname is invalid, perhaps only because of its length.
             ("432", _) if self.current_nick().len() > PORTABLE_NICK_BYTES => {
@@ -85,5 +74,25 @@ impl Login {
             _ => {}
         }
         Ok(None)
+    }
+
+    /// Asks for the nickname with the next number. `refused_nick` is the previous one, as the server has echoed it.
+    fn try_next_nick(&mut self, refused_nick: &str, output: &mut Vec<u8>) {
+        // Some servers cut a long nickname, which would remove the suffix.
+        let was_cut = (2..self.current_nick().len()).contains(&refused_nick.len());
+        if was_cut {
+            self.nick_bytes_max = refused_nick.len();
+        }
+        self.nick_attempts += 1;
+        write_line(output, &format!("NICK {}", self.current_nick()));
+    }
+}
+
+/// Writes a SASL response in chunks. A short chunk ends the response, so if the last chunk is full, an empty one
+/// follows, written as `+`.
+fn write_sasl_response(output: &mut Vec<u8>, response: &str) {
+    for start in (0..=response.len()).step_by(SASL_CHUNK_BYTES) {
+        let chunk = &response[start..response.len().min(start + SASL_CHUNK_BYTES)];
+        write_line(output, &format!("AUTHENTICATE {}", if chunk.is_empty() { "+" } else { chunk }));
     }
 }

@@ -34,6 +34,9 @@ use crate::xmpp::{ComponentConfig, Events, LinkConfig, RoomConfig, XmppHandle};
 
 /// The longest accepted line; longer ones are skipped. IRCv3 allows 8,191 bytes of tags plus 512 for the rest.
 const LINE_BYTES_MAX: usize = 8_703;
+/// The least free space in the input buffer before a read.
+const READ_BYTES: usize = 4_096;
+const NICK_BYTES_MAX: usize = 30;
 /// How often the bridge pings the server and retries its joins. Three intervals of silence end the connection.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -120,38 +123,16 @@ impl Protocol for Irc {
     fn new(config: &Config) -> Result<(Self, Vec<LinkConfig>), String> {
         let endpoint = Endpoint::parse(&config.url, [("irc", 6667), ("ircs", 6697)], config.ca_file.as_deref())?;
         let password = secret::resolve(config.password.as_ref(), config.password_file.as_deref())?;
-        if !is_middle_parameter(&config.nick) || config.nick.len() > 30 || config.burst == 0 {
+        if !is_middle_parameter(&config.nick) || config.nick.len() > NICK_BYTES_MAX || config.burst == 0 {
             return Err("nick must be one word of at most 30 bytes, and burst at least 1".into());
         }
         let lacks_password = config.account.is_some() && password.is_none();
         if lacks_password || password.as_ref().is_some_and(|it| it.contains(char::is_control)) {
             return Err("an account needs a password, and that must be one line".into());
         }
-        let mut links = Vec::new();
-        let mut channels = Vec::<Channel>::new();
-        for Link { room, room_password, channel, channel_key } in &config.links {
-            let room = RoomConfig::new(room, room_password.as_ref())?;
-            if !is_middle_parameter(channel)
-                || !channel.starts_with(['#', '&', '+', '!'])
-                || channel_key.as_ref().is_some_and(|it| !is_middle_parameter(&it.0))
-            {
-                return Err(format!("{channel:?} is not a channel such as \"#garden\", or its key is not one word"));
-            }
-            if channels.iter().any(|it| it.room == room.room || it.name.eq_ignore_ascii_case(channel)) {
-                return Err(format!("{} or {channel} is linked twice", room.room));
-            }
-            channels.push(Channel::new(links.len(), room.room.clone(), channel, channel_key.as_ref()));
-            links.push(LinkConfig::for_room(room, channel));
-        }
-        Ok((
-            Self {
-                config: config.clone(),
-                endpoint,
-                password,
-                relay: Relay::new(channels, &config.nick, config.announce_joins),
-            },
-            links,
-        ))
+        let (channels, links) = parse_links(config)?;
+        let relay = Relay::new(channels, &config.nick, config.announce_joins);
+        Ok((Self { config: config.clone(), endpoint, password, relay }, links))
     }
 
     async fn run_session(&mut self, xmpp: &Arc<XmppHandle>, events: &mut Events) -> Result<Infallible, String> {
@@ -161,15 +142,68 @@ impl Protocol for Irc {
     }
 }
 
+/// Validates the links. Returns the IRC side and the XMPP side of each, in the same order.
+fn parse_links(config: &Config) -> Result<(Vec<Channel>, Vec<LinkConfig>), String> {
+    let mut links = Vec::new();
+    let mut channels = Vec::<Channel>::new();
+    for Link { room, room_password, channel, channel_key } in &config.links {
+        let room = RoomConfig::new(room, room_password.as_ref())?;
+        let is_valid_name = is_middle_parameter(channel) && channel.starts_with(['#', '&', '+', '!']);
+        let is_valid_key = channel_key.as_ref().is_none_or(|key| is_middle_parameter(&key.0));
+        if !is_valid_name || !is_valid_key {
+            return Err(format!("{channel:?} is not a channel such as \"#garden\", or its key is not one word"));
+        }
+        if channels.iter().any(|it| it.room == room.room || it.name.eq_ignore_ascii_case(channel)) {
+            return Err(format!("{} or {channel} is linked twice", room.room));
+        }
+        channels.push(Channel::new(links.len(), room.room.clone(), channel, channel_key.as_ref()));
+        links.push(LinkConfig::for_room(room, channel));
+    }
+    Ok((channels, links))
+}
+
+/// The bytes from the server that have not been parsed yet.
+#[derive(Default)]
+struct LineReader {
+    buffer: Vec<u8>,
+    /// Whether the buffer begins within a line that is too long, which is skipped up to its end.
+    is_skipping: bool,
+}
+
+impl LineReader {
+    /// Takes the next complete line out of the buffer.
+    fn take_line(&mut self) -> Option<Line> {
+        loop {
+            let end = self.buffer.iter().position(|byte| *byte == b'\n')?;
+            let line = Line::parse(self.buffer.drain(..=end).as_slice());
+            if !self.is_skipping {
+                return Some(line);
+            }
+            self.is_skipping = false;
+        }
+    }
+
+    /// Discards the incomplete line in the buffer if it is too long. Each such line counts as one dropped message.
+    fn discard_overlong_line(&mut self, xmpp: &XmppHandle) {
+        if self.buffer.len() <= LINE_BYTES_MAX {
+            return;
+        }
+        if !self.is_skipping {
+            xmpp.drop_message(&Origin::remote(None, None), DropReason::TooLarge, "an IRC line is too long");
+        }
+        self.buffer = Vec::new();
+        self.is_skipping = true;
+    }
+}
+
 impl Irc {
+    /// Connects, logs in, and relays in both directions until the connection fails.
     async fn run_connection(&mut self, xmpp: &XmppHandle, events: &mut Events) -> Result<Infallible, String> {
         let mut connection = self.endpoint.connect().await?;
         let mut output = Vec::new();
-        let mut input = Vec::new();
+        let mut input = LineReader::default();
         let mut login = Some(Login::begin(&self.config, self.password.as_deref(), &mut output));
         let interval = self.config.line_interval.0;
-        // Whether the input is within a line that is too long, which is skipped up to its end.
-        let mut is_skipping = false;
         // `flood_clears_at` is when the server's flood counter returns to zero. It may be up to `burst_allowance` in
         // the future.
         let mut flood_clears_at = Instant::now();
@@ -178,29 +212,20 @@ impl Irc {
         let mut ticks = tokio::time::interval_at(last_contact + PING_INTERVAL, PING_INTERVAL);
         loop {
             net::send(&mut *connection, &mut output).await?;
-            input.reserve(4_096);
+            input.buffer.reserve(READ_BYTES);
             // An event is read before the next line is sent, so that its message can join the open batch.
             let has_event = !events.is_empty() && self.relay.outbox.has_capacity();
             let is_logged_in = login.is_none();
             let can_send = is_logged_in && !has_event && self.relay.outbox.has_line();
             let next_send = flood_clears_at.checked_sub(burst_allowance).unwrap_or(last_contact);
             tokio::select! {
-                read = connection.read_buf(&mut input) => {
+                read = connection.read_buf(&mut input.buffer) => {
                     net::fail_on_eof(read)?;
                     last_contact = Instant::now();
-                    while let Some(end) = input.iter().position(|it| *it == b'\n') {
-                        let line = Line::parse(input.drain(..=end).as_slice());
-                        if !std::mem::take(&mut is_skipping) {
-                            self.on_line(xmpp, &line, &mut login, &mut output)?;
-                        }
+                    while let Some(line) = input.take_line() {
+                        self.on_line(xmpp, &line, &mut login, &mut output)?;
                     }
-                    if input.len() > LINE_BYTES_MAX {
-                        if !is_skipping {
-                            xmpp.drop_message(&Origin::remote(None, None), DropReason::TooLarge, "an IRC line is too long");
-                        }
-                        input = Vec::new();
-                        is_skipping = true;
-                    }
+                    input.discard_overlong_line(xmpp);
                 }
                 Some(event) = events.recv(), if is_logged_in && self.relay.outbox.has_capacity() => {
                     self.relay.on_event(xmpp, &event);
@@ -224,6 +249,7 @@ impl Irc {
         }
     }
 
+    /// Handles a line from the server. `login` becomes `None` once the registration is complete.
     fn on_line(
         &mut self,
         xmpp: &XmppHandle,

@@ -17,6 +17,7 @@ pub(super) struct Message {
     pub(super) lines: Vec<String>,
 }
 
+/// Sent messages with one sender and one target, which one PONG confirms.
 struct Batch {
     target: String,
     origin: Option<Origin>,
@@ -48,10 +49,12 @@ impl Outbox {
         self.messages.push_back(message);
     }
 
+    /// Whether the bridge may take the next XMPP event. It takes none while anything waits to be sent.
     pub(super) fn has_capacity(&self) -> bool {
         self.lines.is_empty() && self.messages.is_empty() && self.unconfirmed.len() < UNCONFIRMED_BATCHES_MAX
     }
 
+    /// Whether there is a line to send, which may be the PING that closes the open batch.
     pub(super) fn has_line(&self) -> bool {
         !self.lines.is_empty()
             || !self.messages.is_empty()
@@ -103,7 +106,8 @@ impl Outbox {
         let mut outcomes = Vec::new();
         while let Some(batch) = self.unconfirmed.pop_front_if(|it| it.ping.is_some_and(|ping| ping <= token)) {
             let Some(origin) = batch.origin else { continue };
-            // An error does not identify its line, so the last lines count as the refused ones.
+            // An error does not identify its line, so the last lines of the batch count as the refused ones. A message
+            // is refused if the lines after it are too few to account for all errors.
             let mut later_lines: usize = batch.line_counts.iter().sum();
             for count in batch.line_counts {
                 later_lines -= count;

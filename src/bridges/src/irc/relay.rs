@@ -16,6 +16,12 @@ use crate::xmpp::{Action, Event, RoomEvent, XmppHandle, new_message};
 const RPL_ISUPPORT: &str = "005";
 /// Some of a channel's members. The channel is the last parameter but one.
 const RPL_NAMREPLY: &str = "353";
+/// "Cannot send to channel".
+const ERR_CANNOTSENDTOCHAN: &str = "404";
+/// "You are not on that channel".
+const ERR_NOTONCHANNEL: &str = "442";
+/// The longest nickname of an XMPP occupant that is shown on IRC.
+const AUTHOR_BYTES_MAX: usize = 60;
 
 pub(super) struct Relay {
     channels: Vec<Channel>,
@@ -71,24 +77,19 @@ impl Relay {
         self.channels.iter().position(|it| self.features.is_same(&it.name, channel))
     }
 
+    /// Handles a line from the server after the login.
     pub(super) fn on_line(&mut self, xmpp: &XmppHandle, line: &Line) {
         let nick = line.nick.as_str();
         let features = &self.features;
         match line.command.as_str() {
             RPL_ISUPPORT => self.on_features(xmpp, line),
-            "PONG" => {
-                for (origin, refusal) in self.outbox.on_pong(line.last_parameter().parse().unwrap_or(0)) {
-                    match refusal {
-                        Some(cause) => xmpp.drop_message(&origin, DropReason::Refused, &cause),
-                        None => xmpp.status.count_delivered(&origin),
-                    }
-                }
-            }
+            "PONG" => self.on_pong(xmpp, line),
             "INVITE" if self.find_link(line.parameter(1)).is_some() => self.join_channels(),
             "NICK" if features.is_same(nick, &self.nick) => self.nick = line.parameter(0).into(),
             "NICK" | "QUIT" => {
                 for channel in &mut self.channels {
-                    if channel.remove_member(xmpp, features, nick) && line.command == "NICK" {
+                    let was_member = channel.remove_member(xmpp, features, nick);
+                    if was_member && line.command == "NICK" {
                         channel.add_member(xmpp, features, line.parameter(0));
                     }
                 }
@@ -106,6 +107,19 @@ impl Relay {
         }
     }
 
+    /// Counts the messages that a PONG settles as delivered or dropped.
+    fn on_pong(&mut self, xmpp: &XmppHandle, line: &Line) {
+        // The batches' tokens begin at 1. The token of a keep-alive PING is not a number, and settles no batch.
+        let token = line.last_parameter().parse().unwrap_or(0);
+        for (origin, refusal) in self.outbox.on_pong(token) {
+            match refusal {
+                Some(cause) => xmpp.drop_message(&origin, DropReason::Refused, &cause),
+                None => xmpp.status.count_delivered(&origin),
+            }
+        }
+    }
+
+    /// Applies the server's limits and case mapping.
     fn on_features(&mut self, xmpp: &XmppHandle, line: &Line) {
         for token in line.parameters.iter().skip(1) {
             self.features.apply(token);
@@ -123,6 +137,7 @@ impl Relay {
         }
     }
 
+    /// Attributes an error reply to the oldest unconfirmed batch, and to the channel that it names.
     fn on_error(&mut self, xmpp: &XmppHandle, line: &Line) {
         let names = |name: &str| line.parameters.iter().skip(1).any(|it| self.features.is_same(it, name));
         // "No text to send", "Input line was too long" and IRCv3's standard replies need not name the target.
@@ -130,23 +145,27 @@ impl Relay {
             matches!((line.command.as_str(), line.parameter(0)), ("412" | "417", _) | ("FAIL", "PRIVMSG" | "TOPIC"));
         self.outbox.on_error(|target| is_about_message || names(target), line.last_parameter());
         if let Some(channel) = self.channels.iter_mut().find(|it| names(&it.name)) {
-            // 442 is "You are not on that channel", and 404 "Cannot send to channel".
-            let is_excluded =
-                if channel.membership == Membership::Joined { line.command == "442" } else { line.command != "404" };
+            // While the bridge is joining, any error but a refused message means that the join has failed.
+            let is_excluded = if channel.membership == Membership::Joined {
+                line.command == ERR_NOTONCHANNEL
+            } else {
+                line.command != ERR_CANNOTSENDTOCHAN
+            };
             if is_excluded {
                 channel.set_membership(xmpp, Membership::Excluded(format!("cannot join: {}", line.last_parameter())));
             }
         }
     }
 
+    /// Relays a linked channel's joins, departures, messages and topic to its room.
     fn on_channel_line(&mut self, xmpp: &XmppHandle, link: LinkId, line: &Line) {
         let nick = line.nick.as_str();
         let features = &self.features;
         let channel = &mut self.channels[link];
         let is_own = |nick: &str| features.is_same(nick, &self.nick);
         // A NOTICE must get no automatic reply (RFC 2812 §3.3.2).
-        let origin =
-            Origin::remote(Some(link), (line.command != "NOTICE" && is_middle_parameter(nick)).then_some(nick));
+        let may_get_reply = line.command != "NOTICE" && is_middle_parameter(nick);
+        let origin = Origin::remote(Some(link), may_get_reply.then_some(nick));
         match line.command.as_str() {
             "JOIN" if is_own(nick) => channel.set_membership(xmpp, Membership::Joined),
             "JOIN" => channel.add_member(xmpp, features, nick),
@@ -190,27 +209,42 @@ impl Relay {
     fn on_private_message(&self, xmpp: &XmppHandle, line: &Line) {
         let Some(text) = strip_formatting(line.parameter(1)) else { return };
         let origin = |link| Origin::remote(link, Some(&line.nick)).incidental(true);
-        let private = self.channels.iter().find_map(|channel| {
-            let (to, text) = text.split_once(": ").filter(|(to, _)| xmpp.has_occupant(&channel.room, to))?;
-            let mut private = new_message(MessageType::Chat, text).with_to(channel.room.with_resource(to).ok()?);
-            private.append(&Element::new(ns::MUC_USER, "x"));
-            let sender = channel.member(&self.features, &line.nick)?;
-            Some((Some(channel.link), Action::room_message(&channel.room, Some(sender), private)))
-        });
-        match private {
-            Some((link, action)) => xmpp.try_enqueue(link, action.with_origin(origin(link))),
-            None => {
-                let cause = "it names no occupant. Write \"NICKNAME: text\" to reach someone in a room that is linked with your channel";
-                xmpp.drop_message(&origin(None), DropReason::NoTarget, cause);
+        for channel in &self.channels {
+            if let Some(action) = self.private_message_in(xmpp, channel, &line.nick, &text) {
+                let link = Some(channel.link);
+                xmpp.try_enqueue(link, action.with_origin(origin(link)));
+                return;
             }
         }
+        let cause = "it names no occupant. Write \"NICKNAME: text\" to reach someone in a room that is linked with your channel";
+        xmpp.drop_message(&origin(None), DropReason::NoTarget, cause);
     }
 
+    /// Converts `NICKNAME: text` to a private message in the channel's room. `None` unless that room has such an
+    /// occupant and the sender is in the channel.
+    fn private_message_in(
+        &self,
+        xmpp: &XmppHandle,
+        channel: &Channel,
+        sender_nick: &str,
+        text: &str,
+    ) -> Option<Action> {
+        let (to, body) = text.split_once(": ")?;
+        if !xmpp.has_occupant(&channel.room, to) {
+            return None;
+        }
+        let mut private = new_message(MessageType::Chat, body).with_to(channel.room.with_resource(to).ok()?);
+        private.append(&Element::new(ns::MUC_USER, "x"));
+        let sender = channel.member(&self.features, sender_nick)?;
+        Some(Action::room_message(&channel.room, Some(sender), private))
+    }
+
+    /// Queues the IRC lines for an event from XMPP.
     pub(super) fn on_event(&mut self, xmpp: &XmppHandle, event: &Event) {
         let message = match event {
             Event::Room { room, nick, event: room_event } => {
                 let Some(channel) = self.channels.iter().find(|it| it.room == *room) else { return };
-                let nick = strip_control_characters(truncated(nick, 60));
+                let nick = strip_control_characters(truncated(nick, AUTHOR_BYTES_MAX));
                 self.convert(channel, &nick, room_event, &|reason, cause| xmpp.drop_event(event, reason, cause))
             }
             Event::Notice { user, text, .. } => Some(self.notice(user, text)),
@@ -260,29 +294,16 @@ impl Relay {
             return discard(DropReason::LinkDown, &format!("the bridge is not in {}: {reason}", channel.name));
         }
         let name = &channel.name;
-        let command_bytes = self.features.command_bytes(&self.nick);
         let (target, text) = match event {
             RoomEvent::Joined => {
                 return self.announces_joins.then(|| self.notice(name, &format!("* {nick} has joined")));
             }
             RoomEvent::Left => return self.announces_joins.then(|| self.notice(name, &format!("* {nick} has left"))),
-            RoomEvent::Subject(subject) => {
-                let start = format!("TOPIC {name} :");
-                let topic = strip_control_characters(subject);
-                let bytes_max =
-                    command_bytes.saturating_sub(start.len()).min(self.features.topic_bytes.unwrap_or(usize::MAX));
-                if topic.len() > bytes_max {
-                    report_loss(DropReason::Truncated, &format!("the channel's topic has at most {bytes_max} bytes"));
-                }
-                return Some(Message {
-                    target: name.clone(),
-                    origin: None,
-                    lines: vec![start + truncated(&topic, bytes_max)],
-                });
-            }
+            RoomEvent::Subject(subject) => return Some(self.topic_command(name, subject, report_loss)),
             RoomEvent::Message(post) if !post.is_text() => {
                 return discard(DropReason::Unsupported, "IRC has no reactions or retractions");
             }
+            // A message without a nickname is from the room itself.
             RoomEvent::Message(post) if nick.is_empty() => return Some(self.notice(name, &format!("* {}", post.body))),
             RoomEvent::Message(post) if post.replaced_id.is_some() => (name, format!("{} (edited)", post.body)),
             RoomEvent::Message(post) => (name, post.body.clone()),
@@ -295,22 +316,48 @@ impl Relay {
                 return discard(DropReason::NoTarget, "the recipient has left the channel");
             }
         };
+        self.privmsg_commands(target, nick, &text, report_loss)
+    }
+
+    /// The command that sets a channel's topic, shortened to the server's limits.
+    fn topic_command(&self, name: &str, subject: &str, report_loss: &dyn Fn(DropReason, &str)) -> Message {
+        let start = format!("TOPIC {name} :");
+        let topic = strip_control_characters(subject);
+        let bytes_left_in_line = self.features.command_bytes(&self.nick).saturating_sub(start.len());
+        let bytes_max = bytes_left_in_line.min(self.features.topic_bytes.unwrap_or(usize::MAX));
+        if topic.len() > bytes_max {
+            report_loss(DropReason::Truncated, &format!("the channel's topic has at most {bytes_max} bytes"));
+        }
+        Message { target: name.into(), origin: None, lines: vec![start + truncated(&topic, bytes_max)] }
+    }
+
+    /// Splits the text of the occupant `nick` into commands. `None` if the text is blank.
+    fn privmsg_commands(
+        &self,
+        target: &str,
+        nick: &str,
+        text: &str,
+        report_loss: &dyn Fn(DropReason, &str),
+    ) -> Option<Message> {
+        let command_bytes = self.features.command_bytes(&self.nick);
         // Each line names its author, so that a message cannot impersonate someone else or be read as a bot command.
         let (start, text, end) = match text.strip_prefix("/me ") {
             Some(action) => (format!("PRIVMSG {target} :\u{1}ACTION <{nick}> "), action, "\u{1}"),
-            None => (format!("PRIVMSG {target} :<{nick}> "), text.as_str(), ""),
+            None => (format!("PRIVMSG {target} :<{nick}> "), text, ""),
         };
         let pieces = split_into_lines(text, command_bytes.saturating_sub(start.len() + end.len()));
         if pieces.is_empty() {
-            return discard(DropReason::Unsupported, "IRC has no blank messages");
-        } else if pieces.len() > LINES_PER_MESSAGE_MAX {
+            report_loss(DropReason::Unsupported, "IRC has no blank messages");
+            return None;
+        }
+        if pieces.len() > LINES_PER_MESSAGE_MAX {
             report_loss(
                 DropReason::Truncated,
                 &format!("IRC gets the first {LINES_PER_MESSAGE_MAX} lines of a message"),
             );
         }
         Some(Message {
-            target: target.clone(),
+            target: target.into(),
             origin: None,
             lines: pieces.iter().map(|piece| format!("{start}{piece}{end}")).collect(),
         })
