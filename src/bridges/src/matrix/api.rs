@@ -90,6 +90,7 @@ impl Api {
         Ok(self.client.request(method, url.as_str()).map_err(ApiError::Temporary)?.bearer_auth(&self.token))
     }
 
+    /// Sends a request, and returns the JSON of a successful response.
     pub(super) async fn send(request: RequestBuilder) -> Result<Value, ApiError> {
         let failed = |error: reqwest::Error| ApiError::Temporary(http::format_error_chain(&error.without_url()));
         let response = request.send().await.map_err(failed)?;
@@ -99,25 +100,36 @@ impl Api {
         let body = body.map_err(|error| ApiError::Temporary(http::format_error_chain(&error)))?;
         // A reverse proxy answers without JSON.
         let body: Value = serde_json::from_slice(&body).unwrap_or_default();
-        let text = |name: &str| body[name].as_str().unwrap_or_default().to_owned();
-        match status {
-            StatusCode::TOO_MANY_REQUESTS => {
-                let wait = retry_after.or(body["retry_after_ms"].as_u64().map(Duration::from_millis));
-                Err(ApiError::RateLimited(wait.unwrap_or_default().clamp(RATE_LIMIT_WAIT_MIN, RATE_LIMIT_WAIT_MAX)))
-            }
-            StatusCode::PAYLOAD_TOO_LARGE => {
-                Err(ApiError::Refused("M_TOO_LARGE".into(), "the request is too large".into()))
-            }
-            _ if body.is_null() => Err(ApiError::Temporary(format!("HTTP {status} without JSON"))),
-            _ if status.is_success() => Ok(body),
-            StatusCode::UNAUTHORIZED => {
-                Err(ApiError::Temporary("the homeserver does not know this bridge; install its registration".into()))
-            }
-            _ if status.is_client_error() || CALLBACK_ERRCODES.contains(&text("errcode").as_str()) => {
-                Err(ApiError::Refused(text("errcode"), text("error")))
-            }
-            _ => Err(ApiError::Temporary(format!("HTTP {status}: {}", text("error")))),
+        Self::interpret_response(status, retry_after, body)
+    }
+
+    /// Decides whether a response is a success, a refusal, or a reason to retry. `body` is null if it was not JSON.
+    fn interpret_response(status: StatusCode, retry_after: Option<Duration>, body: Value) -> Result<Value, ApiError> {
+        if status == StatusCode::TOO_MANY_REQUESTS {
+            let wait = retry_after.or(body["retry_after_ms"].as_u64().map(Duration::from_millis));
+            return Err(ApiError::RateLimited(
+                wait.unwrap_or_default().clamp(RATE_LIMIT_WAIT_MIN, RATE_LIMIT_WAIT_MAX),
+            ));
         }
+        if status == StatusCode::PAYLOAD_TOO_LARGE {
+            return Err(ApiError::Refused("M_TOO_LARGE".into(), "the request is too large".into()));
+        }
+        if body.is_null() {
+            return Err(ApiError::Temporary(format!("HTTP {status} without JSON")));
+        }
+        if status.is_success() {
+            return Ok(body);
+        }
+        if status == StatusCode::UNAUTHORIZED {
+            return Err(ApiError::Temporary(
+                "the homeserver does not know this bridge; install its registration".into(),
+            ));
+        }
+        let text = |name: &str| body[name].as_str().unwrap_or_default().to_owned();
+        if status.is_client_error() || CALLBACK_ERRCODES.contains(&text("errcode").as_str()) {
+            return Err(ApiError::Refused(text("errcode"), text("error")));
+        }
+        Err(ApiError::Temporary(format!("HTTP {status}: {}", text("error"))))
     }
 
     pub(super) async fn get(&self, path: &[&str]) -> Result<Value, ApiError> {
@@ -128,6 +140,7 @@ impl Api {
         Self::send(self.request(Method::GET, &[&["client", "v3"], path].concat(), query)?).await
     }
 
+    /// Sends JSON to the client API, as `user` or else as the bridge's own user.
     pub(super) async fn call(
         &self,
         method: Method,

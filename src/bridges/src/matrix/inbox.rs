@@ -14,17 +14,21 @@ const UNASSIGNED_EVENTS_MAX: usize = 1_000;
 const UNASSIGNED_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl LinkedRoom {
+    /// Whether `id` is the Matrix room's id, now or before an upgrade.
     fn includes(&self, id: &String) -> bool {
         self.id == *id || self.earlier_ids.contains(id)
     }
 }
 
 impl Service {
+    /// Relays an event from the homeserver, or has the links' workers check their rooms. A message from a room that no
+    /// link has yet waits for that link.
     pub(super) async fn on_event(&self, xmpp: &XmppHandle, event: Event) {
         let link = {
             let mut state = self.state.lock();
             let link = state.links.values().find(|it| it.includes(&event.room_id)).cloned();
-            if link.is_none() && event.is_message() && !self.is_own_user(event.sender.as_str()) {
+            let must_wait = link.is_none() && event.is_message() && !self.is_own_user(event.sender.as_str());
+            if must_wait {
                 state.unassigned_events.push_back((Instant::now(), event));
                 drop(state);
                 return self.expire_unassigned_events(xmpp);
@@ -40,11 +44,16 @@ impl Service {
             Some(room) if changes_link => self.room_changes[room.link].notify_one(),
             Some(room) => self.relay_to_xmpp(xmpp, &room, event).await,
             // An invitation does not say which link waits for it.
-            None if changes_link => self.room_changes.iter().for_each(|it| it.notify_one()),
+            None if changes_link => {
+                for room_change in &self.room_changes {
+                    room_change.notify_one();
+                }
+            }
             None => {}
         }
     }
 
+    /// Drops the events that have waited too long, and the oldest ones if too many wait.
     pub(super) fn expire_unassigned_events(&self, xmpp: &XmppHandle) {
         let events = &mut self.state.lock().unassigned_events;
         let expired = events.partition_point(|(arrival, _)| arrival.elapsed() > UNASSIGNED_TIMEOUT);

@@ -18,6 +18,7 @@ use crate::xmpp::XmppHandle;
 
 /// The largest transaction body: enough for 100 Matrix events of the maximum size, with their previous content.
 const TRANSACTION_BYTES_MAX: usize = 32 << 20;
+const FILE_NAME_BYTES_MAX: usize = 200;
 /// The media types that a browser may display inline instead of downloading.
 const INLINE_MEDIA_TYPES: [&str; 6] = ["image/png", "image/jpeg", "image/gif", "image/webp", "audio/", "video/"];
 
@@ -46,16 +47,10 @@ impl Service {
         let base_url = self.config.public_url.clone().unwrap_or_else(|| self.config.callback_url());
         let mut url = url::Url::parse(&base_url).ok()?;
         // A name that consists of dots would change the URL's path.
-        let name = Some(vesta_common::text::truncated(name, 200))
-            .filter(|it| !it.trim_matches('.').is_empty())
-            .unwrap_or("file");
-        url.path_segments_mut().ok()?.pop_if_empty().extend([
-            "media",
-            &sign(&self.signing_key, &format!("media {server}/{id}")),
-            server,
-            id,
-            name,
-        ]);
+        let name = vesta_common::text::truncated(name, FILE_NAME_BYTES_MAX);
+        let name = if name.trim_matches('.').is_empty() { "file" } else { name };
+        let signature = sign(&self.signing_key, &format!("media {server}/{id}"));
+        url.path_segments_mut().ok()?.pop_if_empty().extend(["media", signature.as_str(), server, id, name]);
         Some(url.into())
     }
 }
@@ -94,6 +89,7 @@ async fn handle_transaction(State((service, xmpp)): SharedState, request: Reques
     Json(json!({})).into_response()
 }
 
+/// Serves a URL from `media_url` by streaming the file from the homeserver.
 async fn serve_media(
     State((service, _)): SharedState,
     Path((signature, server, id, _)): Path<(String, String, String, String)>,

@@ -49,6 +49,7 @@ const USER_PREFIX: &str = "_xmpp_";
 /// How often the homeserver is checked, in both directions.
 const HOMESERVER_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
+const TOKEN_BYTES_MIN: usize = 16;
 const ENCRYPTED_NOTICE: &str =
     "The Matrix room is end-to-end encrypted, so it cannot be bridged. Link a room without encryption.";
 
@@ -114,7 +115,8 @@ pub struct Link {
 
 impl Config {
     fn signing_key(&self) -> Result<hmac::Key, String> {
-        let token = secret::resolve(self.token.as_ref(), self.token_file.as_deref())?.filter(|it| it.len() >= 16);
+        let token =
+            secret::resolve(self.token.as_ref(), self.token_file.as_deref())?.filter(|it| it.len() >= TOKEN_BYTES_MIN);
         let token = token.ok_or("set token or token_file to at least 16 random bytes")?;
         Ok(hmac::Key::new(hmac::HMAC_SHA256, token.as_bytes()))
     }
@@ -143,14 +145,17 @@ impl Config {
     }
 }
 
+/// Derives a token or a signature from the configured token.
 fn sign(key: &hmac::Key, purpose: &str) -> String {
     hex::encode(hmac::sign(key, purpose.as_bytes()).as_ref())
 }
 
+/// A link's XMPP room, and the Matrix room that it has joined.
 #[derive(Clone)]
 struct LinkedRoom {
     link: LinkId,
     room: BareJid,
+    /// The Matrix room's id.
     id: String,
     /// The ids from before its upgrades.
     earlier_ids: Vec<String>,
@@ -259,6 +264,7 @@ impl Protocol for Matrix {
         let workers = futures_util::future::join_all(workers);
         tokio::select! {
             ended = listener => Err(format!("the listener has ended: {ended:?}")),
+            // `watch_homeserver` never returns, so this branch only keeps the three futures running.
             (.., never) = async { tokio::join!(workers, dispatch(xmpp, events, &queues), service.watch_homeserver(xmpp)) } => Ok(never),
         }
     }
@@ -291,12 +297,14 @@ impl Service {
         format!("@{USER_PREFIX}{name}:{}", self.config.server_name)
     }
 
+    /// Whether the Matrix user is one that the bridge has created.
     fn is_own_user(&self, user: &str) -> bool {
         user.strip_prefix('@')
             .and_then(|it| it.split_once(':'))
             .is_some_and(|(local, server)| local.starts_with(USER_PREFIX) && server == self.config.server_name)
     }
 
+    /// Checks periodically that the bridge and the homeserver reach each other, and updates the bridge's status.
     async fn watch_homeserver(&self, xmpp: &XmppHandle) -> Infallible {
         loop {
             match self.api.get(&["account", "whoami"]).await {

@@ -43,13 +43,18 @@ impl Api {
     async fn successor(&self, id: &str) -> Result<Option<(String, String)>, ApiError> {
         let event = self.get_with_query(&["rooms", id, "state", "m.room.tombstone", ""], &[("format", "event")]).await;
         let event = ignore_errcode("M_NOT_FOUND", event)?.unwrap_or_default();
-        let successor = event.get("content").unwrap_or(&event)["replacement_room"].as_str().filter(|it| !it.is_empty());
-        Ok(successor.map(|it| (it.into(), event["sender"].as_str().unwrap_or_default().into())))
+        // A homeserver that ignores `format` answers with the content alone.
+        let content = event.get("content").unwrap_or(&event);
+        let successor = content["replacement_room"].as_str().filter(|it| !it.is_empty());
+        let sender = event["sender"].as_str().unwrap_or_default();
+        Ok(successor.map(|successor| (successor.into(), sender.into())))
     }
 
     /// Joins the newest version of `room`, an alias or id. `joined` are the rooms that the bridge is in.
     pub(super) async fn join_current_room(&self, room: &str, joined: &[String]) -> Result<CurrentRoom, ApiError> {
-        let mut id = if joined.iter().any(|it| it == room) { room.into() } else { self.join(room, "").await? };
+        let is_joined = joined.iter().any(|it| it == room);
+        let unknown_member = "";
+        let mut id = if is_joined { room.into() } else { self.join(room, unknown_member).await? };
         let mut earlier_ids = self.joined_predecessors(&id, joined).await?;
         while let Some((successor, sender)) = self.successor(&id).await? {
             if earlier_ids.len() > UPGRADES_MAX {
@@ -73,18 +78,21 @@ impl Api {
     /// The rooms that `id` has replaced and that the bridge is in, oldest first. Any room can claim a predecessor, so
     /// the predecessor must name it as its successor.
     async fn joined_predecessors(&self, id: &str, joined: &[String]) -> Result<Vec<String>, ApiError> {
-        let mut ids = vec![id.to_owned()];
-        while ids.len() <= UPGRADES_MAX {
-            let creation =
-                split_refusal(self.get(&["rooms", &ids[0], "state", "m.room.create", ""]).await)?.unwrap_or_default();
+        let mut predecessors: Vec<String> = Vec::new();
+        let mut oldest = id;
+        while predecessors.len() < UPGRADES_MAX {
+            let creation = self.get(&["rooms", oldest, "state", "m.room.create", ""]).await;
+            let creation = split_refusal(creation)?.unwrap_or_default();
             let Some(predecessor) = joined.iter().find(|it| creation["predecessor"]["room_id"] == **it) else { break };
-            if self.successor(predecessor).await?.is_none_or(|(successor, _)| successor != ids[0]) {
+            let is_confirmed = self.successor(predecessor).await?.is_some_and(|(successor, _)| successor == oldest);
+            if !is_confirmed {
                 break;
             }
-            ids.insert(0, predecessor.clone());
+            predecessors.push(predecessor.clone());
+            oldest = predecessor.as_str();
         }
-        ids.pop();
-        Ok(ids)
+        predecessors.reverse();
+        Ok(predecessors)
     }
 
     /// A room's events, oldest first, and whether they are complete.
@@ -104,6 +112,7 @@ impl Api {
             }
         }
         events.reverse();
-        Ok((events, from.is_none()))
+        let is_complete = from.is_none();
+        Ok((events, is_complete))
     }
 }

@@ -18,6 +18,7 @@ use crate::xmpp::{Action, OOB_NAMESPACE, REPLY_NAMESPACE, RemoteUser, XmppHandle
 const NAME_BYTES_MAX: usize = 100;
 /// The most reactions of one user to one message.
 const REACTIONS_PER_USER_MAX: usize = 20;
+const REACTION_BYTES_MAX: usize = 64;
 
 /// The fields common to all Matrix events. The type of `content` depends on `kind`.
 #[derive(Deserialize)]
@@ -53,6 +54,7 @@ fn store_hint() -> Element {
 }
 
 impl Service {
+    /// Relays one event of a linked room. It skips the messages of the bridge's own users, and retransmitted ones.
     pub(super) async fn relay_to_xmpp(&self, xmpp: &XmppHandle, link: &LinkedRoom, event: Event) {
         let id = strip_invalid_xml_chars(event.event_id.as_str());
         if event.kind == "m.room.member" && event.room_id == link.id {
@@ -93,6 +95,12 @@ impl Service {
         id: &str,
         mut event: Event,
     ) -> Result<(RemoteUser, Envelope), (DropReason, &'static str)> {
+        if !link.is_member {
+            return Err((DropReason::LinkDown, "the bridge was removed from the Matrix room"));
+        }
+        if link.is_encrypted {
+            return Err((DropReason::LinkDown, ENCRYPTED_NOTICE));
+        }
         let unknown_target = (DropReason::NoTarget, "a Matrix event refers to a message that the bridge does not know");
         // A sticker has the content of an image message, without the `msgtype`.
         if let Some(sticker) = event.content.as_object_mut()
@@ -101,8 +109,6 @@ impl Service {
             sticker.insert("msgtype".into(), "m.image".into());
         }
         let message = match event.kind.as_str() {
-            _ if !link.is_member => Err((DropReason::LinkDown, "the bridge was removed from the Matrix room")),
-            _ if link.is_encrypted => Err((DropReason::LinkDown, ENCRYPTED_NOTICE)),
             "m.room.message" | "m.sticker" => self
                 .convert_message(xmpp, sender, event.content)
                 .await
@@ -135,6 +141,7 @@ impl Service {
         }
     }
 
+    /// The id and name of the occupant for a Matrix user. A display name that is not cached is requested first.
     async fn remote_user(&self, link: &LinkedRoom, user: &OwnedUserId) -> RemoteUser {
         let key = (link.id.clone(), user.to_string());
         if self.state.lock().display_names.get(&key).is_none()
@@ -157,6 +164,8 @@ impl Service {
         xmpp.stanza_id_of(event).or_else(|| self.state.lock().stanza_id_by_event_id.get(event).cloned())
     }
 
+    /// Converts a message, reply or edit. `None` if it is malformed, edits another user's message, or has an encrypted
+    /// file.
     async fn convert_message(&self, xmpp: &XmppHandle, sender: &RemoteUser, content: Value) -> Option<Envelope> {
         let RoomMessageEventContent { mut msgtype, relates_to, .. } = serde_json::from_value(content).ok()?;
         let mut relation = None;
@@ -187,30 +196,37 @@ impl Service {
                 .await
                 .map(|id| Element::new(REPLY_NAMESPACE, "reply").with("id", id));
         }
-        let file = match &msgtype {
-            Content::Image(it) => Some((&it.source, it.filename(), it.caption())),
-            Content::File(it) => Some((&it.source, it.filename(), it.caption())),
-            Content::Audio(it) => Some((&it.source, it.filename(), it.caption())),
-            Content::Video(it) => Some((&it.source, it.filename(), it.caption())),
-            _ => None,
-        };
-        let (text, attachment) = match (file, &msgtype) {
-            (Some((MediaSource::Plain(uri), name, caption)), _) => {
-                let (server, id) = uri.parts().ok()?;
-                let url = self.media_url(server.as_str(), id, name)?;
-                let attachment =
-                    Element::new(OOB_NAMESPACE, "x").with_child(Element::new(OOB_NAMESPACE, "url").with_text(&url));
-                (caption.map_or(url.clone(), |caption| format!("{caption}\n{url}")), Some(attachment))
-            }
-            // The file is encrypted.
-            (Some(_), _) => return None,
-            (None, Content::Emote(it)) => (format!("/me {}", it.body), None),
-            (None, other) if relation.is_some() => (remove_plain_reply_fallback(other.body()).to_owned(), None),
-            (None, other) => (other.body().to_owned(), None),
-        };
+        let has_relation = relation.is_some();
+        let (text, attachment) = self.text_and_attachment(&msgtype, has_relation)?;
         Some(with_children(new_message(MessageType::Groupchat, &text), relation.into_iter().chain(attachment)))
     }
 
+    /// The body of the XMPP message, and the element that links to its file if it has one. A reply or an edit loses the
+    /// quote that Matrix clients put before its text. `None` if the file cannot be linked.
+    fn text_and_attachment(&self, content: &Content, has_relation: bool) -> Option<(String, Option<Element>)> {
+        let (source, name, caption) = match content {
+            Content::Image(it) => (&it.source, it.filename(), it.caption()),
+            Content::File(it) => (&it.source, it.filename(), it.caption()),
+            Content::Audio(it) => (&it.source, it.filename(), it.caption()),
+            Content::Video(it) => (&it.source, it.filename(), it.caption()),
+            Content::Emote(it) => return Some((format!("/me {}", it.body), None)),
+            other if has_relation => return Some((remove_plain_reply_fallback(other.body()).to_owned(), None)),
+            other => return Some((other.body().to_owned(), None)),
+        };
+        // Any other source is an encrypted file.
+        let MediaSource::Plain(uri) = source else { return None };
+        let (server, id) = uri.parts().ok()?;
+        let url = self.media_url(server.as_str(), id, name)?;
+        let attachment =
+            Element::new(OOB_NAMESPACE, "x").with_child(Element::new(OOB_NAMESPACE, "url").with_text(&url));
+        let text = match caption {
+            Some(caption) => format!("{caption}\n{url}"),
+            None => url,
+        };
+        Some((text, Some(attachment)))
+    }
+
+    /// Adds a reaction to its sender's set. `None` if it is malformed, or its message is unknown.
     async fn convert_reaction(
         &self,
         xmpp: &XmppHandle,
@@ -220,7 +236,7 @@ impl Service {
     ) -> Option<Envelope> {
         let annotation = serde_json::from_value::<ReactionEventContent>(content).ok()?.relates_to;
         self.state.lock().reaction_targets.insert(id.into(), annotation.event_id.to_string());
-        let added = (strip_invalid_xml_chars(truncated(&annotation.key, 64)), id.to_owned());
+        let added = (strip_invalid_xml_chars(truncated(&annotation.key, REACTION_BYTES_MAX)), id.to_owned());
         self.change_reactions(xmpp, sender, annotation.event_id.as_str(), |all| {
             if all.len() < REACTIONS_PER_USER_MAX {
                 all.push(added);

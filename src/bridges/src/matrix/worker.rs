@@ -33,16 +33,18 @@ pub(super) struct Worker<'a> {
 type LinkState = Result<LinkedRoom, String>;
 
 impl Worker<'_> {
+    /// Delivers the link's events, and checks its room again after a change or an interval.
     pub(super) async fn run(self, mut events: mpsc::Receiver<Event>) {
         let mut retries_max = RETRIES_MAX;
         loop {
             let mut state = self.check(retries_max).await;
             let checked_at = Instant::now();
             loop {
+                let check_interval = if state.is_ok() { CHECK_INTERVAL } else { REJOIN_INTERVAL };
                 tokio::select! {
                     biased;
                     () = self.service.room_changes[self.link].notified() => break,
-                    () = sleep_until(checked_at + if state.is_ok() { CHECK_INTERVAL } else { REJOIN_INTERVAL }) => break,
+                    () = sleep_until(checked_at + check_interval) => break,
                     Some(event) = events.recv() => self.deliver(&mut state, &event).await,
                 }
             }
@@ -127,15 +129,8 @@ impl Worker<'_> {
         if rooms[..self.link].contains(&room.room) {
             return Err("an earlier link has the same XMPP room; remove one of them".into());
         }
-        // The homeserver delivers no events from before the join, so those of an upgraded room are read from its
-        // history.
-        let mut was_member = false;
-        for id in room.earlier_ids.iter().chain([&room.id]) {
-            if joined.contains(id) {
-                was_member = true;
-            } else if was_member && !is_encrypted {
-                self.catch_up(&room, id).await;
-            }
+        if !is_encrypted {
+            self.catch_up_with_upgrades(&room, joined).await;
         }
         let was_encrypted = state.lock().links.get(&self.link).is_some_and(|it| it.is_encrypted);
         self.service.open_link(self.xmpp, &room).await?;
@@ -149,6 +144,20 @@ impl Worker<'_> {
         if is_encrypted { Err(ENCRYPTED_NOTICE.into()) } else { Ok(room) }
     }
 
+    /// Relays the events that were sent between a room's upgrade and the bridge's join of the new room, which the
+    /// homeserver does not deliver. `joined` are the rooms that the bridge was in before this check.
+    async fn catch_up_with_upgrades(&self, room: &LinkedRoom, joined: &[String]) {
+        let mut was_in_earlier_room = false;
+        for id in room.earlier_ids.iter().chain([&room.id]) {
+            if joined.contains(id) {
+                was_in_earlier_room = true;
+            } else if was_in_earlier_room {
+                self.catch_up(room, id).await;
+            }
+        }
+    }
+
+    /// Relays the history of the Matrix room `id`, without its state events.
     async fn catch_up(&self, room: &LinkedRoom, id: &str) {
         let report = |cause: &str| {
             let cause = format!("cannot read the messages since the room's upgrade: {cause}");
@@ -158,11 +167,13 @@ impl Worker<'_> {
             Ok(history) => history,
             Err(error) => return report(&String::from(error)),
         };
-        // The bridge was removed from this room, so its history is either relayed already or not meant for XMPP.
         let own_id = self.service.user_id("bridge");
-        if events.iter().any(|it| it["state_key"] == own_id && it["content"]["membership"] == "leave") {
+        let was_removed = events.iter().any(|it| it["state_key"] == own_id && it["content"]["membership"] == "leave");
+        if was_removed {
+            // The bridge has been in this room before, so its history is either relayed already or not meant for XMPP.
             return;
-        } else if !is_complete {
+        }
+        if !is_complete {
             report("there are too many, so only the newest are relayed");
         }
         for event in events.into_iter().filter(|it| it.get("state_key").is_none()) {
@@ -176,12 +187,15 @@ impl Worker<'_> {
     async fn send_notice(&self, room: &LinkedRoom, text: &str) {
         let notice = RoomMessageEventContent::notice_plain(text).add_mentions(ruma_events::Mentions::new());
         let transaction = new_id();
-        let sent = self.with_retries(0, || self.service.api.send_event(&room.id, None, &transaction, &notice)).await;
+        let retries_max = 0;
+        let sent =
+            self.with_retries(retries_max, || self.service.api.send_event(&room.id, None, &transaction, &notice)).await;
         if let Err(error) = sent {
             tracing::debug!(?error, room = room.id, "cannot send a notice to Matrix");
         }
     }
 
+    /// Sends one event to Matrix, or drops it if the link is down.
     async fn send(&self, state: &LinkState, event: &Event) -> Result<(), ApiError> {
         match (state, event) {
             (Ok(room), Event::Notice { user, text, .. }) => self.send_notice(room, &format!("{user}: {text}")).await,
@@ -195,6 +209,8 @@ impl Worker<'_> {
         Ok(())
     }
 
+    /// Sends one event, and drops it if the homeserver refuses it. After `M_FORBIDDEN`, it checks the room and tries
+    /// once more.
     async fn deliver(&self, state: &mut LinkState, event: &Event) {
         let mut outcome = self.send(state, event).await;
         // The refusal may be the first sign of an upgrade, or that the sender was kicked.
