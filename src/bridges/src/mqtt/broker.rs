@@ -73,6 +73,8 @@ impl Reason {
 
     /// Translates the return code of an MQTT 3.1.1 CONNACK.
     pub(super) fn from_return_code(code: u8) -> Self {
+        // The MQTT 5 reason codes for the return codes 0 to 5. The last three are "server unavailable", "bad user name
+        // or password" and "not authorized".
         let codes = [0, UNSUPPORTED_VERSION, INVALID_CLIENT_ID, 0x88, 0x86, 0x87];
         Self::new(codes.get(usize::from(code)).copied().unwrap_or(code), &[])
     }

@@ -25,6 +25,7 @@ pub(super) struct Echoes {
 }
 
 impl Echoes {
+    /// Remembers a message that the bridge has published, if the broker may send it back.
     pub(super) fn on_publish(&mut self, message: &Message, expects_echo: bool) {
         if self.current.len() >= EXPECTED_ECHOES_MAX {
             self.expire();
@@ -46,7 +47,8 @@ impl Echoes {
     pub(super) fn take(&mut self, message: &Message) -> bool {
         if message.retain {
             return self.retained.get(&message.topic) == Some(&fingerprint(&message.payload));
-        } else if self.previous.is_empty() && self.current.is_empty() {
+        }
+        if self.previous.is_empty() && self.current.is_empty() {
             return false;
         }
         let key = (message.topic.clone(), fingerprint(&message.payload));

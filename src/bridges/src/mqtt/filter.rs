@@ -3,6 +3,8 @@
 use super::echoes::fingerprint;
 
 const SUBSCRIPTION_ID_MAX: u32 = (1 << 28) - 1;
+const TOPIC_BYTES_MAX: usize = 1_024;
+const TOPIC_LEVELS_MAX: usize = 100;
 /// Each level doubles the number of filters that match a topic.
 const ENUMERATED_LEVELS_MAX: usize = 8;
 /// EMQX's prefix for a shared subscription without a group.
@@ -30,8 +32,11 @@ impl Filter {
             }
             None => text.strip_prefix(QUEUE_PREFIX).unwrap_or(text),
         };
-        is_valid_filter(pattern)
-            .then(|| Self { share: text[..text.len() - pattern.len()].into(), pattern: pattern.into() })
+        if !is_valid_filter(pattern) {
+            return None;
+        }
+        let share = &text[..text.len() - pattern.len()];
+        Some(Self { share: share.into(), pattern: pattern.into() })
     }
 
     /// The unshared filters that match a topic, the shortest first.
@@ -52,8 +57,9 @@ impl Filter {
     /// The subscription identifier. It is a hash of the filter, so that it keeps its meaning in the broker's session
     /// when the configuration changes.
     pub(super) fn subscription_id(&self) -> u32 {
-        let hash =
-            fingerprint(self.to_string().as_bytes()).iter().take(4).fold(0, |hash, it| (hash << 8) | u32::from(*it));
+        let digest = fingerprint(self.to_string().as_bytes());
+        let hash = u32::from_be_bytes([digest[0], digest[1], digest[2], digest[3]]);
+        // Identifiers begin at 1.
         hash % SUBSCRIPTION_ID_MAX + 1
     }
 
@@ -66,12 +72,13 @@ impl Filter {
     }
 
     pub(super) fn matches(&self, topic: &str) -> bool {
-        // Other brokers than EMQX read its prefix as an ordinary topic level.
+        // Brokers other than EMQX read `$queue/` as an ordinary topic level, so the topic may begin with it.
         filter_matches(&self.pattern, topic.strip_prefix(&self.share).unwrap_or(topic))
     }
 
     /// If a topic matches both filters, returns the narrowest filter that covers both.
     pub(super) fn merge(&self, other: &Self) -> Option<Self> {
+        // A leading wildcard does not match a topic that begins with `$`.
         if self.pattern.starts_with('$') != other.pattern.starts_with('$') {
             return None;
         }
@@ -118,9 +125,12 @@ pub(super) fn is_valid_topic(topic: &str) -> bool {
         let is_noncharacter = u32::from(it) & 0xfffe == 0xfffe || ('\u{fdd0}'..='\u{fdef}').contains(&it);
         it.is_control() || "+#".contains(it) || is_noncharacter
     };
-    (1..=1_024).contains(&topic.len()) && !topic.contains(is_forbidden) && topic.matches('/').count() < 100
+    (1..=TOPIC_BYTES_MAX).contains(&topic.len())
+        && !topic.contains(is_forbidden)
+        && topic.split('/').count() <= TOPIC_LEVELS_MAX
 }
 
+/// A filter is valid if it is a valid topic without its final `#`, and with a name in place of each `+` level.
 fn is_valid_filter(filter: &str) -> bool {
     let levels = filter.strip_suffix("/#").unwrap_or(filter).split('/');
     filter == "#" || is_valid_topic(&Vec::from_iter(levels.map(|it| if it == "+" { "any" } else { it })).join("/"))

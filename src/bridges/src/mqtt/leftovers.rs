@@ -30,8 +30,15 @@ impl Leftovers {
 
     /// The filters that may have caused a message. Returns them only once for each identifier or topic.
     pub(super) fn examine(&mut self, topic: &str, id: Option<u32>) -> Vec<Filter> {
-        let key = id.map_or_else(|| fingerprint(topic.as_bytes()), |it| it.to_be_bytes().into());
-        if self.waiting.len() >= WAITING_FILTERS_MAX || !is_valid_topic(topic) || !self.examined.insert(key, ()) {
+        if self.waiting.len() >= WAITING_FILTERS_MAX || !is_valid_topic(topic) {
+            return Vec::new();
+        }
+        let key = match id {
+            Some(id) => id.to_be_bytes().to_vec(),
+            None => fingerprint(topic.as_bytes()),
+        };
+        let is_new = self.examined.insert(key, ());
+        if !is_new {
             return Vec::new();
         }
         Filter::all_matching(topic).into_iter().filter(|it| id.is_none_or(|id| it.subscription_id() == id)).collect()
@@ -43,7 +50,8 @@ impl Leftovers {
             return None;
         }
         let at = self.waiting.iter().position(is_unneeded)?;
-        Some(self.requested.insert(self.waiting.remove(at)))
+        self.requested = Some(self.waiting.remove(at));
+        self.requested.as_ref()
     }
 
     pub(super) fn on_answer(&mut self) {

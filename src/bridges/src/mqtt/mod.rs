@@ -52,6 +52,8 @@ const TICK_INTERVAL: Duration = Duration::from_secs(10);
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(40);
 /// Reading from the broker pauses while a link's queue has less space than this.
 const QUEUE_RESERVE: usize = 1_000;
+/// The least free space in the input buffer before a read.
+const READ_BYTES: usize = 32 * 1024;
 
 /// The protocol's version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -177,8 +179,8 @@ impl Protocol for Mqtt {
         let mut connection = self.endpoint.connect().await?;
         let mut session = Session::default();
         let Err(error) = self.run_connection(&mut *connection, xmpp, events, &mut session).await;
-        // A broker may refuse a packet by disconnecting, so any other end than an outage makes the open packets
-        // suspects.
+        // A broker may refuse a packet by disconnecting. So unless the cause is known to be an outage, the error counts
+        // against the unanswered SUBSCRIBE or PUBLISH.
         let suspicion = (!session.is_outage).then_some(error.as_str());
         self.subscriptions.on_disconnect(&xmpp.status, &self.relay.routes, suspicion);
         self.outbox.on_disconnect(xmpp, suspicion);
@@ -192,6 +194,7 @@ impl Protocol for Mqtt {
 }
 
 impl Mqtt {
+    /// Logs in, and relays in both directions until the connection fails.
     async fn run_connection(
         &mut self,
         connection: &mut dyn net::Connection,
@@ -216,10 +219,8 @@ impl Mqtt {
             }
             self.write_packets(xmpp, session)?;
             net::send(connection, &mut session.output).await?;
-            input.buffer.reserve(32 * 1024);
-            // Ping three times per keep-alive period. The broker may have announced a shorter period than the bridge's.
-            let keep_alive = session.limits.as_ref().and_then(|it| it.keep_alive_seconds).unwrap_or(u16::MAX);
-            let next_ping = last_ping + Duration::from_secs(keep_alive.min(self.login.keep_alive_seconds).into()) / 3;
+            input.buffer.reserve(READ_BYTES);
+            let next_ping = last_ping + self.ping_interval(session);
             tokio::select! {
                 read = connection.read_buf(&mut input.buffer), if has_capacity() => {
                     net::fail_on_eof(read)?;
@@ -248,6 +249,13 @@ impl Mqtt {
         }
     }
 
+    /// A third of the keep-alive period. The broker may have announced a shorter period than the bridge's.
+    fn ping_interval(&self, session: &Session) -> Duration {
+        let announced = session.limits.as_ref().and_then(|it| it.keep_alive_seconds).unwrap_or(u16::MAX);
+        let keep_alive_seconds = announced.min(self.login.keep_alive_seconds);
+        Duration::from_secs(keep_alive_seconds.into()) / 3
+    }
+
     /// Encodes the acknowledgements, subscriptions and messages that are due.
     fn write_packets(&mut self, xmpp: &XmppHandle, session: &mut Session) -> Result<(), String> {
         while let Some((id, _)) =
@@ -274,6 +282,7 @@ impl Mqtt {
         Ok(())
     }
 
+    /// Handles a packet from the broker. An error ends the connection.
     async fn on_packet(&mut self, xmpp: &XmppHandle, packet: Packet, session: &mut Session) -> Result<(), String> {
         match packet {
             Packet::Connected { limits, has_session } => {
@@ -290,20 +299,7 @@ impl Mqtt {
             }
             Packet::Subscribed(reason) => self.subscriptions.on_answer(&xmpp.status, &self.relay.routes, &reason),
             Packet::Unsubscribed => self.subscriptions.leftovers.on_answer(),
-            Packet::Publish(message) => {
-                self.subscriptions.on_message(&self.relay.routes, &message);
-                let mut tickets = Vec::new();
-                let is_echo =
-                    message.bridged_by.as_deref() == Some(xmpp.own_jid.domain()) || self.echoes.take(&message);
-                if !is_echo {
-                    for (link, action) in self.relay.on_message(xmpp, &self.subscriptions, &message) {
-                        tickets.push(xmpp.enqueue(link, action).await);
-                    }
-                }
-                if let Some(id) = message.id {
-                    session.pending_acks.push_back((id, tickets));
-                }
-            }
+            Packet::Publish(message) => self.on_publish(xmpp, &message, session).await,
             Packet::Unreadable(id) => {
                 let cause = "an MQTT message has an invalid topic, or invalid or oversized properties";
                 xmpp.drop_message(&Origin::remote(None, None), DropReason::Malformed, cause);
@@ -318,6 +314,23 @@ impl Mqtt {
         Ok(())
     }
 
+    /// Relays a message to XMPP, unless it is the echo of one that the bridge has published. Its acknowledgement waits
+    /// for the resulting stanzas.
+    async fn on_publish(&mut self, xmpp: &XmppHandle, message: &Message, session: &mut Session) {
+        self.subscriptions.on_message(&self.relay.routes, message);
+        let mut tickets = Vec::new();
+        let has_own_marker = message.bridged_by.as_deref() == Some(xmpp.own_jid.domain());
+        let is_echo = has_own_marker || self.echoes.take(message);
+        if !is_echo {
+            for (link, action) in self.relay.on_message(xmpp, &self.subscriptions, message) {
+                tickets.push(xmpp.enqueue(link, action).await);
+            }
+        }
+        if let Some(id) = message.id {
+            session.pending_acks.push_back((id, tickets));
+        }
+    }
+
     /// Removes from the next CONNECT the feature that the broker has refused.
     fn adapt_login(&mut self, refusal: &Reason) {
         match refusal.code {
@@ -330,6 +343,7 @@ impl Mqtt {
         }
     }
 
+    /// Handles the broker's acceptance of the login: prepares the subscriptions, and queues the `online` status.
     fn on_connect(&mut self, xmpp: &XmppHandle, limits: &Limits, has_session: bool) {
         if let Some(id) = &limits.assigned_client_id {
             self.login.client_id.clone_from(id);
@@ -351,7 +365,9 @@ impl Mqtt {
         if let Some(topic) = self.login.will_topic.clone() {
             let online =
                 Message { topic, payload: b"online".into(), retain: self.login.is_will_retained, ..Message::default() };
-            self.outbox.push(self.relay.with_marker(xmpp, online), false, None);
+            let is_acknowledged = false;
+            let origin = None;
+            self.outbox.push(self.relay.with_marker(xmpp, online), is_acknowledged, origin);
         }
     }
 }

@@ -21,6 +21,7 @@ struct Outgoing {
     /// `None` for the bridge's own status.
     origin: Option<Origin>,
     is_retransmission: bool,
+    /// How many connections have ended while this was the only message in flight.
     disconnects: u32,
 }
 
@@ -65,15 +66,16 @@ impl Outbox {
         output: &mut Vec<u8>,
         mut on_publish: impl FnMut(&Message),
     ) {
-        while self.unacked.len() < usize::from(limits.receive_maximum.min(UNACKED_MESSAGES_MAX))
-            && self.unacked.back().is_none_or(|it| !it.is_retransmission)
+        while self.may_publish(limits)
             && let Some(mut next) = self.waiting.pop_front()
         {
             if !limits.has_qos_1 {
                 next.message.id = None;
             }
             next.message.retain &= limits.has_retain;
-            match version.encode_publish(&next.message, next.is_retransmission && next.message.id.is_some()) {
+            // Only a QoS 1 message may have the DUP flag.
+            let is_duplicate = next.is_retransmission && next.message.id.is_some();
+            match version.encode_publish(&next.message, is_duplicate) {
                 Err(error) => next.discard(xmpp, DropReason::Malformed, &format!("cannot encode it: {error}")),
                 Ok(packet) if packet.len() > limits.packet_bytes_max => {
                     let cause = format!(
@@ -100,6 +102,13 @@ impl Outbox {
         }
     }
 
+    /// Whether the window has room for a message, and no retransmission, which must be in flight alone, is unacked.
+    fn may_publish(&self, limits: &Limits) -> bool {
+        let window = usize::from(limits.receive_maximum.min(UNACKED_MESSAGES_MAX));
+        let is_retransmitting = self.unacked.back().is_some_and(|it| it.is_retransmission);
+        self.unacked.len() < window && !is_retransmitting
+    }
+
     pub(super) fn write_ping(&mut self, version: Version, output: &mut Vec<u8>) {
         self.pings += 1;
         output.extend(version.encode_ping());
@@ -123,6 +132,7 @@ impl Outbox {
         }
     }
 
+    /// Queues the unacked messages for retransmission, and counts the unconfirmed QoS 0 messages as dropped.
     /// `suspicion` is the connection's error, unless the broker has given a reason that cannot concern a packet.
     pub(super) fn on_disconnect(&mut self, xmpp: &XmppHandle, suspicion: Option<&str>) {
         // A message can be blamed only if it was the only one in flight.

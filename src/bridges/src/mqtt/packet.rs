@@ -108,20 +108,26 @@ fn u16_at(body: &[u8], at: usize) -> Result<u16, MqttError> {
 }
 
 impl Version {
-    pub(super) fn encode_connect(self, it: &Login) -> Result<Vec<u8>, MqttError> {
+    pub(super) fn encode_connect(self, login: &Login) -> Result<Vec<u8>, MqttError> {
         macro_rules! common {
             ($builder:expr) => {{
-                let mut builder =
-                    $builder.client_id(it.client_id.as_str())?.clean_start(false).keep_alive(it.keep_alive_seconds);
-                if let Some(user) = it.user.as_deref() {
+                let mut builder = $builder
+                    .client_id(login.client_id.as_str())?
+                    .clean_start(false)
+                    .keep_alive(login.keep_alive_seconds);
+                if let Some(user) = login.user.as_deref() {
                     builder = builder.user_name(user)?;
                 }
-                if let Some(password) = it.password.as_deref() {
+                if let Some(password) = login.password.as_deref() {
                     builder = builder.password(password)?;
                 }
-                if let Some(topic) = it.will_topic.as_deref() {
-                    builder =
-                        builder.will_message(topic, "offline", qos(it.is_will_acknowledged), it.is_will_retained)?;
+                if let Some(topic) = login.will_topic.as_deref() {
+                    builder = builder.will_message(
+                        topic,
+                        "offline",
+                        qos(login.is_will_acknowledged),
+                        login.is_will_retained,
+                    )?;
                 }
                 builder.build()?.to_continuous_buffer()
             }};
@@ -207,10 +213,10 @@ impl Version {
             }};
         }
         if self == Version::V3 {
-            let packet = v3_1_1::Publish::parse(flags, body.into())?.0;
+            let (packet, _) = v3_1_1::Publish::parse(flags, body.into())?;
             return Ok(common!(packet));
         }
-        let packet = v5_0::Publish::parse(flags, body.into())?.0;
+        let (packet, _) = v5_0::Publish::parse(flags, body.into())?;
         let mut message = common!(packet);
         for property in packet.props() {
             match property {
@@ -225,23 +231,9 @@ impl Version {
     /// Decodes one packet. Reason codes are read as plain bytes, because brokers use some that the specification does
     /// not allow in that packet: Mosquitto answers a payload above `message_size_limit` with 0x95 in PUBACK.
     fn parse_packet(self, header: u8, body: &[u8]) -> Result<Packet, MqttError> {
-        let reason = |at: usize, properties: Option<Vec<Property>>| {
-            Reason::new(body.get(at).copied().unwrap_or(0), &properties.unwrap_or_default())
-        };
-        Ok(match (header >> 4, body) {
-            // A CONNACK of two bytes has the form of MQTT 3.1.1. A longer one has the properties of MQTT 5.
-            (CONNACK, [flags, 0]) => Packet::Connected {
-                limits: Limits { has_subscription_ids: false, ..Limits::new(&[]) },
-                has_session: flags & 1 == 1,
-            },
-            (CONNACK, [_, code]) => Packet::LoginRefused(Reason::from_return_code(*code)),
-            (CONNACK, [_, 1..=u8::MAX, ..]) => {
-                Packet::LoginRefused(reason(1, v5_0::Connack::parse(body).ok().map(|it| it.0.props)))
-            }
-            (CONNACK, _) => {
-                let packet = v5_0::Connack::parse(body)?.0;
-                Packet::Connected { limits: Limits::new(packet.props()), has_session: packet.session_present() }
-            }
+        let packet_type = header >> 4;
+        Ok(match (packet_type, body) {
+            (CONNACK, _) => parse_connack(body)?,
             (PUBLISH, _) => match self.parse_publish(header & 0xf, body) {
                 Ok(message) => Packet::Publish(message),
                 Err(_) if header & QOS_BITS == 0 => Packet::Unreadable(None),
@@ -251,24 +243,53 @@ impl Version {
                     Packet::Unreadable(Some(u16_at(body, 2 + topic_length)?))
                 }
             },
-            (PUBACK, _) => Packet::Acknowledged {
-                id: u16_at(body, 0)?,
-                reason: reason(2, v5_0::Puback::parse(body).ok().and_then(|it| it.0.props)),
-            },
+            // The reason code follows the two bytes of the packet id.
+            (PUBACK, _) => {
+                let id = u16_at(body, 0)?;
+                let properties = v5_0::Puback::parse(body).ok().and_then(|(packet, _)| packet.props);
+                Packet::Acknowledged { id, reason: reason_at(body, 2, properties) }
+            }
             // The reason code is the last byte. MQTT 5 has properties between the packet id and that code.
-            (SUBACK, [_, _, _]) => Packet::Subscribed(reason(2, None)),
+            (SUBACK, [_, _, code]) => Packet::Subscribed(Reason::new(*code, &[])),
             (SUBACK, [_, _, _, ..]) => {
-                Packet::Subscribed(reason(body.len() - 1, v5_0::Suback::parse(body).ok().map(|it| it.0.props)))
+                let properties = v5_0::Suback::parse(body).ok().map(|(packet, _)| packet.props);
+                Packet::Subscribed(reason_at(body, body.len() - 1, properties))
             }
             (SUBACK, _) => return Err(MqttError::MalformedPacket),
             (UNSUBACK, _) => Packet::Unsubscribed,
             (PINGRESP, _) => Packet::Pong,
             (DISCONNECT, _) => {
-                Packet::Disconnected(reason(0, v5_0::Disconnect::parse(body).ok().and_then(|it| it.0.props)))
+                let properties = v5_0::Disconnect::parse(body).ok().and_then(|(packet, _)| packet.props);
+                Packet::Disconnected(reason_at(body, 0, properties))
             }
             _ => Packet::Other,
         })
     }
+}
+
+/// Decodes CONNACK, which begins with its flags and its code. With only those two bytes it has the form of MQTT 3.1.1.
+/// A longer one has the properties of MQTT 5.
+fn parse_connack(body: &[u8]) -> Result<Packet, MqttError> {
+    Ok(match body {
+        [flags, 0] => Packet::Connected {
+            limits: Limits { has_subscription_ids: false, ..Limits::new(&[]) },
+            has_session: flags & 1 == 1,
+        },
+        [_, code] => Packet::LoginRefused(Reason::from_return_code(*code)),
+        [_, 1..=u8::MAX, ..] => {
+            let properties = v5_0::Connack::parse(body).ok().map(|(packet, _)| packet.props);
+            Packet::LoginRefused(reason_at(body, 1, properties))
+        }
+        _ => {
+            let (packet, _) = v5_0::Connack::parse(body)?;
+            Packet::Connected { limits: Limits::new(packet.props()), has_session: packet.session_present() }
+        }
+    })
+}
+
+/// Reads the reason code at an offset of the body. An absent code is 0, which means success.
+fn reason_at(body: &[u8], offset: usize, properties: Option<Vec<Property>>) -> Reason {
+    Reason::new(body.get(offset).copied().unwrap_or(0), &properties.unwrap_or_default())
 }
 
 /// Splits received bytes into packets. An oversized packet is truncated instead of discarded, so that it can still be
@@ -276,10 +297,12 @@ impl Version {
 #[derive(Default)]
 pub(super) struct PacketReader {
     pub(super) buffer: BytesMut,
+    /// How much of the previous packet has still to be removed from the input. Some of it may not have arrived yet.
     bytes_to_skip: usize,
 }
 
 impl PacketReader {
+    /// Returns `None` until the buffer holds another packet.
     pub(super) fn next_packet(&mut self, version: Version) -> Result<Option<Packet>, String> {
         let skipped = self.bytes_to_skip.min(self.buffer.len());
         self.buffer.advance(skipped);

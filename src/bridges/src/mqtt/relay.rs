@@ -11,6 +11,8 @@ use crate::link::{DropReason, LinkId, Origin};
 use crate::recent::BoundedMap;
 use crate::xmpp::{Action, Event, Retry, RoomEvent, XmppHandle};
 
+const PRESENCE_PAYLOAD_BYTES_MAX: usize = 200;
+
 pub(super) struct Relay {
     pub(super) routes: Vec<Route>,
     /// The last payload of each status topic.
@@ -56,13 +58,18 @@ impl Relay {
                 continue;
             }
             if matches!(route.target, Target::Presence(_)) {
-                self.presence_payloads
-                    .insert(message.topic.clone(), message.payload.iter().copied().take(200).collect());
+                self.presence_payloads.insert(
+                    message.topic.clone(),
+                    message.payload.iter().copied().take(PRESENCE_PAYLOAD_BYTES_MAX).collect(),
+                );
             }
             let retry = self.retry_for(route, message);
-            match route.to_xmpp(xmpp, message, &matching[..rank]) {
-                Ok(all) => {
-                    actions.extend(all.into_iter().map(|it| (link, it.with_origin(origin.clone()).with_retry(retry))))
+            let preferred_routes = &matching[..rank];
+            match route.to_xmpp(xmpp, message, preferred_routes) {
+                Ok(route_actions) => {
+                    for action in route_actions {
+                        actions.push((link, action.with_origin(origin.clone()).with_retry(retry)));
+                    }
                 }
                 Err((reason, cause)) => xmpp.drop_message(&origin, reason, cause),
             }
@@ -70,6 +77,7 @@ impl Relay {
         actions
     }
 
+    /// How long the stanzas for a message are retried if the XMPP side does not accept them.
     fn retry_for(&self, route: &Route, message: &Message) -> Retry {
         // An empty payload retracts a pubsub item, which always fails if the item is missing.
         if message.id.is_none() || !route.requires_ack || message.payload.is_empty() {
@@ -90,6 +98,7 @@ impl Relay {
         Message { bridged_by: may_return.then(|| xmpp.own_jid.domain().into()), ..message }
     }
 
+    /// Publishes an event from XMPP through the routes that take it, or reports why none does.
     pub(super) fn on_event(&self, xmpp: &XmppHandle, event: &Event, outbox: &mut Outbox) {
         if let Event::Presence { from, to, kind } = event {
             return self.answer_presence(xmpp, from, to, *kind);
@@ -114,6 +123,17 @@ impl Relay {
             }
             _ => {}
         }
+        self.publish(xmpp, messages, &origin, outbox);
+    }
+
+    /// Queues the messages that the routes have made of one event, at most one for each topic.
+    fn publish(
+        &self,
+        xmpp: &XmppHandle,
+        messages: Vec<(LinkId, Result<Message, &'static str>)>,
+        origin: &Origin,
+        outbox: &mut Outbox,
+    ) {
         let mut topics = Vec::new();
         for (link, message) in messages {
             let origin = Origin { link: Some(link), ..origin.clone() };
@@ -138,6 +158,8 @@ impl Relay {
             .any(|it| it.topic.is_some() && matches!(&it.target, Target::Room(linked) if linked.room == *room))
     }
 
+    /// Answers a subscription request or a probe for a status topic. An account that may watch the topic gets its last
+    /// status.
     fn answer_presence(&self, xmpp: &XmppHandle, account: &BareJid, topic: &str, kind: PresenceType) {
         let may_watch = self
             .routes

@@ -15,6 +15,7 @@ use crate::xmpp::{Action, Event, LinkConfig, RemoteUser, RoomConfig, RoomEvent, 
 
 /// The namespace of a pubsub item's payload.
 const NAMESPACE: &str = "urn:vesta:mqtt";
+const STATUS_BYTES_MAX: usize = 200;
 const OFFLINE_PAYLOADS: [&str; 6] = ["", "0", "false", "offline", "disconnected", "lost"];
 
 /// One route. It has exactly one of `node`, `room`, `chat` and `presence`.
@@ -40,6 +41,7 @@ pub struct RouteConfig {
 }
 
 pub(super) enum Target {
+    /// A pubsub service, and the name of its node.
     Node(Jid, String),
     Room(RoomConfig),
     Chat(Vec<BareJid>),
@@ -69,12 +71,41 @@ pub(super) fn presence_from_payload(payload: &[u8]) -> Envelope {
     let is_offline = OFFLINE_PAYLOADS.iter().any(|it| it.eq_ignore_ascii_case(status.trim()));
     let kind = if is_offline { PresenceType::Unavailable } else { PresenceType::Available };
     let mut presence = Envelope::new(StanzaType::Presence(kind));
-    presence.append(&Element::new(ns::CLIENT, "status").with_text(truncated(&status, 200)));
+    presence.append(&Element::new(ns::CLIENT, "status").with_text(truncated(&status, STATUS_BYTES_MAX)));
     presence
 }
 
-impl Route {
-    pub(super) fn new(config: &RouteConfig) -> Result<Self, String> {
+/// The IQ that publishes a payload as the item of its topic. An empty payload retracts that item.
+fn pubsub_request(xmpp: &XmppHandle, node: &str, topic: &str, payload: &[u8]) -> Envelope {
+    let item = Element::new(ns::PUBSUB, "item").with("id", strip_invalid_xml_chars(topic));
+    let content = Element::new(NAMESPACE, "message")
+        .with("topic", strip_invalid_xml_chars(topic))
+        .with("by", xmpp.own_jid.domain());
+    let content = match payload_as_text(payload) {
+        Some(text) => content.with_text(text),
+        None => content.with("encoding", "base64").with_text(BASE64_STANDARD.encode(payload)),
+    };
+    let request = if payload.is_empty() {
+        Element::new(ns::PUBSUB, "retract").with("node", node).with("notify", "true").with_child(item)
+    } else {
+        Element::new(ns::PUBSUB, "publish").with("node", node).with_child(item.with_child(content))
+    };
+    let pubsub = Element::new(ns::PUBSUB, "pubsub").with_child(request);
+    Envelope { id: None, ..Envelope::iq(IqType::Set, "", Some(&pubsub)) }
+}
+
+/// The MQTT payload for a pubsub item: its decoded base64, its text if it has only text, or else its XML.
+fn payload_of_item(item: &Element) -> Result<Vec<u8>, &'static str> {
+    if item.attribute("encoding") == Some("base64") {
+        let encoded = item.text().replace(char::is_whitespace, "");
+        return BASE64_STANDARD.decode(encoded).map_err(|_| "an item's payload is not valid base64");
+    }
+    let has_only_text = item.children().next().is_none() && !item.text().is_empty();
+    if has_only_text { Ok(item.text().into()) } else { Ok(item.to_bytes("").into()) }
+}
+
+impl Target {
+    fn new(config: &RouteConfig) -> Result<Self, String> {
         let accounts = |list: &[String]| {
             list.iter()
                 .map(|it| BareJid::parse(it.trim()).map_err(|_| format!("{it:?} is not an account")))
@@ -97,18 +128,28 @@ impl Route {
                 );
             }
         };
-        match (&config.subscribe, &config.publish, config.qos) {
-            (None, None, _) => Err("a route needs subscribe, publish or both".into()),
-            (Some(filter), ..) if Filter::parse(filter).is_none() => Err(format!("{filter:?} is not a topic filter")),
-            (_, Some(topic), _) if !is_valid_topic(topic) => Err(format!("{topic:?} is not a topic without wildcards")),
-            (.., Some(2..)) => Err("qos must be 0 or 1".into()),
-            (filter, topic, qos) => Ok(Self {
-                filter: filter.as_deref().and_then(Filter::parse),
-                topic: topic.clone(),
-                requires_ack: qos != Some(0),
-                target,
-            }),
+        Ok(target)
+    }
+}
+
+impl Route {
+    pub(super) fn new(config: &RouteConfig) -> Result<Self, String> {
+        let target = Target::new(config)?;
+        if config.subscribe.is_none() && config.publish.is_none() {
+            return Err("a route needs subscribe, publish or both".into());
         }
+        let parse_filter =
+            |filter: &str| Filter::parse(filter).ok_or_else(|| format!("{filter:?} is not a topic filter"));
+        let filter = config.subscribe.as_deref().map(parse_filter).transpose()?;
+        if let Some(topic) = &config.publish
+            && !is_valid_topic(topic)
+        {
+            return Err(format!("{topic:?} is not a topic without wildcards"));
+        }
+        if config.qos.is_some_and(|qos| qos > 1) {
+            return Err("qos must be 0 or 1".into());
+        }
+        Ok(Self { filter, topic: config.publish.clone(), requires_ack: config.qos != Some(0), target })
     }
 
     pub(super) fn subscribes_to(&self, topic: &str) -> bool {
@@ -165,32 +206,17 @@ impl Route {
                     .map(|to| Action::send(stanza.clone().with_to(to.clone()))),
             )
         };
+        if is_served(None) {
+            return Ok(Vec::new());
+        }
         Ok(match &self.target {
-            _ if is_served(None) => Vec::new(),
             Target::Node(service, node) => {
-                let item = Element::new(ns::PUBSUB, "item").with("id", strip_invalid_xml_chars(topic));
-                let request = |verb| Element::new(ns::PUBSUB, verb).with("node", node);
-                let content = Element::new(NAMESPACE, "message")
-                    .with("topic", strip_invalid_xml_chars(topic))
-                    .with("by", xmpp.own_jid.domain());
-                let content = match payload_as_text(payload) {
-                    Some(text) => content.with_text(text),
-                    None => content.with("encoding", "base64").with_text(BASE64_STANDARD.encode(payload)),
-                };
-                let request = if payload.is_empty() {
-                    request("retract").with("notify", "true").with_child(item)
-                } else {
-                    request("publish").with_child(item.with_child(content))
-                };
-                let iq = Envelope {
-                    id: None,
-                    ..Envelope::iq(IqType::Set, "", Some(&Element::new(ns::PUBSUB, "pubsub").with_child(request)))
-                };
+                let iq = pubsub_request(xmpp, node, topic, payload);
                 vec![Action::send(iq.with_from(xmpp.own_jid.clone()).with_to(service.clone()))]
             }
             Target::Presence(accounts) => to_each(accounts, presence_from_payload(payload).with_from(sender()?)),
-            _ if *retain => Vec::new(),
-            _ if payload.is_empty() => {
+            Target::Chat(_) | Target::Room(_) if *retain => Vec::new(),
+            Target::Chat(_) | Target::Room(_) if payload.is_empty() => {
                 return Err((DropReason::Unsupported, "an MQTT payload for a chat or room is empty"));
             }
             Target::Chat(accounts) => {
@@ -206,18 +232,15 @@ impl Route {
 
     /// Converts an XMPP event to an MQTT message, if this route publishes it. The caller assigns the packet id.
     pub(super) fn to_mqtt(&self, event: &Event) -> Option<Result<Message, &'static str>> {
-        let publish = |topic: &str, payload, retain| {
-            Some(Ok(Message { topic: topic.into(), payload, retain, ..Message::default() }))
-        };
         let topic = self.topic.as_deref()?;
         match (&self.target, event) {
             (Target::Room(linked), Event::Room { room, event: RoomEvent::Message(post), .. })
                 if linked.room == *room && post.is_text() =>
             {
-                publish(topic, post.body.clone().into(), false)
+                Some(Ok(Message { topic: topic.into(), payload: post.body.clone().into(), ..Message::default() }))
             }
             (Target::Chat(accounts), Event::Chat { from, body, .. }) if accounts.contains(&from.to_bare()) => {
-                publish(topic, body.clone().into(), false)
+                Some(Ok(Message { topic: topic.into(), payload: body.clone().into(), ..Message::default() }))
             }
             (Target::Node(own_service, own_node), Event::Item { service, node, payload })
                 if (own_service, own_node) == (service, node) =>
@@ -226,15 +249,13 @@ impl Route {
                 let named = payload.attribute("topic").filter(|it| {
                     payload.namespace() == NAMESPACE && is_valid_topic(it) && it.starts_with(&format!("{topic}/"))
                 });
-                let bytes = match payload.attribute("encoding") {
-                    Some("base64") => match BASE64_STANDARD.decode(payload.text().replace(char::is_whitespace, "")) {
-                        Ok(bytes) => bytes,
-                        Err(_) => return Some(Err("an item's payload is not valid base64")),
-                    },
-                    _ if payload.children().next().is_none() && !payload.text().is_empty() => payload.text().into(),
-                    _ => payload.to_bytes("").into(),
-                };
-                publish(named.unwrap_or(topic), bytes, true)
+                let topic = named.unwrap_or(topic).to_owned();
+                Some(payload_of_item(payload).map(|payload| Message {
+                    topic,
+                    payload,
+                    retain: true,
+                    ..Message::default()
+                }))
             }
             _ => None,
         }

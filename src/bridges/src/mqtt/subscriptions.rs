@@ -56,10 +56,12 @@ impl Subscription {
         self.links.iter().filter_map(move |link| routes[*link].filter.as_ref()).filter(move |it| **it != self.filter)
     }
 
+    /// Encodes SUBSCRIBE. The error says which of the broker's limits rules the subscription out.
     fn encode(&self, version: Version, limits: &Limits, routes: &[Route]) -> Result<Vec<u8>, String> {
         if self.filter.has_wildcard() && !limits.has_wildcards {
             return Err("it supports no wildcards; add a route for each topic".into());
-        } else if self.filter.is_shared() && !limits.has_shared_subscriptions {
+        }
+        if self.filter.is_shared() && !limits.has_shared_subscriptions {
             return Err("it supports no shared subscriptions; remove the prefix".into());
         }
         let is_acknowledged = limits.has_qos_1 && self.requires_ack(routes);
@@ -90,17 +92,26 @@ impl Subscriptions {
     fn add(&mut self, routes: &[Route], link: LinkId, may_merge: bool) {
         let Some(mut filter) = routes[link].filter.clone() else { return };
         let mut links = vec![link];
-        let merge_with_new = |(at, it): (usize, &Subscription), filter: &_| {
-            let is_mergeable = may_merge || it.filter == *filter;
-            if is_mergeable { Some((at, it.filter.merge(filter)?)) } else { None }
-        };
-        while let Some((at, merged)) = self.all.iter().enumerate().find_map(|entry| merge_with_new(entry, &filter)) {
+        while let Some((at, merged)) = self.find_absorbable(&filter, may_merge) {
             links.extend(self.all.remove(at).links);
             filter = merged;
         }
         self.all.push(Subscription::new(filter, links));
     }
 
+    /// The position of the first subscription that `add` absorbs into `filter`, and the filter that covers both.
+    fn find_absorbable(&self, filter: &Filter, may_merge: bool) -> Option<(usize, Filter)> {
+        for (at, subscription) in self.all.iter().enumerate() {
+            let is_mergeable = may_merge || subscription.filter == *filter;
+            if is_mergeable && let Some(merged) = subscription.filter.merge(filter) {
+                return Some((at, merged));
+            }
+        }
+        None
+    }
+
+    /// Marks the subscriptions to be requested again. It builds them from the routes on the first connection, and
+    /// whenever the broker's support for subscription identifiers has changed.
     pub(super) fn on_connect(&mut self, status: &Status, routes: &[Route], limits: &Limits, has_session: bool) {
         for subscription in &mut self.all {
             // After a crash, a broker may restore an older state of the session, so each connection subscribes again.
@@ -130,8 +141,9 @@ impl Subscriptions {
         self.all.iter().position(|it| it.state == state)
     }
 
+    /// Whether every subscription has been granted or refused.
     pub(super) fn is_settled(&self) -> bool {
-        self.position(State::Wanted).or(self.position(State::Requested)).is_none()
+        self.all.iter().all(|it| matches!(it.state, State::Active | State::Refused { .. }))
     }
 
     /// Returns the next SUBSCRIBE packet, unless one is unanswered.
@@ -159,16 +171,22 @@ impl Subscriptions {
     /// while a route may depend on it.
     pub(super) fn next_leftover(&mut self) -> Option<&Filter> {
         self.leftovers.next_request(|filter| {
-            self.all.iter().all(|it| it.filter != *filter && (it.is_in_effect || it.filter.merge(filter).is_none()))
+            let depends_on_filter = |subscription: &Subscription| {
+                let overlaps = subscription.filter.merge(filter).is_some();
+                subscription.filter == *filter || (overlaps && !subscription.is_in_effect)
+            };
+            !self.all.iter().any(depends_on_filter)
         })
     }
 
+    /// Handles the refusal of the subscription at the position `at`, which is requested again after `ticks_left` ticks.
     fn refuse(&mut self, status: &Status, routes: &[Route], at: usize, cause: &str, ticks_left: u32) {
         // The broker may still allow the filters that were merged, so request them one by one.
         if self.all[at].replaced_filters(routes).next().is_some() {
             let merged = self.all.remove(at);
             for link in merged.links {
-                self.add(routes, link, false);
+                let may_merge = false;
+                self.add(routes, link, may_merge);
             }
             return;
         }
@@ -193,9 +211,10 @@ impl Subscriptions {
         subscription.state = State::Active;
         subscription.disconnects = 0;
         subscription.is_in_effect |= !self.may_have_backlog || !self.has_ids;
+        let grants_only_qos_0 = reason.code == 0;
         for link in subscription.links.iter().copied() {
             status.set_problem(Some(link), Part::Remote, None);
-            if reason.code == 0 && routes[link].requires_ack {
+            if grants_only_qos_0 && routes[link].requires_ack {
                 status.record_error(Some(link), "the broker grants only QoS 0, so an outage loses messages");
             }
         }
@@ -248,7 +267,8 @@ impl Subscriptions {
         let mut suspects = Vec::new();
         for id in &message.subscription_ids {
             match self.all.iter_mut().find(|it| it.id == *id) {
-                // A QoS 0 message can overtake the backlog.
+                // A copy for the subscription shows that the backlog has ended. A QoS 0 message does not show that for
+                // a QoS 1 subscription, because it can overtake the backlog.
                 Some(it) => it.is_in_effect |= message.id.is_some() || !it.requires_ack(routes),
                 None => suspects.extend(self.leftovers.examine(&message.topic, Some(*id))),
             }
@@ -274,9 +294,8 @@ impl Subscriptions {
             }
             // A copy for a filter of an earlier configuration is the only one until the current filter is in effect.
             let is_active = subscription.is_in_effect || (message.id.is_none() && subscription.state == State::Active);
-            let is_theirs = message.subscription_ids.is_empty()
-                || is_named(subscription)
-                || !(names_current_subscription || is_active);
+            let is_only_copy = !names_current_subscription && !is_active;
+            let is_theirs = message.subscription_ids.is_empty() || is_named(subscription) || is_only_copy;
             let matching = subscription.links.iter().filter(|link| routes[**link].subscribes_to(&message.topic));
             if is_theirs || is_active {
                 links.extend(matching.map(|link| (*link, is_theirs)));
