@@ -24,6 +24,7 @@ pub(super) struct NoticeLimit {
 }
 
 impl NoticeLimit {
+    /// Counts a notice to this sender, unless a limit is reached. Returns whether the notice may be sent.
     fn admit(&mut self, sender: &str, now_ms: u64) -> bool {
         if now_ms.abs_diff(self.window_start_ms) >= NOTICE_WINDOW_MS {
             *self = Self { window_start_ms: now_ms, counts: HashMap::new() };
@@ -96,18 +97,23 @@ impl XmppHandle {
                 }
             }
             // A room removes an occupant that answers with an error, so the notice is a private message.
-            Sender::Occupant { room, nick } if admit(&format!("{room}/{nick}")) => {
+            Sender::Occupant { room, nick } => {
+                if !admit(&format!("{room}/{nick}")) {
+                    return;
+                }
                 let Ok(occupant) = room.with_resource(nick) else { return };
                 let mut notice = new_message(MessageType::Chat, &text).with_to(occupant);
                 notice.append(&Element::new(ns::MUC_USER, "x"));
                 notice.append(&Element::new(NAMESPACE, "notice"));
                 self.try_enqueue(origin.link, Action::room_message(room, None, notice));
             }
-            Sender::Remote(user) if admit(user) => {
-                self.emit(Event::Notice { link: origin.link, user: user.clone(), text })
+            Sender::Remote(user) => {
+                if !admit(user) {
+                    return;
+                }
+                self.emit(Event::Notice { link: origin.link, user: user.clone(), text });
             }
-            // There is no sender to notify, or the rate limit is reached.
-            _ => {}
+            Sender::Nobody => {}
         }
     }
 }

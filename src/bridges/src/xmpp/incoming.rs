@@ -60,7 +60,8 @@ impl XmppHandle {
         let event = match (kind, state.rooms.get(&room), body) {
             // If the bounced message awaits confirmation, record the error for the outbox.
             (MessageType::Error, ..) => {
-                *state.bounces.get_mut(stanza.id.as_deref()?)? = stanza::error(&stanza);
+                let bounce = state.bounces.get_mut(stanza.id.as_deref()?)?;
+                *bounce = stanza::error(&stanza);
                 return None;
             }
             (MessageType::Groupchat, Some(_), _) if to == self.own_jid => {
@@ -101,6 +102,8 @@ impl XmppHandle {
         None
     }
 
+    /// Converts a message that a linked room has sent to the bridge's own occupant. `None` for the echo of a bridged
+    /// message, a copy, an empty message and an unchanged subject.
     fn on_room_message(&self, state: &mut State, address: &BareJid, message: &Element) -> Option<RoomEvent> {
         let post = GroupchatMessage::parse(message, address);
         let room = state.rooms.get_mut(address)?;
@@ -109,8 +112,11 @@ impl XmppHandle {
         {
             // The room sends its subject on every join, so the first one is not a change.
             let before = room.subject.replace(subject.clone());
-            return (before.is_some_and(|it| it != subject) && !self.has_bridge_marker(message))
-                .then_some(RoomEvent::Subject(subject));
+            let is_change = before.is_some_and(|it| it != subject);
+            if !is_change || self.has_bridge_marker(message) {
+                return None;
+            }
+            return Some(RoomEvent::Subject(subject));
         }
         if self.has_bridge_marker(message) {
             // The room has echoed one of the bridge's own messages. Record the id that the room has given it.
@@ -123,11 +129,17 @@ impl XmppHandle {
         // A room repeats messages in its history, and also live messages after a failure. Without a stanza id from the
         // room, a repeated live message looks like a user who writes the same text again, so it is relayed.
         let may_be_copy = message.child(ns::DELAY, "delay").is_some() || post.stanza_id != post.id;
-        let is_new = !post.is_empty()
-            && (room.record_message(message.attribute("from").unwrap_or_default(), &post) || !may_be_copy);
-        is_new.then(|| RoomEvent::Message(post.into()))
+        if post.is_empty() {
+            return None;
+        }
+        let is_new = room.record_message(message.attribute("from").unwrap_or_default(), &post);
+        if may_be_copy && !is_new {
+            return None;
+        }
+        Some(RoomEvent::Message(post.into()))
     }
 
+    /// Handles a linked room's presence, or passes on a subscription request or probe from anyone else.
     pub(super) fn on_presence(&self, Presence { from, to, kind, stanza }: Presence) {
         let mut state = self.state.lock();
         let event = match state.rooms.get_mut(from.bare_str()) {
@@ -143,6 +155,8 @@ impl XmppHandle {
         }
     }
 
+    /// Completes the joins of the bridge's occupants, and tracks the room's other occupants. Returns an event if one of
+    /// those has joined or left.
     fn on_room_presence(
         &self,
         room: &mut Room,
@@ -177,13 +191,22 @@ impl XmppHandle {
             }
             // Only the bridge's own occupant tracks the room, and it ignores the occupants that represent remote users.
             _ if *to != self.own_jid || self.has_bridge_marker(&element) => return None,
-            // The room lists existing occupants before the bridge's own presence, so those do not count as joins.
-            PresenceType::Available
-                if room.occupants.insert(nick.into()) && room.bridged_occupants.contains_key(to) =>
-            {
+            PresenceType::Available => {
+                let is_new_occupant = room.occupants.insert(nick.into());
+                // The room lists existing occupants before the bridge's own presence, so those do not count as joins.
+                let has_bridge_joined = room.bridged_occupants.contains_key(to);
+                if !is_new_occupant || !has_bridge_joined {
+                    return None;
+                }
                 RoomEvent::Joined
             }
-            PresenceType::Unavailable if room.occupants.remove(nick) => RoomEvent::Left,
+            PresenceType::Unavailable => {
+                let was_occupant = room.occupants.remove(nick);
+                if !was_occupant {
+                    return None;
+                }
+                RoomEvent::Left
+            }
             _ => return None,
         };
         Some(Event::Room { room: from.to_bare(), nick: nick.into(), event })

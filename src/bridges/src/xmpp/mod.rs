@@ -93,10 +93,11 @@ impl LinkConfig {
 
 pub(crate) type Events = mpsc::Receiver<Event>;
 
+/// What the bridge knows about its rooms, its subscriptions and the messages that it has sent.
 #[derive(Default)]
 struct State {
     rooms: HashMap<BareJid, rooms::Room>,
-    /// The errors for the messages of the current batches, by id.
+    /// The ids of the messages that wait for confirmation, each with its error if the message has bounced.
     bounces: HashMap<Box<str>, Option<StanzaError>>,
     /// Maps the `id` of each room message from the bridge to its room-assigned stanza id. `own_id_by_stanza_id` is the
     /// reverse map.
@@ -106,12 +107,14 @@ struct State {
     subscribed_links: HashSet<LinkId>,
 }
 
+/// The handle through which the other network's side of a bridge reaches the XMPP server.
 pub(crate) struct XmppHandle {
     pub(crate) status: Status,
     /// The bridge's own address.
     pub(crate) own_jid: Jid,
     /// The virtual host that the bridge belongs to.
     host: Option<Jid>,
+    /// The connection to the XMPP server. It is unrelated to `links`, which pair a room or node with its remote end.
     link: Link,
     state: Mutex<State>,
     /// Increases on every connect and disconnect. It is odd while the component is connected.
@@ -129,27 +132,13 @@ pub(crate) fn build_component(
     links: Vec<LinkConfig>,
     mut status: Status,
 ) -> Result<(Arc<XmppHandle>, Events, impl Future<Output = Error> + use<>), String> {
-    let server = config.server.as_deref().ok_or("set component.server, such as \"tcp://127.0.0.1:5275\"")?;
-    let server = Endpoint::parse(server, [("tcp", 5275), ("tls", 5276)], config.ca_file.as_deref())
-        .map_err(|it| format!("component.server: {it}"))?;
-    let secret = secret::resolve(config.secret.as_ref(), config.secret_file.as_deref())?
-        .ok_or("set component.secret or component.secret_file")?;
-    let own_jid = Jid::from_parts(Some(names::BRIDGE_LOCALPART), &config.domain, Some(names::BRIDGE_LOCALPART))
-        .map_err(|error| format!("component.domain: {error}"))?;
+    let (component, own_jid) = configure_component(config)?;
     let parent_domain = own_jid.domain().split_once('.').map(|(_, parent)| parent);
     let host = config.host.as_deref().or(parent_domain).and_then(|it| Jid::parse(it).ok());
-    let mut component =
-        Component::new(own_jid.domain(), &secret, &server.host, server.port).map_err(|error| error.to_string())?;
-    if let Some(tls) = server.tls {
-        component = component.with_tls(Trust::Custom(tls));
-    }
     for link in &links {
         let must_join = link.room.is_some() || link.node.is_some();
-        status.add_link(
-            &link.xmpp,
-            &link.remote,
-            if must_join { &[Part::Xmpp, Part::Remote] } else { &[Part::Remote] },
-        );
+        let parts: &[Part] = if must_join { &[Part::Xmpp, Part::Remote] } else { &[Part::Remote] };
+        status.add_link(&link.xmpp, &link.remote, parts);
     }
     let (events, incoming) = mpsc::channel(QUEUE_CAPACITY);
     let (queues, outgoing) = queue::Queues::new(links.len());
@@ -180,8 +169,31 @@ pub(crate) fn build_component(
     Ok((xmpp, incoming, work))
 }
 
+/// Checks the configuration. Returns the component, which is not connected yet, and the bridge's own address.
+fn configure_component(config: &ComponentConfig) -> Result<(Component, Jid), String> {
+    let server = config.server.as_deref().ok_or("set component.server, such as \"tcp://127.0.0.1:5275\"")?;
+    let default_ports = [("tcp", 5275), ("tls", 5276)];
+    let server = Endpoint::parse(server, default_ports, config.ca_file.as_deref())
+        .map_err(|it| format!("component.server: {it}"))?;
+    let secret = secret::resolve(config.secret.as_ref(), config.secret_file.as_deref())?
+        .ok_or("set component.secret or component.secret_file")?;
+    let own_jid = Jid::from_parts(Some(names::BRIDGE_LOCALPART), &config.domain, Some(names::BRIDGE_LOCALPART))
+        .map_err(|error| format!("component.domain: {error}"))?;
+    let mut component =
+        Component::new(own_jid.domain(), &secret, &server.host, server.port).map_err(|error| error.to_string())?;
+    if let Some(tls) = server.tls {
+        component = component.with_tls(Trust::Custom(tls));
+    }
+    Ok((component, own_jid))
+}
+
+/// Makes the component pass its connection changes and incoming stanzas to `xmpp`.
 fn with_handlers(component: Component, xmpp: &Arc<XmppHandle>) -> Component {
-    let [connected, disconnected, messages, presence] = [(); 4].map(|()| xmpp.clone());
+    // Each handler owns a clone of the handle.
+    let connected = xmpp.clone();
+    let disconnected = xmpp.clone();
+    let messages = xmpp.clone();
+    let presence = xmpp.clone();
     component
         .with_reconnect(Some(protocol::RECONNECT_BACKOFF))
         .with_identity(Identity::new("gateway", xmpp.status.protocol))
@@ -198,11 +210,17 @@ fn with_handlers(component: Component, xmpp: &Arc<XmppHandle>) -> Component {
         })
 }
 
+/// The future that a handler returns to the component. It sends the handler's response, if there is one.
 async fn send_if_some(link: Link, response: Option<Envelope>) -> Result<(), Error> {
     match response {
         Some(stanza) => link.send(stanza).await,
         None => Ok(()),
     }
+}
+
+/// Whether the component is connected while `connection_generation` has this value.
+fn is_connected_generation(generation: u64) -> bool {
+    generation % 2 == 1
 }
 
 /// A unique id for a stanza.
@@ -235,6 +253,7 @@ impl XmppHandle {
         self.state.lock().own_id_by_stanza_id.get(stanza_id).cloned()
     }
 
+    /// The element that marks a stanza as sent by this bridge.
     fn bridge_marker(&self) -> Element {
         Element::new(NAMESPACE, "bridged").with("by", self.own_jid.domain())
     }
@@ -249,7 +268,7 @@ impl XmppHandle {
         self.state.lock().rooms.values_mut().for_each(rooms::Room::reset);
         self.state.lock().subscribed_links.clear();
         self.connection_generation.send_modify(|generation| {
-            let was_connected = *generation % 2 == 1;
+            let was_connected = is_connected_generation(*generation);
             let is_connected = error.is_none();
             // The generation must increase, and must be odd exactly while the component is connected.
             *generation += if was_connected == is_connected { 2 } else { 1 };
@@ -263,7 +282,8 @@ impl XmppHandle {
 
     /// Waits until the component is connected, and returns the `connection_generation` that identifies this connection.
     async fn wait_until_connected(&self) -> u64 {
-        self.connection_generation.subscribe().wait_for(|count| count % 2 == 1).await.map_or(0, |count| *count)
+        // The wait cannot fail, because `self` owns the watch channel's sender.
+        self.connection_generation.subscribe().wait_for(|it| is_connected_generation(*it)).await.map_or(0, |it| *it)
     }
 
     /// Queues an XMPP event for the other network's side of the bridge, or drops it if the queue is full.
@@ -279,6 +299,7 @@ impl XmppHandle {
         self.link.send_request(iq).await?.await
     }
 
+    /// Keeps sending the bridge's status to its virtual host, whose console shows it. Does nothing without a host.
     async fn send_status_reports(&self) {
         let Some(host) = &self.host else { return };
         loop {

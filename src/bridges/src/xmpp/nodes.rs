@@ -13,6 +13,7 @@ const RESUBSCRIBE_INTERVAL: Duration = Duration::from_secs(3);
 const INTERVALS_PER_CHECK: u64 = 10;
 
 impl XmppHandle {
+    /// The links whose XMPP end is this pubsub node.
     pub(super) fn links_of_node(&self, service: &Jid, node: &str) -> impl Iterator<Item = LinkId> {
         (0..self.links.len()).filter(move |link| {
             let linked = self.links[*link].node.as_ref();
@@ -23,23 +24,19 @@ impl XmppHandle {
     /// Subscribes to the link's node, if it has one, and subscribes again whenever the subscription is lost.
     pub(super) async fn stay_subscribed(&self, link: LinkId) {
         let Some((service, node)) = &self.links[link].node else { return };
-        let subscribe = Element::new(ns::PUBSUB, "subscribe").with("node", node).with("jid", self.own_jid.as_str());
-        let request = Element::new(ns::PUBSUB, "pubsub").with_child(subscribe);
         for round in 1_u64.. {
             self.wait_until_connected().await;
-            if round.is_multiple_of(INTERVALS_PER_CHECK)
-                && self.has_lost_subscription(service, node).await
-                && self.state.lock().subscribed_links.remove(&link)
-            {
-                self.status.record_error(Some(link), "the node has ended the subscription, so items may be missing");
+            let is_check_due = round.is_multiple_of(INTERVALS_PER_CHECK);
+            if is_check_due && self.has_lost_subscription(service, node).await {
+                let was_subscribed = self.state.lock().subscribed_links.remove(&link);
+                if was_subscribed {
+                    self.status
+                        .record_error(Some(link), "the node has ended the subscription, so items may be missing");
+                }
             }
-            if !self.state.lock().subscribed_links.contains(&link) {
-                let problem = match self.request(IqType::Set, service.clone(), &request).await {
-                    Ok(Some(answer)) if answer.children().any(|it| it.attribute("subscription") == Some("pending")) => {
-                        Some("the node's owner has yet to approve the subscription".to_owned())
-                    }
-                    outcome => outcome.err().map(|error| format!("cannot subscribe: {error}")),
-                };
+            let is_subscribed = self.state.lock().subscribed_links.contains(&link);
+            if !is_subscribed {
+                let problem = self.subscribe_to_node(service, node).await.err();
                 if problem.is_none() {
                     self.state.lock().subscribed_links.insert(link);
                 }
@@ -49,7 +46,22 @@ impl XmppHandle {
         }
     }
 
-    /// A node may end a subscription without a notification, as when it bans the subscriber or has `notify_delete` off.
+    /// Requests a subscription. The error is the problem to show in the link's status.
+    async fn subscribe_to_node(&self, service: &Jid, node: &str) -> Result<(), String> {
+        let subscribe = Element::new(ns::PUBSUB, "subscribe").with("node", node).with("jid", self.own_jid.as_str());
+        let request = Element::new(ns::PUBSUB, "pubsub").with_child(subscribe);
+        match self.request(IqType::Set, service.clone(), &request).await {
+            Ok(Some(answer)) if answer.children().any(|it| it.attribute("subscription") == Some("pending")) => {
+                Err("the node's owner has yet to approve the subscription".to_owned())
+            }
+            Ok(_) => Ok(()),
+            Err(error) => Err(format!("cannot subscribe: {error}")),
+        }
+    }
+
+    /// Asks the service for the bridge's subscriptions, and returns `true` only if it answers with a list that lacks
+    /// `node`. A node may end a subscription without a notification, as when it bans the subscriber or has
+    /// `notify_delete` off.
     async fn has_lost_subscription(&self, service: &Jid, node: &str) -> bool {
         let request = Element::new(ns::PUBSUB, "pubsub").with_child(Element::new(ns::PUBSUB, "subscriptions"));
         let Ok(Some(answer)) = self.request(IqType::Get, service.clone(), &request).await else { return false };

@@ -43,6 +43,14 @@ struct Failures {
     connections: HashSet<u64>,
 }
 
+impl Failures {
+    /// Records that the server has accepted a relayed message.
+    fn reset_attempts(&mut self) {
+        self.of_batch = 0;
+        self.of_link = 0;
+    }
+}
+
 /// Whether the bridge's own server is unavailable or busy. An unreachable federated server concerns only one link.
 pub(super) fn is_temporary(error: &Error) -> bool {
     match error {
@@ -65,7 +73,12 @@ impl XmppHandle {
         let mut batch = Vec::new();
         let mut failures = Failures::default();
         let batch_size = (ACTIONS_IN_FLIGHT_MAX / self.links.len().max(1)).clamp(1, BATCH_SIZE_MAX);
-        while let count @ 1.. = actions.recv_many(&mut batch, batch_size).await {
+        loop {
+            let count = actions.recv_many(&mut batch, batch_size).await;
+            if count == 0 {
+                // The queue is closed.
+                return;
+            }
             failures = Failures { of_link: failures.of_link, ..Failures::default() };
             while let Some(problem) = self.try_send_batch(link, &mut batch, &mut failures).await {
                 self.status.set_problem(link, Part::Queue(Direction::ToXmpp), Some(problem));
@@ -94,24 +107,45 @@ impl XmppHandle {
             _ = changes.wait_for(|current| *current != connection) => return Some("the connection is lost".into()),
             outcomes = self.send_batch(batch) => outcomes,
         };
+        self.count_attempt(batch, &outcomes, failures);
+        let problem = self.apply_outcomes(link, batch, outcomes, failures)?;
+        if !is_temporary(&problem) {
+            failures.of_link += 1;
+        }
+        Some(problem.to_string())
+    }
+
+    /// Updates `failures` after one attempt at the batch. `outcomes` has one entry for each action.
+    fn count_attempt(&self, batch: &[Action], outcomes: &[Result<(), Error>], failures: &mut Failures) {
         let is_fully_answered = outcomes.iter().all(|it| matches!(it, Ok(()) | Err(Error::Refused(_))));
         if is_fully_answered {
             failures.connections.clear();
         }
         let is_outage = batch
             .iter()
-            .zip(&outcomes)
+            .zip(outcomes)
             .any(|(action, outcome)| outcome.as_ref().is_err_and(|it| self.is_local_outage(action, it)));
         if !is_outage {
             failures.of_batch += 1;
         }
-        // A room's rate limit lets a few messages pass in each attempt, and the others keep waiting.
+        // A room's rate limit lets only a few messages pass in each attempt. That is progress, so the attempt does not
+        // count against the messages that still wait.
         let has_relayed_message =
-            batch.iter().zip(&outcomes).any(|(action, outcome)| action.origin.is_some() && outcome.is_ok());
+            batch.iter().zip(outcomes).any(|(action, outcome)| action.origin.is_some() && outcome.is_ok());
         if has_relayed_message {
-            failures.of_batch = 0;
-            failures.of_link = 0;
+            failures.reset_attempts();
         }
+    }
+
+    /// Removes the actions that are confirmed or given up from the batch. Returns the error of the last action that
+    /// stays for a retry, or `None` if the batch is now empty.
+    fn apply_outcomes(
+        &self,
+        link: Option<LinkId>,
+        batch: &mut Vec<Action>,
+        outcomes: Vec<Result<(), Error>>,
+        failures: &Failures,
+    ) -> Option<Error> {
         let mut problem = None;
         for (action, outcome) in std::mem::take(batch).into_iter().zip(outcomes) {
             self.forget_bounce(&action);
@@ -121,22 +155,27 @@ impl XmppHandle {
                         self.status.count_delivered(origin);
                     }
                 }
-                Err(error) if self.should_retry(&action, &error, failures) => {
-                    problem = Some(error);
-                    batch.push(action);
+                Err(error) => {
+                    if self.prepare_retry(&action, &error, failures) {
+                        problem = Some(error);
+                        batch.push(action);
+                    } else {
+                        self.give_up(link, &action, &error);
+                    }
                 }
-                Err(error) => self.give_up(link, &action, &error),
             }
         }
-        if problem.as_ref().is_some_and(|it| !is_temporary(it)) {
-            failures.of_link += 1;
-        }
-        problem.map(|it| it.to_string())
+        problem
     }
 
+    /// Drops the batch's largest stanza, as the likely cause of the lost connections, unless it is so small that every
+    /// server must accept it.
     fn drop_largest_stanza(&self, batch: &mut Vec<Action>) {
         let sizes = batch.iter().enumerate().filter_map(|(at, action)| Some((action.stanza()?.content.len(), at)));
-        let Some((bytes, at)) = sizes.max().filter(|(bytes, _)| *bytes > PORTABLE_CONTENT_BYTES) else { return };
+        let Some((bytes, at)) = sizes.max() else { return };
+        if bytes <= PORTABLE_CONTENT_BYTES {
+            return;
+        }
         let action = batch.remove(at);
         self.forget_bounce(&action);
         let cause =
@@ -162,32 +201,29 @@ impl XmppHandle {
             }
             error => matches!(error, Error::TimedOut(_)),
         };
-        let host = room.domain().split_once('.').map(|it| it.1);
-        is_outage && !origin.is_incidental && host == self.host.as_ref().map(|it| it.domain())
+        let room_host = room.domain().split_once('.').map(|(_, parent)| parent);
+        let is_local_room = room_host == self.host.as_ref().map(|it| it.domain());
+        is_outage && !origin.is_incidental && is_local_room
     }
 
-    /// Whether to send a failed action again. A permanent error is retried only if it concerns the whole link.
-    fn should_retry(&self, action: &Action, error: &Error, failures: &Failures) -> bool {
-        let is_link_unusable = match (error, &action.kind) {
-            // The sender is not in the room any more. Forget the occupant, so that the retry joins first.
-            (Error::Refused(error), ActionKind::RoomMessage(room, _, message))
-                if error.condition == Condition::NotAcceptable =>
-            {
-                if let Some(from) = &message.from {
-                    self.forget_occupant(room, from);
-                }
-                return failures.of_batch <= BRIEF_RETRIES_MAX;
+    /// Returns whether to send a failed action again. If a room has refused a message because its sender is no longer
+    /// in the room, this also forgets the occupant, so that the retry joins first.
+    fn prepare_retry(&self, action: &Action, error: &Error, failures: &Failures) -> bool {
+        let has_brief_retries_left = failures.of_batch <= BRIEF_RETRIES_MAX;
+        if let Error::Refused(refusal) = error
+            && refusal.condition == Condition::NotAcceptable
+            && let ActionKind::RoomMessage(room, _, message) = &action.kind
+        {
+            if let Some(from) = &message.from {
+                self.forget_occupant(room, from);
             }
-            _ if is_temporary(error) => {
-                return action.retry != Retry::Briefly
-                    || self.is_local_outage(action, error)
-                    || failures.of_batch <= BRIEF_RETRIES_MAX;
-            }
-            (Error::Refused(error), _) if error.condition == Condition::RemoteServerTimeout => true,
-            (Error::Refused(error), _) if error.kind == ErrorType::Modify => false,
-            (_, ActionKind::RoomMessage(room, ..)) => self.own_nick(room).is_none(),
-            _ => action.stanza().is_some_and(|it| matches!(it.kind, StanzaType::Iq(_))),
-        };
+            return has_brief_retries_left;
+        }
+        if is_temporary(error) {
+            return action.retry != Retry::Briefly || self.is_local_outage(action, error) || has_brief_retries_left;
+        }
+        // A permanent error is retried only if it concerns the whole link.
+        let is_link_unusable = self.concerns_whole_link(action, error);
         match action.retry {
             Retry::Briefly => false,
             Retry::Persistently => is_link_unusable && failures.of_link < PERSISTENT_RETRIES_MAX,
@@ -195,6 +231,18 @@ impl XmppHandle {
         }
     }
 
+    /// Whether a permanent error means that the link's room or node is unusable, rather than that this one action is
+    /// unacceptable.
+    fn concerns_whole_link(&self, action: &Action, error: &Error) -> bool {
+        match (error, &action.kind) {
+            (Error::Refused(error), _) if error.condition == Condition::RemoteServerTimeout => true,
+            (Error::Refused(error), _) if error.kind == ErrorType::Modify => false,
+            (_, ActionKind::RoomMessage(room, ..)) => self.own_nick(room).is_none(),
+            _ => action.stanza().is_some_and(|it| matches!(it.kind, StanzaType::Iq(_))),
+        }
+    }
+
+    /// Reports an action that is not retried. A relayed message, which is an action with an origin, counts as dropped.
     fn give_up(&self, link: Option<LinkId>, action: &Action, error: &Error) {
         let recipient = action.stanza().and_then(|it| it.to.as_ref()).map_or("the room", |it| it.as_str());
         match (&action.origin, &action.kind, error) {
@@ -220,8 +268,6 @@ impl XmppHandle {
     /// Sends all actions, then one ping per pair of sender and recipient. Returns the outcome of each action.
     async fn send_batch(&self, batch: &mut [Action]) -> Vec<Result<(), Error>> {
         let mut confirmations = Vec::new();
-        let mut pings = HashMap::new();
-        let mut confirmed = HashMap::new();
         for action in batch {
             confirmations.push(self.start_action(&mut action.kind).await);
         }
@@ -231,6 +277,28 @@ impl XmppHandle {
                 pairs.push(sender_and_recipient.clone());
             }
         }
+        let confirmed = self.confirm_by_ping(pairs).await;
+        let mut outcomes = Vec::new();
+        for confirmation in confirmations {
+            let outcome = match confirmation {
+                Err(error) => Err(error),
+                Ok(Confirmation::NotNeeded) => Ok(()),
+                Ok(Confirmation::Response(response)) => response.await.map(drop),
+                Ok(Confirmation::Ping { sender_and_recipient, id }) => {
+                    let is_confirmed = confirmed.get(&sender_and_recipient) == Some(&true);
+                    if is_confirmed { self.take_bounce(&id) } else { Err(Error::TimedOut("the confirmation")) }
+                }
+            };
+            outcomes.push(outcome);
+        }
+        outcomes
+    }
+
+    /// Sends one ping for each distinct pair of sender and recipient, and then waits for the responses. Returns for
+    /// each pair whether the server has processed its messages.
+    async fn confirm_by_ping(&self, pairs: Vec<(Jid, BareJid)>) -> HashMap<(Jid, BareJid), bool> {
+        let mut pings = HashMap::new();
+        let mut confirmed = HashMap::new();
         for sender_and_recipient in pairs {
             if let std::collections::hash_map::Entry::Vacant(entry) = pings.entry(sender_and_recipient) {
                 let ping = Envelope::iq(IqType::Get, &new_id(), Some(&Element::new(ns::PING, "ping")));
@@ -238,31 +306,29 @@ impl XmppHandle {
                 entry.insert(self.link.send_request(ping.with_from(from).with_to(to)).await);
             }
         }
-        for (sender_and_recipient, response) in pings {
-            let response = async { response?.await }.await;
-            // A server that is too busy for the ping may not have processed the messages either.
-            confirmed.insert(sender_and_recipient, response.err().is_none_or(|it| !is_temporary(&it)));
-        }
-        let mut outcomes = Vec::new();
-        for confirmation in confirmations {
-            outcomes.push(match confirmation {
+        for (sender_and_recipient, sent) in pings {
+            let response = match sent {
+                Ok(response) => response.await,
                 Err(error) => Err(error),
-                Ok(Confirmation::NotNeeded) => Ok(()),
-                Ok(Confirmation::Response(response)) => response.await.map(drop),
-                Ok(Confirmation::Ping { sender_and_recipient, .. })
-                    if confirmed.get(&sender_and_recipient) != Some(&true) =>
-                {
-                    Err(Error::TimedOut("the confirmation"))
-                }
-                Ok(Confirmation::Ping { id, .. }) => {
-                    let bounce = self.state.lock().bounces.remove(&id).flatten();
-                    bounce.map_or(Ok(()), |error| Err(error.into()))
-                }
-            });
+            };
+            // A permanent error also confirms the messages. But a server that is too busy for the ping may not have
+            // processed the messages either.
+            let is_confirmed = response.err().is_none_or(|it| !is_temporary(&it));
+            confirmed.insert(sender_and_recipient, is_confirmed);
         }
-        outcomes
+        confirmed
     }
 
+    /// Stops waiting for a bounce of the message with this id. Returns the error if the message has bounced.
+    fn take_bounce(&self, id: &str) -> Result<(), Error> {
+        let bounce = self.state.lock().bounces.remove(id).flatten();
+        match bounce {
+            Some(error) => Err(error.into()),
+            None => Ok(()),
+        }
+    }
+
+    /// Sends the action's stanza, and returns how the server will confirm it. A join or leave is complete on return.
     async fn start_action(&self, kind: &mut ActionKind) -> Result<Confirmation, Error> {
         let mut stanza = match kind {
             ActionKind::Join(room, remote_user) => {

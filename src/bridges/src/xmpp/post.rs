@@ -8,6 +8,7 @@ const FALLBACK_NAMESPACE: &str = "urn:xmpp:fallback:0";
 /// A message's reactions beyond this number are ignored.
 const REACTIONS_MAX: usize = 20;
 
+/// The parts of a room message that other networks can show.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupchatMessage {
     /// The message's `id` attribute, as set by the sender.
@@ -29,7 +30,27 @@ pub(crate) struct GroupchatMessage {
     pub(crate) file_url: Option<String>,
 }
 
+/// Returns `body` without the range of characters that a reply marks as its quotation of the original (XEP-0428).
+fn remove_quotation(message: &Element, body: &str) -> String {
+    let fallback = message
+        .children()
+        .find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));
+    let bound = |name| fallback?.child(FALLBACK_NAMESPACE, "body")?.attribute(name)?.parse::<usize>().ok();
+    // Without a fallback element, the range is empty.
+    let quoted = bound("start").unwrap_or(0)..bound("end").unwrap_or(0);
+    body.chars().enumerate().filter(|(at, _)| !quoted.contains(at)).map(|(_, character)| character).collect()
+}
+
+/// Returns the stanza id of the message that `message` reacts to, and the reactions.
+fn parse_reactions(message: &Element) -> Option<(String, Vec<String>)> {
+    let element = message.child(ns::REACTIONS, "reactions")?;
+    let target_id = element.attribute("id")?.to_owned();
+    let reactions = element.children().take(REACTIONS_MAX).map(Element::text).collect();
+    Some((target_id, reactions))
+}
+
 impl GroupchatMessage {
+    /// Parses a message from `room`. If the message has a file but no body, the file's URL becomes the body.
     pub(super) fn parse(message: &Element, room: &BareJid) -> Self {
         let id_of = |namespace, name| message.child(namespace, name)?.attribute("id").map(str::to_owned);
         let stanza_id_element = message
@@ -40,28 +61,14 @@ impl GroupchatMessage {
         let id = message.attribute("id").unwrap_or_default();
         let body =
             message.child(ns::CLIENT, "body").map(Element::text).or_else(|| file_url.clone()).unwrap_or_default();
-        // A reply marks the range of characters in its body that quote the original message (XEP-0428).
-        let quotation = message
-            .children()
-            .find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));
-        let bound = |name| quotation?.child(FALLBACK_NAMESPACE, "body")?.attribute(name)?.parse::<usize>().ok();
-        let quoted = bound("start").unwrap_or(0)..bound("end").unwrap_or(0);
-        let reactions = message
-            .child(ns::REACTIONS, "reactions")
-            .map(|it| it.children().take(REACTIONS_MAX).map(Element::text).collect());
         Self {
             id: id.into(),
             stanza_id: stanza_id_element.and_then(|it| it.attribute("id")).unwrap_or(id).into(),
-            body_without_quote: body
-                .chars()
-                .enumerate()
-                .filter(|(at, _)| !quoted.contains(at))
-                .map(|(_, it)| it)
-                .collect(),
+            body_without_quote: remove_quotation(message, &body),
             body,
             replaced_id: id_of(ns::CORRECTION, "replace"),
             reply_to: id_of(REPLY_NAMESPACE, "reply"),
-            reactions: id_of(ns::REACTIONS, "reactions").zip(reactions),
+            reactions: parse_reactions(message),
             retracted_id: id_of(ns::RETRACTION, "retract"),
             file_url,
         }

@@ -7,10 +7,11 @@ use vesta_xmpp::{BareJid, Element, Envelope, StanzaType, ns};
 use super::{QUEUE_CAPACITY, RemoteUser, XmppHandle, new_id};
 use crate::link::{DropReason, LinkId, Origin};
 
+/// A stanza to send, or a room to join or leave, on behalf of the other network.
 #[derive(Debug)]
 pub(crate) struct Action {
     pub(super) kind: ActionKind,
-    /// Only a relayed message has one.
+    /// Where a relayed message comes from. `None` for every other action.
     pub(super) origin: Option<Origin>,
     pub(super) retry: Retry,
 }
@@ -29,7 +30,9 @@ pub(crate) enum Retry {
 #[derive(Debug)]
 pub(super) enum ActionKind {
     Join(BareJid, RemoteUser),
+    /// The room, and the id of the remote user who leaves it.
     Leave(BareJid, String),
+    /// The room, the sender (`None` for the bridge itself) and the message.
     RoomMessage(BareJid, Option<RemoteUser>, Envelope),
     Send(Envelope),
 }
@@ -96,6 +99,7 @@ pub(crate) struct Ticket {
 /// One queue for the actions without a link, followed by one for each link.
 pub(super) struct Queues {
     senders: Vec<mpsc::Sender<Action>>,
+    /// How many actions have entered each queue so far.
     queued_counts: Mutex<Vec<u64>>,
     /// How many actions of each queue have been confirmed or dropped. They finish in order.
     finished_counts: watch::Sender<Vec<u64>>,
@@ -103,24 +107,33 @@ pub(super) struct Queues {
 
 type Receivers = Vec<(Option<LinkId>, mpsc::Receiver<Action>)>;
 
+/// The index of a link's queue. Queue 0 holds the actions without a link.
 fn queue_of(link: Option<LinkId>) -> usize {
     link.map_or(0, |it| it + 1)
 }
 
+/// The reverse of `queue_of`.
+fn link_of(queue: usize) -> Option<LinkId> {
+    queue.checked_sub(1)
+}
+
 impl Queues {
+    /// Creates the queues. Also returns the receiving end of each queue, with its link.
     pub(super) fn new(link_count: usize) -> (Self, Receivers) {
-        let channels = (0..=link_count).map(|queue| {
+        let queue_count = link_count + 1;
+        let mut senders = Vec::new();
+        let mut receivers = Vec::new();
+        for queue in 0..queue_count {
             let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
-            (sender, (queue.checked_sub(1), receiver))
-        });
-        let (senders, receivers) = channels.unzip();
-        let counts = vec![0; link_count + 1];
-        (
-            Self { senders, queued_counts: Mutex::new(counts.clone()), finished_counts: watch::Sender::new(counts) },
-            receivers,
-        )
+            senders.push(sender);
+            receivers.push((link_of(queue), receiver));
+        }
+        let queued_counts = Mutex::new(vec![0; queue_count]);
+        let finished_counts = watch::Sender::new(vec![0; queue_count]);
+        (Self { senders, queued_counts, finished_counts }, receivers)
     }
 
+    /// Records that the next `count` actions of the link's queue have been confirmed or dropped.
     pub(super) fn finish(&self, link: Option<LinkId>, count: usize) {
         self.finished_counts.send_modify(|counts| counts[queue_of(link)] += count as u64);
     }
@@ -140,6 +153,7 @@ impl XmppHandle {
         self.enqueue_with_permit(queue, self.queues.senders[queue].try_reserve().ok(), action);
     }
 
+    /// Queues the action in the slot that `permit` has reserved. Without a permit, the action is dropped.
     fn enqueue_with_permit(&self, queue: usize, permit: Option<mpsc::Permit<'_, Action>>, action: Action) -> Ticket {
         let Some(permit) = permit else {
             if let Some(origin) = &action.origin {

@@ -22,6 +22,8 @@ use crate::status::{Part, now_ms};
 
 /// The maximum number of remote users in one room. The room sends a copy of every stanza to each of them.
 const BRIDGED_OCCUPANTS_MAX: usize = 500;
+/// A longer name is truncated before it becomes a nickname.
+const NICK_BYTES_MAX: usize = 64;
 const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 const REJOIN_INTERVAL: Duration = Duration::from_secs(3);
 /// After this many rejoin intervals, the bridge checks that it is still in the room.
@@ -58,6 +60,7 @@ pub(crate) struct RemoteUser {
 /// The nickname, and whether the join has created the room.
 type JoinResult = Result<(String, bool), StanzaError>;
 
+/// The bridge's view of one linked room.
 pub(super) struct Room {
     config: RoomConfig,
     /// The bridge's addresses that are in the room, with their nicknames.
@@ -68,6 +71,7 @@ pub(super) struct Room {
     pub(super) subject: Option<String>,
     /// The time from which a rejoin requests history, in milliseconds since 1970. `None` before the first join.
     history_since_ms: Option<u64>,
+    /// The hashes of recent messages, with which the bridge skips the history that it has already seen.
     seen_messages: BoundedMap<u64, ()>,
     hasher: RandomState,
     /// The bridge's own last join timed out, so remote users do not wait for theirs.
@@ -89,6 +93,7 @@ impl Room {
         }
     }
 
+    /// Forgets all occupants and pending joins, because the connection to the server has changed.
     pub(super) fn reset(&mut self) {
         self.bridged_occupants = Default::default();
         self.pending_joins = Default::default();
@@ -98,6 +103,16 @@ impl Room {
     /// Whether an address is in the room, or is joining it.
     pub(super) fn is_joined_or_joining(&self, address: &Jid) -> bool {
         self.bridged_occupants.contains_key(address) || self.pending_joins.contains_key(address)
+    }
+
+    /// The remote user who must leave before `newcomer` can join. `None` if the room has space, or if `newcomer` is
+    /// already in it or joining it.
+    fn occupant_to_evict(&self, newcomer: &Jid, own_jid: &Jid) -> Option<Jid> {
+        let is_full = self.bridged_occupants.len() > BRIDGED_OCCUPANTS_MAX;
+        if !is_full || self.is_joined_or_joining(newcomer) {
+            return None;
+        }
+        self.bridged_occupants.keys().find(|other| *other != own_jid).cloned()
     }
 
     /// Records a join's outcome and passes it to the waiting task. Returns `None` if no task is waiting.
@@ -114,6 +129,7 @@ impl Room {
         self.seen_messages.insert(self.hasher.hash_one((from, &post.stanza_id, &post.body)), ())
     }
 
+    /// The `<x/>` element of a join presence. It requests history only on a rejoin, and only if `wants_history`.
     fn join_payload(&mut self, wants_history: bool) -> Element {
         let history = match self.history_since_ms {
             Some(since) if wants_history => {
@@ -126,7 +142,18 @@ impl Room {
     }
 }
 
+/// The problem to show in a link's status when the bridge itself cannot join the room.
+fn describe_join_error(error: Error) -> String {
+    match error {
+        Error::Refused(error) if error.condition == Condition::NotAllowed => {
+            format!("cannot join the room; create it if it is missing ({error})")
+        }
+        error => format!("cannot join the room: {error}"),
+    }
+}
+
 impl XmppHandle {
+    /// Runs `act` on the room while holding the state's lock. Fails if the room is not linked.
     fn with_room<T>(&self, room: &BareJid, act: impl FnOnce(&mut Room) -> T) -> Result<T, Error> {
         self.state.lock().rooms.get_mut(room).map(act).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).into())
     }
@@ -136,6 +163,7 @@ impl XmppHandle {
         self.with_room(room, |it| it.occupants.contains(nick)).unwrap_or(false)
     }
 
+    /// Records that one of the bridge's addresses is no longer in the room. Returns the nickname that it had.
     pub(super) fn forget_occupant(&self, room: &BareJid, address: &Jid) -> Option<String> {
         self.with_room(room, |it| it.bridged_occupants.remove(address)).ok()?
     }
@@ -155,6 +183,7 @@ impl XmppHandle {
         futures_util::future::join_all(rooms.iter().map(|room| self.stay_in_room(room))).await;
     }
 
+    /// Joins the room as the bridge itself, rejoins whenever necessary, and shows a failure in the links' status.
     async fn stay_in_room(&self, room: &BareJid) {
         let mut connection = self.connection_generation.subscribe();
         for round in 1_u64.. {
@@ -167,13 +196,10 @@ impl XmppHandle {
             if let Some(room) = self.state.lock().rooms.get_mut(room) {
                 room.is_unreachable = matches!(outcome, Err(Error::TimedOut(_)));
             }
-            let problem = outcome.err().map(|error| match error {
-                Error::Refused(error) if error.condition == Condition::NotAllowed => {
-                    format!("cannot join the room; create it if it is missing ({error})")
-                }
-                error => format!("cannot join the room: {error}"),
-            });
-            self.links_of_room(room).for_each(|link| self.status.set_problem(Some(link), Part::Xmpp, problem.clone()));
+            let problem = outcome.err().map(describe_join_error);
+            for link in self.links_of_room(room) {
+                self.status.set_problem(Some(link), Part::Xmpp, problem.clone());
+            }
             // Check again when the connection changes, or after the interval.
             let _ = tokio::time::timeout(REJOIN_INTERVAL, connection.changed()).await;
         }
@@ -207,15 +233,11 @@ impl XmppHandle {
             return Err(Error::TimedOut("the join"));
         }
         let address = self.address_of(&remote_user.id).ok_or(StanzaError::new(Condition::JidMalformed))?;
-        let is_full =
-            |it: &Room| it.bridged_occupants.len() > BRIDGED_OCCUPANTS_MAX && !it.is_joined_or_joining(&address);
-        let occupant_to_evict = self.with_room(room, |it| {
-            it.bridged_occupants.keys().find(|other| is_full(it) && **other != self.own_jid).cloned()
-        })?;
-        match occupant_to_evict {
-            Some(_) if !is_sending => return Ok(address),
-            Some(other) => self.leave(room, &other).await?,
-            None => {}
+        if let Some(other) = self.with_room(room, |it| it.occupant_to_evict(&address, &self.own_jid))? {
+            if !is_sending {
+                return Ok(address);
+            }
+            self.leave(room, &other).await?;
         }
         self.join(room, &address, &remote_user.name).await.map(|()| address)
     }
@@ -225,10 +247,12 @@ impl XmppHandle {
         if self.with_room(room, |it| it.bridged_occupants.contains_key(address))? {
             return Ok(());
         }
-        let name = truncated(name.trim(), 64);
+        let name = truncated(name.trim(), NICK_BYTES_MAX);
         let name = if room.with_resource(name).is_ok() { name.to_owned() } else { names::escape(name) };
         let mut outcome = Ok(());
-        for suffix in [String::new(), format!("|{}", self.status.protocol), format!("|{}", &new_id()[..6])] {
+        let protocol_suffix = format!("|{}", self.status.protocol);
+        let random_suffix = format!("|{}", &new_id()[..6]);
+        for suffix in [String::new(), protocol_suffix, random_suffix] {
             outcome = self.try_join(room, address, &format!("{name}{suffix}")).await;
             let is_nick_refused = match &outcome {
                 Err(Error::Refused(error)) => matches!(error.condition, Condition::Conflict | Condition::JidMalformed),
@@ -241,6 +265,7 @@ impl XmppHandle {
         outcome
     }
 
+    /// Sends one join presence with this nickname, and waits for the room's answer.
     async fn try_join(&self, room: &BareJid, address: &Jid, nick: &str) -> Result<(), Error> {
         let (sender, joined) = oneshot::channel();
         let is_own = *address == self.own_jid;
@@ -248,35 +273,42 @@ impl XmppHandle {
         let occupant = room.with_resource(nick).map_err(|_| StanzaError::new(Condition::JidMalformed))?;
         let mut presence = stanza::presence(PresenceType::Available, Some(occupant.into())).with_from(address.clone());
         presence.append(&self.bridge_marker());
-        presence.append(&self.with_room(room, |it| {
-            it.pending_joins.insert(address.clone(), sender);
-            it.join_payload(is_own)
-        })?);
+        let payload = self.with_room(room, |state| {
+            state.pending_joins.insert(address.clone(), sender);
+            state.join_payload(is_own)
+        })?;
+        presence.append(&payload);
         self.link.send(presence).await?;
-        let joined = tokio::time::timeout(JOIN_TIMEOUT, joined).await;
+        let waited = tokio::time::timeout(JOIN_TIMEOUT, joined).await;
         self.with_room(room, |it| it.pending_joins.remove(address))?;
-        let (_, is_created) = joined.map_err(|_| Error::TimedOut("the join"))?.map_err(|_| Error::NotConnected)??;
+        let received = waited.map_err(|_| Error::TimedOut("the join"))?;
+        // `Room::reset` drops the channel's sender when the connection changes.
+        let outcome = received.map_err(|_| Error::NotConnected)?;
+        let (_nick, is_created) = outcome?;
         if is_own {
             self.with_room(room, |it| it.history_since_ms = it.history_since_ms.or(Some(started)))?;
         }
         if is_created {
-            // A new room stays locked until its owner submits a configuration (XEP-0045 §10.1.2).
-            let defaults = Element::new(ns::MUC_OWNER, "query")
-                .with_child(Element::new(ns::DATA_FORMS, "x").with("type", "submit"));
-            let unlock =
-                Envelope::iq(IqType::Set, &new_id(), Some(&defaults)).with_from(address.clone()).with_to(room.clone());
-            self.link.send_request(unlock).await?.await?;
+            self.unlock_new_room(room, address).await?;
         }
         Ok(())
     }
 
+    /// Accepts the default configuration. A new room stays locked until its owner submits one (XEP-0045 §10.1.2).
+    async fn unlock_new_room(&self, room: &BareJid, owner: &Jid) -> Result<(), Error> {
+        let empty_form = Element::new(ns::DATA_FORMS, "x").with("type", "submit");
+        let defaults = Element::new(ns::MUC_OWNER, "query").with_child(empty_form);
+        let unlock =
+            Envelope::iq(IqType::Set, &new_id(), Some(&defaults)).with_from(owner.clone()).with_to(room.clone());
+        self.link.send_request(unlock).await?.await?;
+        Ok(())
+    }
+
+    /// Makes one of the bridge's addresses leave the room, if it is in the room.
     pub(super) async fn leave(&self, room: &BareJid, address: &Jid) -> Result<(), Error> {
         let Some(nick) = self.forget_occupant(room, address) else { return Ok(()) };
-        self.link
-            .send(
-                stanza::presence(PresenceType::Unavailable, Some(room.with_resource(&nick)?.into()))
-                    .with_from(address.clone()),
-            )
-            .await
+        let occupant = room.with_resource(&nick)?;
+        let presence = stanza::presence(PresenceType::Unavailable, Some(occupant.into())).with_from(address.clone());
+        self.link.send(presence).await
     }
 }
