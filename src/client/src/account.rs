@@ -34,8 +34,10 @@ async fn open_stream(config: &Config) -> Result<Stream, Error> {
         match (stream.tls(), offers_tls) {
             (None, true) => {
                 stream.send_element(&Element::new(ns::TLS, "starttls")).await?;
+                // Skip the server's `<proceed/>`. After the handshake, the loop restarts the stream.
                 next_item(&mut stream).await?;
-                stream.upgrade_to_tls(config, false).await?;
+                let is_direct_tls = false;
+                stream.upgrade_to_tls(config, is_direct_tls).await?;
             }
             (None, false) if config.require_tls => return Err(Error::Tls("the server offers no TLS".into())),
             _ => return Ok(stream),

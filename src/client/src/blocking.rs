@@ -33,14 +33,14 @@ impl Client {
     pub fn block_list_changes(&self) -> Subscription<Change> {
         let own_jid = self.jid();
         Subscription::with_interceptor(self, move |request, subscription| {
-            let is_from_own_account = request
-                .stanza()
-                .from
-                .as_ref()
-                .is_none_or(|from| own_jid.as_ref().is_some_and(|own_jid| own_jid.bare_str() == from.as_str()));
+            let is_from_own_account = match &request.stanza().from {
+                Some(from) => own_jid.as_ref().is_some_and(|own_jid| own_jid.bare_str() == from.as_str()),
+                None => true,
+            };
             let is_block = request.has_payload(NAMESPACE, "block");
             let is_push = is_from_own_account && (is_block || request.has_payload(NAMESPACE, "unblock"));
             if !is_push {
+                // Leave the request to the other handlers.
                 return Some(request);
             }
             let jids = parse_item_jids(&request.payload()?);
@@ -67,11 +67,8 @@ impl Client {
     }
 
     async fn change_block_list(&self, verb: &str, address: &Jid) -> Result<(), Error> {
-        self.set(
-            None,
-            &Element::new(NAMESPACE, verb).with_child(Element::new(NAMESPACE, "item").with("jid", address.as_str())),
-        )
-        .await
-        .map(drop)
+        let item = Element::new(NAMESPACE, "item").with("jid", address.as_str());
+        self.set(None, &Element::new(NAMESPACE, verb).with_child(item)).await?;
+        Ok(())
     }
 }

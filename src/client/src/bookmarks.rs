@@ -43,8 +43,9 @@ impl Bookmark {
     /// Parses an item of the bookmarks node.
     pub fn parse(item: &Item) -> Option<Self> {
         let conference = item.payload.as_ref().filter(|it| it.is(NODE, "conference"))?;
-        let [nick, password] = ["nick", "password"]
-            .map(|name| conference.child(NODE, name).map(Element::text).filter(|it| !it.is_empty()));
+        let text_of = |name| conference.child(NODE, name).map(Element::text).filter(|it| !it.is_empty());
+        let nick = text_of("nick");
+        let password = text_of("password");
         let name = conference.attribute("name").map(Into::into);
         let autojoin = matches!(conference.attribute("autojoin"), Some("true" | "1"));
         Some(Self {
@@ -56,6 +57,18 @@ impl Bookmark {
             extensions: conference.child(NODE, "extensions").cloned(),
         })
     }
+
+    /// The payload of the bookmark's item.
+    fn to_element(&self) -> Element {
+        let nick = self.nick.as_ref().map(|nick| Element::new(NODE, "nick").with_text(nick));
+        let password = self.password.as_ref().map(|password| Element::new(NODE, "password").with_text(password));
+        Element::new(NODE, "conference")
+            .with_optional("name", self.name.as_ref())
+            .with("autojoin", self.autojoin.to_string())
+            .with_children(nick)
+            .with_children(password)
+            .with_children(self.extensions.clone())
+    }
 }
 
 impl Client {
@@ -64,11 +77,8 @@ impl Client {
     /// # Errors
     /// As [`Client::get`].
     pub async fn bookmarks(&self) -> Result<Vec<Bookmark>, Error> {
-        Ok(not_found_as_none(self.personal_node(NODE).items(None).await)?
-            .iter()
-            .flatten()
-            .filter_map(Bookmark::parse)
-            .collect())
+        let items = not_found_as_none(self.personal_node(NODE).items(None).await)?.unwrap_or_default();
+        Ok(items.iter().filter_map(Bookmark::parse).collect())
     }
 
     /// Adds or replaces a bookmark.
@@ -76,18 +86,15 @@ impl Client {
     /// # Errors
     /// As [`Client::set`].
     pub async fn set_bookmark(&self, bookmark: &Bookmark) -> Result<(), Error> {
-        let texts = [("nick", &bookmark.nick), ("password", &bookmark.password)]
-            .map(|(name, text)| Some(Element::new(NODE, name).with_text(text.as_ref()?)));
-        let conference = Element::new(NODE, "conference")
-            .with_optional("name", bookmark.name.as_ref())
-            .with("autojoin", bookmark.autojoin.to_string());
-        let conference = conference.with_children(texts.into_iter().flatten().chain(bookmark.extensions.clone()));
+        let conference = bookmark.to_element();
         let node = self.personal_node(NODE);
         let id = Some(bookmark.room.as_str());
         match node.publish_with(id, conference.clone(), &PUBLISH_OPTIONS).await {
             // The node is configured differently, or the server supports only some of these publish options.
             Err(Error::Refused(_)) => {
-                if not_found_as_none(node.configure(&PUBLISH_OPTIONS).await)?.is_none() {
+                let configured = not_found_as_none(node.configure(&PUBLISH_OPTIONS).await)?;
+                let is_node_missing = configured.is_none();
+                if is_node_missing {
                     node.create(&PUBLISH_OPTIONS).await?;
                 }
                 node.publish_with(id, conference, &[("access_model", "whitelist")]).await.map(drop)

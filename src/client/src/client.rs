@@ -159,7 +159,8 @@ impl Client {
     /// The response is an error ([`Error::Refused`]) or times out, there is currently no session, or the session is
     /// lost.
     pub async fn request(&self, iq: Envelope, time_limit: Duration) -> Result<Envelope, Error> {
-        Ok(self.round_trip(iq, 0, time_limit).await?.iq)
+        let archive_results_max = 0;
+        Ok(self.round_trip(iq, archive_results_max, time_limit).await?.iq)
     }
 
     /// Like [`Client::request`], but also collects up to `results_max` archive results whose query id is the IQ's id.
@@ -171,6 +172,7 @@ impl Client {
         self.round_trip(iq, results_max, self.timeouts.request).await
     }
 
+    /// Hands an IQ to the connection task and waits for the response. An error response becomes an `Err`.
     async fn round_trip(
         &self,
         mut iq: Envelope,
@@ -186,10 +188,12 @@ impl Client {
             answer.await.map_err(|_| Error::NotConnected)?
         };
         let answer = timeout(time_limit, exchange).await.map_err(|_| Error::TimedOut("the answer to a request"))??;
-        match answer.iq.kind {
-            StanzaType::Iq(IqType::Error) => Err(stanza::error(&answer.iq)
-                .map_or_else(|| Error::Malformed("an error without a condition".into()), Error::Refused)),
-            _ => Ok(answer),
+        if answer.iq.kind != StanzaType::Iq(IqType::Error) {
+            return Ok(answer);
+        }
+        match stanza::error(&answer.iq) {
+            Some(error) => Err(Error::Refused(error)),
+            None => Err(Error::Malformed("an error without a condition".into())),
         }
     }
 
@@ -251,6 +255,7 @@ impl Client {
         &self.timeouts
     }
 
+    /// Queues a command for the connection task, and waits while the queue is full. Fails if there is no session.
     pub(crate) async fn send_command(&self, command: Command) -> Result<(), Error> {
         if self.commands.is_closed() {
             return Err(Error::Closed);

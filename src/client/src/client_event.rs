@@ -98,17 +98,24 @@ pub enum ClientEvent {
     },
 }
 
+impl ClientEvent {
+    /// Classifies an incoming message stanza.
+    fn from_message(stanza: Envelope) -> Self {
+        match Message::parse(&stanza) {
+            Some(message) if message.is_automatic => Self::AutomaticAnswer(message.into()),
+            Some(message) => Self::Message(message.into()),
+            None => match crate::stanza::error(&stanza) {
+                Some(error) => Self::MessageError { error, stanza },
+                None => Self::OtherMessage(stanza),
+            },
+        }
+    }
+}
+
 impl From<Event> for ClientEvent {
     fn from(event: Event) -> Self {
         match event {
-            Event::Message(stanza) => match Message::parse(&stanza) {
-                Some(message) if message.is_automatic => Self::AutomaticAnswer(message.into()),
-                Some(message) => Self::Message(message.into()),
-                None => match crate::stanza::error(&stanza) {
-                    Some(error) => Self::MessageError { error, stanza },
-                    None => Self::OtherMessage(stanza),
-                },
-            },
+            Event::Message(stanza) => Self::from_message(stanza),
             Event::Carbon { direction, message: stanza, stamp } => match Message::parse(&stanza) {
                 Some(message) => {
                     let delayed_at = stamp.or(message.delayed_at);

@@ -55,13 +55,11 @@ impl Client {
     /// # Errors
     /// As [`Client::set`].
     pub async fn execute(&self, responder: impl Into<Jid>, node: &str) -> Result<Stage, Error> {
-        self.run_stage(
-            responder.into(),
-            Command { node: node.into(), action: Some(Action::Execute), ..Command::default() },
-        )
-        .await
+        let command = Command { node: node.into(), action: Some(Action::Execute), ..Command::default() };
+        self.run_stage(responder.into(), command).await
     }
 
+    /// Sends one step of a command, and returns the stage with which the responder answers.
     async fn run_stage(&self, responder: Jid, command: Command) -> Result<Stage, Error> {
         let answer = self
             .set(Some(responder.clone()), &command.to_element())
@@ -78,8 +76,11 @@ impl Stage {
     /// # Errors
     /// As [`fill_form`] and [`Client::set`].
     pub async fn submit(&self, answers: &[(&str, &str)]) -> Result<Stage, Error> {
-        self.send_action(Action::Execute, self.command.form.as_ref().map(|form| fill_form(form, answers)).transpose()?)
-            .await
+        let submission = match &self.command.form {
+            Some(form) => Some(fill_form(form, answers)?),
+            None => None,
+        };
+        self.send_action(Action::Execute, submission).await
     }
 
     /// Continues the command with any action, such as [`Action::Previous`] or [`Action::Cancel`].
@@ -87,12 +88,8 @@ impl Stage {
     /// # Errors
     /// As [`Client::set`].
     pub async fn send_action(&self, action: Action, form: Option<Form>) -> Result<Stage, Error> {
-        self.client
-            .run_stage(
-                self.responder.clone(),
-                Command { action: Some(action), status: None, form, ..self.command.clone() },
-            )
-            .await
+        let command = Command { action: Some(action), status: None, form, ..self.command.clone() };
+        self.client.run_stage(self.responder.clone(), command).await
     }
 }
 

@@ -100,7 +100,8 @@ impl Connection {
             };
             tracing::info!(account = %self.config.account, reason = %error, "the connection is lost");
             self.stream_management.handle(Input::ConnectionLost);
-            if self.stream_management.resumption().is_none() {
+            let can_resume = self.stream_management.resumption().is_some();
+            if !can_resume {
                 self.end_session();
             }
             let unresponsive = if matches!(error, Error::TimedOut(_)) { endpoint } else { None };
@@ -114,6 +115,7 @@ impl Connection {
         self.report_end(end).await;
     }
 
+    /// Tells the client's handles that there is no session, and fails the requests that still await a response.
     fn end_session(&mut self) {
         self.session.send_replace(None);
         self.pending_requests = PendingRequests::default();

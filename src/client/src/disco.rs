@@ -15,6 +15,7 @@ const CAPS_NODE: &str = "urn:vesta:client";
 const CACHED_CAPS_MAX: usize = 1_000;
 const QUERIED_SERVICES_MAX: usize = 64;
 
+/// The client's own disco info, and its cache of other clients' capabilities.
 #[derive(Default)]
 pub(crate) struct State {
     /// The client's own disco info and its capabilities hash. If `None`, the application answers disco requests itself.
@@ -27,25 +28,32 @@ impl State {
     /// Answers a disco info request. Returns `None` if the application must answer it, as for a node of its own.
     pub(crate) fn answer_info_request(&self, request: &Envelope) -> Option<Envelope> {
         let (info, hash) = self.own_info.as_ref()?;
-        match request.payload_element().ok()??.attribute("node") {
-            // The request names an outdated capabilities hash.
-            Some(node) if node.starts_with(CAPS_NODE) && !node.ends_with(hash) => {
-                request.error(&Condition::ItemNotFound.into())
+        let query = request.payload_element().ok().flatten()?;
+        let node = query.attribute("node");
+        if let Some(node) = node {
+            if !node.starts_with(CAPS_NODE) {
+                return None;
             }
-            Some(node) if !node.starts_with(CAPS_NODE) => None,
-            node => Some(request.result(Some(&Info { node: node.map(Into::into), ..info.clone() }.to_element()))),
+            let names_current_hash = node.ends_with(hash);
+            if !names_current_hash {
+                return request.error(&Condition::ItemNotFound.into());
+            }
         }
+        let answer = Info { node: node.map(Into::into), ..info.clone() };
+        Some(request.result(Some(&answer.to_element())))
     }
 
+    /// Adds the client's capabilities hash to an outgoing presence, unless the application has added its own.
     pub(crate) fn add_caps(&self, presence: &mut Envelope) {
-        if let Some((_, hash)) = self.own_info.as_ref()
-            && presence.to_element().is_ok_and(|it| it.child(ns::CAPS, "c").is_none())
-        {
-            presence
-                .append(&Element::new(ns::CAPS, "c").with("hash", "sha-1").with("node", CAPS_NODE).with("ver", hash));
+        let Some((_, hash)) = &self.own_info else { return };
+        let lacks_caps = presence.to_element().is_ok_and(|it| it.child(ns::CAPS, "c").is_none());
+        if lacks_caps {
+            let caps = Element::new(ns::CAPS, "c").with("hash", "sha-1").with("node", CAPS_NODE).with("ver", hash);
+            presence.append(&caps);
         }
     }
 
+    /// Changes the client's disco info, which starts with the library's defaults, and recomputes its hash.
     fn update_own_info(&mut self, change: impl FnOnce(&mut Info)) {
         let features = [ns::DISCO_INFO, ns::CAPS, ns::PING].map(str::to_owned).into();
         let mut info = match self.own_info.take() {
@@ -62,36 +70,49 @@ impl State {
 
 /// The SHA-1 verification string of XEP-0115 §5.1.
 pub fn verification_hash(info: &Info) -> String {
-    fn join_sorted<T: Ord + AsRef<str>>(mut parts: Vec<T>) -> String {
-        parts.sort();
-        parts.iter().map(|it| format!("{}<", it.as_ref().replace('<', "&lt;"))).collect()
-    }
-    let identity = |it: &Identity| {
-        format!(
-            "{}/{}/{}/{}",
-            it.category,
-            it.kind,
-            it.lang.as_deref().unwrap_or_default(),
-            it.name.as_deref().unwrap_or_default()
-        )
-    };
-    let mut text =
-        join_sorted(info.identities.iter().map(identity).collect()) + &join_sorted(info.features.iter().collect());
-    let mut forms: Vec<_> = info.forms.iter().filter_map(|it| Some((it.form_type()?, it))).collect();
+    let mut text = join_sorted(info.identities.iter().map(identity_text).collect());
+    text += &join_sorted(info.features.iter().collect());
+    let mut forms: Vec<_> = info.forms.iter().filter_map(|form| Some((form.form_type()?, form))).collect();
     forms.sort_by_key(|(form_type, _)| *form_type);
     for (form_type, form) in forms {
-        let mut fields: Vec<_> = form
-            .fields
-            .iter()
-            .filter_map(|it| Some((it.name.as_deref().filter(|name| *name != "FORM_TYPE")?, &it.values)))
-            .collect();
+        text += &terminated(form_type);
+        let mut fields = Vec::new();
+        for field in &form.fields {
+            if let Some(name) = field.name.as_deref()
+                && name != "FORM_TYPE"
+            {
+                fields.push((name, &field.values));
+            }
+        }
         fields.sort();
-        text += &join_sorted(vec![form_type]);
-        text.extend(
-            fields.into_iter().map(|(name, values)| join_sorted(vec![name]) + &join_sorted(values.iter().collect())),
-        );
+        for (name, values) in fields {
+            text += &terminated(name);
+            text += &join_sorted(values.iter().collect());
+        }
     }
     encode_base64(&Hash::Sha1.compute_digest(text.as_bytes()))
+}
+
+/// An identity as it appears in the verification string.
+fn identity_text(identity: &Identity) -> String {
+    let lang = identity.lang.as_deref().unwrap_or_default();
+    let name = identity.name.as_deref().unwrap_or_default();
+    format!("{}/{}/{lang}/{name}", identity.category, identity.kind)
+}
+
+/// Escapes one part of the verification string, and ends it with `<`.
+fn terminated(part: &str) -> String {
+    format!("{}<", part.replace('<', "&lt;"))
+}
+
+fn join_sorted<T: Ord + AsRef<str>>(mut parts: Vec<T>) -> String {
+    parts.sort();
+    parts.iter().map(|it| terminated(it.as_ref())).collect()
+}
+
+fn caps_node_and_hash(presence: &Element) -> Option<(&str, &str)> {
+    let caps = presence.child(ns::CAPS, "c")?;
+    Some((caps.attribute("node")?, caps.attribute("ver")?))
 }
 
 impl Client {
@@ -141,9 +162,10 @@ impl Client {
             .filter(|it| it.node.is_none())
             .map(|it| it.jid)
             .take(QUERIED_SERVICES_MAX);
-        let queries = services
-            .chain([server])
-            .map(async |jid| Some((jid.clone(), self.info(jid, None).await.ok().filter(|it| it.has(feature))?)));
+        let queries = services.chain([server]).map(async |jid| {
+            let info = self.info(jid.clone(), None).await.ok()?;
+            info.has(feature).then_some((jid, info))
+        });
         Ok(join_all(queries).await.into_iter().flatten().collect())
     }
 
@@ -155,8 +177,7 @@ impl Client {
     pub async fn capabilities(&self, presence: &Envelope) -> Result<Info, Error> {
         let from = presence.from.clone().ok_or_else(|| Error::Malformed("the presence has no sender".into()))?;
         let element = presence.to_element()?;
-        let caps = element.child(ns::CAPS, "c").and_then(|it| it.attribute("node").zip(it.attribute("ver")));
-        let Some((node, hash)) = caps else { return self.info(from, None).await };
+        let Some((node, hash)) = caps_node_and_hash(&element) else { return self.info(from, None).await };
         if let Some(info) = lock(&self.registry.discovery).info_by_caps_hash.get(hash) {
             return Ok(info.clone());
         }

@@ -36,6 +36,7 @@ pub(crate) async fn resolve_endpoints(config: &Config) -> Result<Vec<Endpoint>, 
     if domain.parse::<std::net::IpAddr>().is_ok() || config.known.transport.has_proxy() {
         return Ok(fallback());
     }
+    // Without a list of name servers, the resolver uses the system's.
     let found = match Resolver::new(&[], QUERY_TIMEOUT) {
         Ok(resolver) => resolver.service_records("client", &domain).await,
         Err(error) => {
@@ -98,6 +99,8 @@ fn order_records(mut records: Vec<SrvRecord>, random: &mut dyn FnMut() -> u64) -
     endpoints
 }
 
+/// Returns the index of a random record, with a probability in proportion to its weight. If all weights are 0, that is
+/// the first record.
 fn pick_by_weight(records: &[SrvRecord], random: u64) -> usize {
     let total_weight: u64 = records.iter().map(|record| u64::from(record.weight)).sum();
     if total_weight == 0 {
@@ -110,6 +113,7 @@ fn pick_by_weight(records: &[SrvRecord], random: u64) -> usize {
             None => return at,
         }
     }
+    // Not reached, because `left` starts below the sum of the weights.
     0
 }
 

@@ -118,17 +118,11 @@ impl Error {
     /// Whether the error is transient, so that a retry may succeed. Wrong credentials and replacement by a newer
     /// session are permanent.
     pub fn is_transient(&self) -> bool {
-        let condition = match self {
-            Error::Stream(error) | Error::Negotiation(Failure::Stream(error)) => Some(error.condition),
-            _ => None,
-        };
-        if let Some(condition) = condition {
-            return !matches!(
-                condition,
-                StreamCondition::Conflict | StreamCondition::HostUnknown | StreamCondition::NotAuthorized
-            );
-        }
         match self {
+            Error::Stream(error) | Error::Negotiation(Failure::Stream(error)) => !matches!(
+                error.condition,
+                StreamCondition::Conflict | StreamCondition::HostUnknown | StreamCondition::NotAuthorized
+            ),
             Error::Negotiation(Failure::Authentication(failure)) => {
                 failure.condition == vesta_xmpp::sasl::SaslCondition::TemporaryAuthFailure
             }

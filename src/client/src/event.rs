@@ -87,6 +87,7 @@ pub enum Event {
 #[derive(Debug)]
 pub struct IqRequest {
     stanza: Envelope,
+    /// A reserved place in the channel of answers, so that answering never waits. `None` once the request is answered.
     answer_permit: Option<mpsc::OwnedPermit<Box<Envelope>>>,
 }
 
@@ -122,6 +123,7 @@ impl IqRequest {
         self.send(error);
     }
 
+    /// Sends the answer. Only the first call has an effect, so dropping an answered request sends no error.
     fn send(&mut self, answer: Option<Envelope>) {
         if let (Some(permit), Some(answer)) = (self.answer_permit.take(), answer) {
             permit.send(Box::new(answer));

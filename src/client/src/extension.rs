@@ -100,10 +100,12 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Registry {
+    /// A snapshot of the callbacks with their ids, so that the lock is not held while they run.
     fn callbacks(&self) -> Option<Arc<Vec<(u64, Callback)>>> {
         lock(&self.state).callbacks.clone()
     }
 
+    /// Registers a callback. After the client has ended, the callback is dropped instead, which ends its subscription.
     fn add(self: &Arc<Self>, callback: Callback) -> Registration {
         let mut state = lock(&self.state);
         state.last_id += 1;
@@ -114,8 +116,10 @@ impl Registry {
         Registration { registry: self.clone(), callback_id: id }
     }
 
+    /// Shows a message or presence to all observers. `is_own` says that it is the echo of one that this client sent.
     pub(crate) fn notify_observers(&self, stanza: &Envelope, is_own: bool) {
-        for (_, callback) in self.callbacks().iter().flat_map(|all| all.iter()) {
+        let Some(callbacks) = self.callbacks() else { return };
+        for (_, callback) in callbacks.iter() {
             if let Callback::Observe(observe) = callback {
                 observe(stanza, is_own);
             }
@@ -124,19 +128,25 @@ impl Registry {
 
     /// The highest number of unread items in any subscription.
     pub(crate) fn max_unread_count(&self) -> usize {
-        let unread =
-            |(_, callback): &(u64, Callback)| if let Callback::CountUnread(unread) = callback { unread() } else { 0 };
-        self.callbacks().iter().flat_map(|all| all.iter()).map(unread).max().unwrap_or(0)
+        let Some(callbacks) = self.callbacks() else { return 0 };
+        let mut highest = 0;
+        for (_, callback) in callbacks.iter() {
+            if let Callback::CountUnread(count_unread) = callback {
+                highest = count_unread().max(highest);
+            }
+        }
+        highest
     }
 
     /// Offers the request to the callbacks, newest first. Returns it if none of them consumes it.
-    pub(crate) fn dispatch_request(&self, request: IqRequest) -> Option<IqRequest> {
-        self.callbacks().iter().flat_map(|all| all.iter().rev()).try_fold(request, |request, (_, callback)| {
-            match callback {
-                Callback::Intercept(intercept) => intercept(request),
-                Callback::Observe(_) | Callback::CountUnread(_) => Some(request),
+    pub(crate) fn dispatch_request(&self, mut request: IqRequest) -> Option<IqRequest> {
+        let Some(callbacks) = self.callbacks() else { return Some(request) };
+        for (_, callback) in callbacks.iter().rev() {
+            if let Callback::Intercept(intercept) = callback {
+                request = intercept(request)?;
             }
-        })
+        }
+        Some(request)
     }
 
     /// Ends all subscriptions.
@@ -156,13 +166,10 @@ struct Registration {
 impl Drop for Registration {
     fn drop(&mut self) {
         let mut state = lock(&self.registry.state);
-        let kept = state
-            .callbacks
-            .iter()
-            .flat_map(|all| all.iter())
-            .filter(|(id, _)| *id != self.callback_id)
-            .cloned()
-            .collect();
+        let kept = match &state.callbacks {
+            Some(all) => all.iter().filter(|(id, _)| *id != self.callback_id).cloned().collect(),
+            None => Vec::new(),
+        };
         let before = state.callbacks.replace(Arc::new(kept));
         // A callback may own a `Registration`, whose destructor takes this lock, so drop the callback only after
         // releasing the lock.
@@ -205,13 +212,10 @@ impl<T: Send + 'static> Subscription<T> {
         observe: Option<impl Fn(&Envelope, &SubscriptionSender<T>) + Send + Sync + 'static>,
         intercept: Option<impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static>,
     ) -> Self {
-        Self::with_echo_flag(
-            client,
-            observe.map(|observe| {
-                move |stanza: &Envelope, _: bool, subscription: &SubscriptionSender<T>| observe(stanza, subscription)
-            }),
-            intercept,
-        )
+        let observe_without_flag = observe.map(|observe| {
+            move |stanza: &Envelope, _is_own: bool, subscription: &SubscriptionSender<T>| observe(stanza, subscription)
+        });
+        Self::with_echo_flag(client, observe_without_flag, intercept)
     }
 
     /// As [`Subscription::new`], but `observe` also learns whether a stanza is the echo of one that this client sent.
@@ -297,10 +301,12 @@ impl Client {
     /// Subscribes to the messages that carry a valid payload of type `P`. Each item is the sender and the payload.
     pub fn messages_with<P: Payload>(&self) -> Subscription<(Jid, P)> {
         Subscription::with_observer(self, |stanza, subscription| {
-            let element = parse_message_with_namespace(stanza, P::NAMESPACE);
-            let payload = element.as_ref().and_then(|it| P::parse(it.child(P::NAMESPACE, P::NAME)?).ok());
-            if let Some(item) = stanza.from.clone().zip(payload) {
-                subscription.push(item);
+            let Some(message) = parse_message_with_namespace(stanza, P::NAMESPACE) else { return };
+            let Some(child) = message.child(P::NAMESPACE, P::NAME) else { return };
+            if let Ok(payload) = P::parse(child)
+                && let Some(sender) = &stanza.from
+            {
+                subscription.push((sender.clone(), payload));
             }
         })
     }
@@ -331,9 +337,13 @@ impl Client {
             CONCURRENT_REQUESTS_MAX,
             move |request| {
                 let payload = request.payload().ok_or(PayloadError::Unexpected(P::NAME)).and_then(|it| P::parse(&it));
-                let answer = payload.map(|payload| handler(request.stanza().clone(), payload));
+                let started = payload.map(|payload| handler(request.stanza().clone(), payload));
                 async move {
-                    match async { answer?.await }.await {
+                    let outcome = match started {
+                        Ok(handling) => handling.await,
+                        Err(parse_error) => Err(StanzaError::from(parse_error)),
+                    };
+                    match outcome {
                         Ok(result) => request.answer(result.map(|it| it.to_element()).as_ref()),
                         Err(error) => request.refuse(&error),
                     }

@@ -77,19 +77,22 @@ impl Session {
     }
 
     fn action_element(&self, action: &str, children: impl IntoIterator<Item = Element>) -> Element {
-        let role = match action {
-            "session-initiate" => Some("initiator"),
-            "session-accept" => Some("responder"),
-            _ => None,
-        };
         let jingle =
             Element::new(JINGLE_NS, "jingle").with("action", action).with("sid", &self.sid).with_children(children);
-        match role.zip(self.client.jid()) {
-            Some((role, own_jid)) => jingle.with(role, own_jid.as_str()),
+        // The two actions that start a session name their sender.
+        let role = match action {
+            "session-initiate" => "initiator",
+            "session-accept" => "responder",
+            _ => return jingle,
+        };
+        match self.client.jid() {
+            Some(own_jid) => jingle.with(role, own_jid.as_str()),
             None => jingle,
         }
     }
 
+    /// Sends an action and waits for its acknowledgement. Once this side has initiated or accepted the session,
+    /// dropping the session cancels it.
     pub(crate) async fn send(
         &mut self,
         action: &str,
@@ -111,19 +114,19 @@ impl Session {
     }
 
     fn terminate_iq(&self, reason: &str) -> Envelope {
-        let jingle = self.action_element(
-            "session-terminate",
-            [Element::new(JINGLE_NS, "reason").with_child(Element::new(JINGLE_NS, reason))],
-        );
+        let reason_element = Element::new(JINGLE_NS, "reason").with_child(Element::new(JINGLE_NS, reason));
+        let jingle = self.action_element("session-terminate", [reason_element]);
         Envelope::iq(IqType::Set, &random::id(), Some(&jingle)).with_to(self.peer.clone())
     }
 
     /// Sends `session-terminate` unless the session has already ended. Does not wait for the peer's response.
     pub(crate) async fn terminate(&mut self, reason: &str) -> Result<(), Error> {
-        match self.drop_reason.take() {
-            Some(_) => self.client.send(self.terminate_iq(reason)).await,
-            None => Ok(()),
+        let is_running = self.drop_reason.is_some();
+        if !is_running {
+            return Ok(());
         }
+        self.drop_reason = None;
+        self.client.send(self.terminate_iq(reason)).await
     }
 }
 

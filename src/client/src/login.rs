@@ -76,8 +76,10 @@ impl LoginSettings {
     /// Saves the FAST token that a login attempt ended with (`latest`), if it differs from the one that the attempt
     /// used (`sent`).
     pub(crate) fn finish_attempt(&self, sent: Option<&SavedToken>, latest: Option<&SavedToken>) {
-        let is_unchanged =
-            sent.zip(latest).is_some_and(|(sent, latest)| sent.token.secret.matches(latest.token.secret.expose()));
+        let is_unchanged = match (sent, latest) {
+            (Some(sent), Some(latest)) => sent.token.secret.matches(latest.token.secret.expose()),
+            _ => false,
+        };
         if !is_unchanged {
             self.save_token(latest.cloned());
         }

@@ -95,6 +95,7 @@ pub struct Message {
     pub stanza: Envelope,
 }
 
+/// Builds a message with a random id, an optional body and further children.
 fn build_message(
     kind: MessageType,
     to: Jid,
@@ -117,12 +118,9 @@ fn store_hint() -> Element {
 
 /// Builds a message that contains only a chat state.
 pub fn chat_state(kind: MessageType, to: impl Into<Jid>, state: ChatState) -> Envelope {
-    build_message(
-        kind,
-        to.into(),
-        None,
-        CHAT_STATE_NAMES.iter().filter(|(it, _)| *it == state).map(|(_, name)| Element::new(ns::CHAT_STATES, name)),
-    )
+    let entry = CHAT_STATE_NAMES.iter().find(|(it, _)| *it == state);
+    let element = entry.map(|(_, name)| Element::new(ns::CHAT_STATES, name));
+    build_message(kind, to.into(), None, element)
 }
 
 /// Builds a message that replaces the body of our earlier message `id`.
@@ -142,12 +140,36 @@ pub fn retraction(kind: MessageType, to: impl Into<Jid>, reference: &str) -> Env
 
 /// Builds a message that clients display as the file at `url`.
 pub fn attachment(kind: MessageType, to: impl Into<Jid>, url: &str) -> Envelope {
-    build_message(
-        kind,
-        to.into(),
-        Some(url),
-        [Element::new(OOB_NAMESPACE, "x").with_child(Element::new(OOB_NAMESPACE, "url").with_text(url))],
-    )
+    let link = Element::new(OOB_NAMESPACE, "x").with_child(Element::new(OOB_NAMESPACE, "url").with_text(url));
+    build_message(kind, to.into(), Some(url), [link])
+}
+
+/// The body, without the range of characters that a reply marks as its quotation of the original (XEP-0428).
+fn body_without_quotation(message: &Element) -> Option<String> {
+    let body = message.child(ns::CLIENT, "body")?.text();
+    let fallback = message
+        .children()
+        .find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));
+    let offset = |name| fallback?.child(FALLBACK_NAMESPACE, "body")?.attribute(name)?.parse::<usize>().ok();
+    // Without a fallback element, the range is empty.
+    let quoted = offset("start").unwrap_or(0)..offset("end").unwrap_or(0);
+    Some(body.chars().enumerate().filter(|(at, _)| !quoted.contains(at)).map(|(_, character)| character).collect())
+}
+
+fn parse_chat_state(message: &Element) -> Option<ChatState> {
+    let (state, _) = CHAT_STATE_NAMES.iter().find(|(_, name)| message.child(ns::CHAT_STATES, name).is_some())?;
+    Some(*state)
+}
+
+/// Returns the id of the message that `message` reacts to, and the reactions.
+fn parse_reactions(message: &Element) -> Option<(String, Vec<String>)> {
+    let reactions = message.child(ns::REACTIONS, "reactions")?;
+    let target_id = reactions.attribute("id")?.to_owned();
+    Some((target_id, reactions.children().map(Element::text).collect()))
+}
+
+fn parse_attachment_url(message: &Element) -> Option<String> {
+    Some(message.child(OOB_NAMESPACE, "x")?.child(OOB_NAMESPACE, "url")?.text())
 }
 
 impl Message {
@@ -162,38 +184,21 @@ impl Message {
         let id_of = |namespace, name| element.child(namespace, name)?.attribute("id").map(str::to_owned);
         let id = stanza.id.as_deref().map(str::to_owned);
         let retracts = id_of(ns::RETRACTION, "retract");
-        // A reply marks the range of characters in its body that quote the original message (XEP-0428).
-        let quotation = element
-            .children()
-            .find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));
-        let offset = |name| quotation?.child(FALLBACK_NAMESPACE, "body")?.attribute(name)?.parse::<usize>().ok();
-        let quoted = offset("start").unwrap_or(0)..offset("end").unwrap_or(0);
         // The body of a retraction is only fallback text.
-        let body = if retracts.is_none() { element.child(ns::CLIENT, "body") } else { None };
-        let reactions = element.child(ns::REACTIONS, "reactions").map(|it| it.children().map(Element::text).collect());
+        let body = if retracts.is_none() { body_without_quotation(&element) } else { None };
+        let reference =
+            if kind == MessageType::Groupchat { stanza::archive_id(stanza, &from.to_bare()) } else { id.clone() };
         Some(Self {
-            reference: if kind == MessageType::Groupchat {
-                stanza::archive_id(stanza, &from.to_bare())
-            } else {
-                id.clone()
-            },
-            body: body.map(|it| {
-                it.text().chars().enumerate().filter(|(at, _)| !quoted.contains(at)).map(|(_, it)| it).collect()
-            }),
+            reference,
+            body,
             subject: element.child(ns::CLIENT, "subject").map(Element::text),
             thread: element.child(ns::CLIENT, "thread").map(Element::text),
-            state: CHAT_STATE_NAMES
-                .iter()
-                .find(|(_, name)| element.child(ns::CHAT_STATES, name).is_some())
-                .map(|(state, _)| *state),
+            state: parse_chat_state(&element),
             displayed: id_of(ns::MARKERS, "displayed"),
             corrects: id_of(ns::CORRECTION, "replace"),
             replies_to: id_of(REPLY_NAMESPACE, "reply"),
-            reactions: id_of(ns::REACTIONS, "reactions").zip(reactions),
-            attachment: element
-                .child(OOB_NAMESPACE, "x")
-                .and_then(|it| it.child(OOB_NAMESPACE, "url"))
-                .map(Element::text),
+            reactions: parse_reactions(&element),
+            attachment: parse_attachment_url(&element),
             delayed_at: element.child(ns::DELAY, "delay").and_then(|it| Some(Delay::parse(it).ok()?.stamp)),
             is_automatic: element.child(AUTOMATIC_REPLY_NAMESPACE, "automatic").is_some(),
             stanza: stanza.clone(),
@@ -208,12 +213,8 @@ impl Message {
     /// refer to.
     fn build_response(&self, body: Option<&str>, reference: Element, extra: Option<Element>) -> Envelope {
         let to = if self.kind == MessageType::Groupchat { self.from.to_bare().into() } else { self.from.clone() };
-        build_message(
-            self.kind,
-            to,
-            body,
-            self.reference.as_ref().map(|id| reference.with("id", id)).into_iter().chain(extra),
-        )
+        let reference = self.reference.as_ref().map(|id| reference.with("id", id));
+        build_message(self.kind, to, body, reference.into_iter().chain(extra))
     }
 
     /// Builds a reply to this message (XEP-0461).
@@ -264,11 +265,8 @@ impl Client {
                 subscriber.push(message);
             }
         };
-        Subscription::with_echo_flag(
-            self,
-            Some(observe),
-            None::<fn(IqRequest, &SubscriptionSender<Message>) -> Option<IqRequest>>,
-        )
+        let no_interceptor = None::<fn(IqRequest, &SubscriptionSender<Message>) -> Option<IqRequest>>;
+        Subscription::with_echo_flag(self, Some(observe), no_interceptor)
     }
 
     /// Subscribes to all incoming messages, including room messages, room history and echoes of our own. Bots should

@@ -25,6 +25,7 @@ pub struct Presence {
 }
 
 impl Presence {
+    /// Parses a presence stanza. Any other stanza gets the type `error`.
     pub(crate) fn new(stanza: Envelope) -> Self {
         let element = stanza.to_element().ok();
         let text = |name| element.as_ref()?.child(ns::CLIENT, name).map(Element::text);

@@ -47,28 +47,34 @@ fn parse_item(element: &Element) -> Item {
 impl Notification {
     /// Parses all pubsub notifications in a message.
     pub fn parse_all(message: &Envelope) -> Vec<Self> {
-        let (Some(element), Some(service)) = (parse_message_with_namespace(message, ns::PUBSUB_EVENT), &message.from)
-        else {
-            return Vec::new();
-        };
-        let for_node = |it: &Element| {
-            let change = |child: &Element| match child.name() {
-                "item" => Some(Change::Published(parse_item(child))),
-                "retract" => Some(Change::Retracted(child.attribute("id")?.into())),
-                _ => None,
-            };
-            let changes = match it.name() {
-                "purge" => vec![Change::Purged],
-                "delete" => vec![Change::Deleted],
-                _ => it.children().filter_map(change).collect(),
-            };
-            Vec::from_iter(changes.into_iter().map(|change| Self {
-                service: service.clone(),
-                node: it.attribute("node").unwrap_or_default().into(),
-                change,
-            }))
-        };
-        element.child(ns::PUBSUB_EVENT, "event").into_iter().flat_map(Element::children).flat_map(for_node).collect()
+        let Some(element) = parse_message_with_namespace(message, ns::PUBSUB_EVENT) else { return Vec::new() };
+        let Some(service) = &message.from else { return Vec::new() };
+        let Some(event) = element.child(ns::PUBSUB_EVENT, "event") else { return Vec::new() };
+        let mut notifications = Vec::new();
+        for node_event in event.children() {
+            let node = node_event.attribute("node").unwrap_or_default();
+            for change in parse_changes(node_event) {
+                notifications.push(Self { service: service.clone(), node: node.into(), change });
+            }
+        }
+        notifications
+    }
+}
+
+/// Parses one child of a pubsub `<event/>`.
+fn parse_changes(node_event: &Element) -> Vec<Change> {
+    match node_event.name() {
+        "purge" => vec![Change::Purged],
+        "delete" => vec![Change::Deleted],
+        _ => node_event.children().filter_map(parse_item_change).collect(),
+    }
+}
+
+fn parse_item_change(element: &Element) -> Option<Change> {
+    match element.name() {
+        "item" => Some(Change::Published(parse_item(element))),
+        "retract" => Some(Change::Retracted(element.attribute("id")?.into())),
+        _ => None,
     }
 }
 
@@ -97,21 +103,26 @@ impl Client {
         self.advertise([format!("{node}+notify")]);
         let node = node.to_owned();
         Subscription::with_observer(self, move |stanza, subscriber| {
-            Notification::parse_all(stanza).into_iter().filter(|it| it.node == node).for_each(|it| subscriber.push(it))
+            for notification in Notification::parse_all(stanza) {
+                if notification.node == node {
+                    subscriber.push(notification);
+                }
+            }
         })
     }
 }
 
 /// Builds a submitted form from `options`, whose names omit the prefix `pubsub#`.
 fn options_form(form_type: &str, options: &[(&str, &str)]) -> Element {
-    let form = Form::of_type(FormKind::Submit, &format!("{}#{form_type}", ns::PUBSUB));
-    options
-        .iter()
-        .fold(form, |form, (name, value)| form.with(Field::new(&format!("pubsub#{name}"), [*value])))
-        .to_element()
+    let mut form = Form::of_type(FormKind::Submit, &format!("{}#{form_type}", ns::PUBSUB));
+    for (name, value) in options {
+        form = form.with(Field::new(&format!("pubsub#{name}"), [*value]));
+    }
+    form.to_element()
 }
 
 impl Node {
+    /// An element that names this node, such as `<publish node='…'/>`.
     fn build_operation(&self, namespace: &str, name: &str) -> Element {
         Element::new(namespace, name).with("node", &self.name)
     }
@@ -181,7 +192,8 @@ impl Node {
     }
 
     async fn fetch_items(&self, items: Element) -> Result<Vec<Item>, Error> {
-        Ok(self.send_iq(IqType::Get, items, None).await?.iter().flat_map(Element::children).map(parse_item).collect())
+        let Some(answer) = self.send_iq(IqType::Get, items, None).await? else { return Ok(Vec::new()) };
+        Ok(answer.children().map(parse_item).collect())
     }
 
     /// Fetches all items, or only the `newest` ones.

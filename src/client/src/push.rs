@@ -14,16 +14,15 @@ impl Client {
     /// # Errors
     /// As [`Client::set`].
     pub async fn enable_push(&self, service: &Jid, node: &str, options: &[(&str, &str)]) -> Result<(), Error> {
-        let form = Form::of_type(FormKind::Submit, &format!("{}#publish-options", ns::PUBSUB));
-        let form = (!options.is_empty()).then(|| {
-            options.iter().fold(form, |form, (name, value)| form.with(Field::new(name, [*value]))).to_element()
-        });
-        self.set(
-            None,
-            &Element::new(NAMESPACE, "enable").with("jid", service.as_str()).with("node", node).with_children(form),
-        )
-        .await
-        .map(drop)
+        let mut enable = Element::new(NAMESPACE, "enable").with("jid", service.as_str()).with("node", node);
+        if !options.is_empty() {
+            let mut form = Form::of_type(FormKind::Submit, &format!("{}#publish-options", ns::PUBSUB));
+            for (name, value) in options {
+                form = form.with(Field::new(name, [*value]));
+            }
+            enable.push(form.to_element());
+        }
+        self.set(None, &enable).await.map(drop)
     }
 
     /// Disables push notifications to one node of a service, or to all its nodes if `node` is `None`.

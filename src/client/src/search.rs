@@ -39,28 +39,34 @@ impl Client {
                 .map(|(name, value)| Element::new(NAMESPACE, name).with_text(*value))
                 .collect(),
         };
-        let Some(result) =
-            self.set(Some(service.clone()), &Element::new(NAMESPACE, "query").with_children(query)).await?
-        else {
-            return Ok(Vec::new());
-        };
-        Ok(match result.child(ns::DATA_FORMS, "x").map(Form::parse).transpose()? {
-            Some(form) => form
-                .items
-                .into_iter()
-                .map(|row| row.into_iter().filter_map(|it| Some((it.name?, it.values.join("\n")))).collect())
-                .collect(),
-            None => {
-                // Without a data form, each result has its fields as children and its JID as an attribute.
-                let fields =
-                    |item: &Element| Vec::from_iter(item.children().map(|it| (it.name().to_owned(), it.text())));
-                result
-                    .children()
-                    .filter_map(|item| {
-                        Some(fields(item).into_iter().chain([("jid".into(), item.attribute("jid")?.into())]).collect())
-                    })
-                    .collect()
-            }
-        })
+        let request = Element::new(NAMESPACE, "query").with_children(query);
+        let Some(result) = self.set(Some(service.clone()), &request).await? else { return Ok(Vec::new()) };
+        match result.child(ns::DATA_FORMS, "x") {
+            Some(form) => Ok(parse_form_results(Form::parse(form)?)),
+            None => Ok(result.children().filter_map(parse_plain_result).collect()),
+        }
     }
+}
+
+/// Reads the results from the rows of a data form. A field's values are joined with line breaks.
+fn parse_form_results(form: Form) -> Vec<BTreeMap<String, String>> {
+    let mut results = Vec::new();
+    for row in form.items {
+        let mut fields = BTreeMap::new();
+        for field in row {
+            if let Some(name) = field.name {
+                fields.insert(name, field.values.join("\n"));
+            }
+        }
+        results.push(fields);
+    }
+    results
+}
+
+/// Reads one result of a service without data forms. It has its fields as children, and its JID as an attribute.
+fn parse_plain_result(item: &Element) -> Option<BTreeMap<String, String>> {
+    let jid = item.attribute("jid")?;
+    let mut fields: BTreeMap<_, _> = item.children().map(|field| (field.name().to_owned(), field.text())).collect();
+    fields.insert("jid".to_owned(), jid.to_owned());
+    Some(fields)
 }

@@ -119,15 +119,18 @@ impl Stream {
     ) -> Result<(Self, SessionStart), Error> {
         let mut endpoints = discovery::resolve_endpoints(config).await?;
         let security = endpoints.first().map_or(Security::StartTls, |first| first.security);
-        let location = if !config.known.transport.uses_web_transport() { location } else { None };
+        // A location is a host and a port, which is of no use to a client that connects to a URL.
+        let location = if config.known.transport.uses_web_transport() { None } else { location };
         if let Some(preferred) = location.and_then(|location| discovery::parse_location(location, security)) {
             endpoints.retain(|endpoint| *endpoint != preferred);
             endpoints.insert(0, preferred);
         }
+        // The sort is stable, and `true` sorts last.
         endpoints.sort_by_key(|endpoint| unresponsive.as_ref() == Some(endpoint));
         Self::connect_to_any(config, endpoints, resumption).await
     }
 
+    /// Logs in at the first endpoint that accepts the client. A permanent error ends the search.
     async fn connect_to_any(
         config: &Config,
         endpoints: Vec<Endpoint>,
@@ -175,7 +178,8 @@ impl Stream {
             crate::transport::Connector::from_config(config).connect(&endpoint.host, endpoint.port).await?;
         let mut stream = Self { endpoint: Some(endpoint.clone()), ..Self::from_transport(connection, config) };
         if endpoint.security == Security::DirectTls {
-            let handshake = stream.upgrade_to_tls(config, true);
+            let is_direct_tls = true;
+            let handshake = stream.upgrade_to_tls(config, is_direct_tls);
             timeout(config.timeouts.negotiate, handshake).await.map_err(|_| Error::TimedOut("the TLS handshake"))??;
         }
         Ok(stream)
@@ -212,6 +216,7 @@ impl Stream {
         timeout(config.timeouts.negotiate, negotiation).await.map_err(|_| Error::TimedOut("the login"))?
     }
 
+    /// Runs the negotiation, and then saves the salted password and the FAST token for the next login.
     async fn log_in(&mut self, config: &Config, resumption: Option<Resumption>) -> Result<SessionStart, Error> {
         let options = config.known.login.prepare_attempt().await?;
         let sent_token = options.token.clone();
@@ -232,6 +237,7 @@ impl Stream {
         outcome
     }
 
+    /// Feeds the server's items to `machine` and carries out its actions, until a session is bound or resumed.
     async fn run_negotiation(&mut self, machine: &mut Initiating, config: &Config) -> Result<SessionStart, Error> {
         let mut refusal = None;
         let mut event = match &self.tls {
@@ -239,13 +245,14 @@ impl Stream {
             None => Event::Connected,
         };
         loop {
-            let mut is_secured = false;
+            let mut has_just_started_tls = false;
             for action in machine.handle(event, &mut random::fill) {
                 match action {
                     Action::Send(bytes) => self.send_raw(&bytes).await?,
                     Action::StartTls => {
-                        self.upgrade_to_tls(config, false).await?;
-                        is_secured = true;
+                        let is_direct_tls = false;
+                        self.upgrade_to_tls(config, is_direct_tls).await?;
+                        has_just_started_tls = true;
                     }
                     Action::Restart => self.restart(),
                     Action::Established { jid, features } => {
@@ -262,7 +269,7 @@ impl Stream {
                     }
                 }
             }
-            event = if is_secured {
+            event = if has_just_started_tls {
                 Event::TlsEstablished(self.channel_bindings.clone())
             } else {
                 Event::Item(self.next().await?)
@@ -288,7 +295,7 @@ impl Stream {
             .connect(name, plaintext)
             .await
             .map_err(|error| Error::Connect { address: domain, reason: error.to_string() })?;
-        let connection = secured.get_ref().1;
+        let (_, connection) = secured.get_ref();
         self.tls = TlsInfo::from_connection(connection);
         self.channel_bindings = tls::channel_bindings(connection);
         self.transport = Box::new(secured);
@@ -351,9 +358,7 @@ impl Stream {
     /// # Errors
     /// The connection broke.
     pub async fn send(&mut self, stanza: &Envelope) -> Result<(), Error> {
-        let mut bytes = Vec::with_capacity(256 + stanza.content.len());
-        stanza.write(&mut bytes, None);
-        self.send_raw(&bytes).await
+        self.send_raw(&serialize(stanza)).await
     }
 
     /// Writes a first-level element that is not a stanza.
@@ -426,6 +431,14 @@ impl Stream {
 /// The end tag of a stream.
 const STREAM_END: &[u8] = b"</stream:stream>";
 
+fn serialize(stanza: &Envelope) -> Vec<u8> {
+    /// An estimate of the size of a stanza's start and end tags.
+    const TAG_BYTES: usize = 256;
+    let mut bytes = Vec::with_capacity(TAG_BYTES + stanza.content.len());
+    stanza.write(&mut bytes, None);
+    bytes
+}
+
 impl Input {
     fn new(limits: Limits) -> Self {
         Self { scanner: Scanner::new(limits), buffer: BytesMut::new() }
@@ -444,12 +457,14 @@ impl Input {
             if let Some(item) = self.next_buffered()? {
                 return Ok(item);
             }
-            if self.fill(transport).await? == 0 {
+            let read_bytes = self.fill(transport).await?;
+            if read_bytes == 0 {
                 return Err(Error::Closed);
             }
         }
     }
 
+    /// Reads more input into the buffer. Returns the number of bytes, which is 0 at the end of the connection.
     async fn fill(&mut self, transport: &mut (impl AsyncRead + Unpin)) -> Result<usize, Error> {
         self.buffer.reserve(READ_BUFFER_BYTES);
         Ok(transport.read_buf(&mut self.buffer).await?)
@@ -493,9 +508,7 @@ impl Writer {
 
     /// Appends a stanza to the output buffer.
     pub(crate) fn push_stanza(&mut self, stanza: &Envelope) {
-        let mut bytes = Vec::with_capacity(256 + stanza.content.len());
-        stanza.write(&mut bytes, None);
-        self.push(&bytes);
+        self.push(&serialize(stanza));
     }
 
     /// Appends the stream's closing tag to the output buffer.

@@ -202,7 +202,9 @@ impl StreamManagement {
         unacknowledged.filter(|stanza| !matches!(stanza.kind, StanzaType::Iq(_))).collect()
     }
 
-    fn on_bound(&mut self, offered: bool) -> Vec<Output> {
+    /// Starts a new session: resets all counts, enables stream management if possible, and hands back the previous
+    /// session's unacknowledged stanzas.
+    fn on_bound(&mut self, is_offered: bool) -> Vec<Output> {
         let previous_unacked = self.take_unacked();
         let policy = self.policy.take();
         *self = Self::new(policy);
@@ -211,7 +213,7 @@ impl StreamManagement {
         let (resent, unacknowledged): (Vec<_>, _) = previous_unacked.into_iter().partition(is_resent);
         let mut outputs = Vec::new();
         if let Some(policy) = self.policy.as_ref()
-            && offered
+            && is_offered
         {
             self.state = State::Enabling;
             outputs.push(Output::Write(Command::Enable { resume: policy.resume, max: None }.to_element()));
@@ -221,8 +223,10 @@ impl StreamManagement {
         outputs
     }
 
+    /// Applies the server's count, and retransmits the stanzas that it has not handled.
     fn on_resumed(&mut self, handled: u32) -> Vec<Output> {
         let mut outputs = self.acknowledge(handled);
+        // An invalid count has turned stream management off, and then nothing is retransmitted.
         if self.is_managed() {
             // No ack has been requested on this stream for the retransmitted stanzas.
             self.sent_count_at_last_ack_request = self.counters.acknowledged();
@@ -233,7 +237,10 @@ impl StreamManagement {
 
     /// Applies the server's final count of handled stanzas for the previous session. An invalid count is ignored.
     fn on_resume_failed(&mut self, failed: &Failed) -> Vec<Output> {
-        let mut outputs = failed.handled.map(|handled| self.acknowledge(handled)).unwrap_or_default();
+        let mut outputs = match failed.handled {
+            Some(handled) => self.acknowledge(handled),
+            None => Vec::new(),
+        };
         outputs.retain(|output| !matches!(output, Output::Fail(_)));
         self.state = State::Unmanaged;
         outputs
@@ -277,6 +284,7 @@ impl StreamManagement {
         }
     }
 
+    /// Releases the stanzas that the server's count `handled` covers. A count that is too high yields `Output::Fail`.
     fn acknowledge(&mut self, handled: u32) -> Vec<Output> {
         if let Err(error) = self.counters.acknowledge(handled, self.sent_count) {
             // A session whose server has acknowledged more stanzas than were sent cannot be continued or resumed.
@@ -296,7 +304,7 @@ impl StreamManagement {
     /// Requests an ack, unless a request is outstanding or nothing was sent since the last one.
     fn request_ack_if_due(&mut self) -> Option<Output> {
         let is_due = self.is_managed() && !self.is_ack_pending && self.sent_count > self.sent_count_at_last_ack_request;
-        is_due.then(|| self.request_ack())
+        if is_due { Some(self.request_ack()) } else { None }
     }
 
     fn request_ack(&mut self) -> Output {

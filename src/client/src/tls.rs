@@ -46,9 +46,12 @@ impl TlsInfo {
 /// Exports the `tls-exporter` binding (RFC 9266 §2), for TLS 1.3 only. Under TLS 1.2 it is unsafe without the extended
 /// master secret (§4.2).
 pub(crate) fn channel_bindings(connection: &ClientConnection) -> ChannelBindings {
-    let exported = (connection.protocol_version() == Some(ProtocolVersion::TLSv1_3))
-        .then(|| connection.export_keying_material(vec![0; 32], b"EXPORTER-Channel-Binding", Some(b"")));
-    ChannelBindings { tls_exporter: exported.and_then(Result::ok), tls_server_end_point: None }
+    let tls_exporter = if connection.protocol_version() == Some(ProtocolVersion::TLSv1_3) {
+        connection.export_keying_material(vec![0; 32], b"EXPORTER-Channel-Binding", Some(b"")).ok()
+    } else {
+        None
+    };
+    ChannelBindings { tls_exporter, tls_server_end_point: None }
 }
 
 /// Builds the TLS configuration for `trust`. `direct` adds the ALPN protocol of XEP-0368.
