@@ -24,6 +24,10 @@ const FEATURES: [&str; 8] = [
     ns::JINGLE_MESSAGE,
 ];
 
+/// The values with which the `sdp` conversions are told which party wrote the description.
+const BY_INITIATOR: bool = true;
+const BY_RESPONDER: bool = false;
+
 /// An event that starts or withdraws an incoming call.
 #[non_exhaustive]
 pub enum Incoming {
@@ -90,6 +94,52 @@ fn parse_call_message(stanza: &Envelope) -> Option<(Jid, Element)> {
     Some((stanza.from.clone()?, element.children().find(|it| it.namespace() == ns::JINGLE_MESSAGE)?.clone()))
 }
 
+/// Parses a message that proposes a call or retracts a proposal. Returns `None` for any other stanza.
+fn parse_proposal_or_retraction(client: &Client, stanza: &Envelope) -> Option<Incoming> {
+    // Ignore delayed proposals: they come from offline storage and are stale.
+    if stanza.flags.has(vesta_xmpp::Flags::DELAY) {
+        return None;
+    }
+    let (from, signal) = parse_call_message(stanza)?;
+    let id = signal.attribute("id").unwrap_or_default().to_owned();
+    match signal.name() {
+        "propose" => {
+            let media = signal.children().filter_map(|it| it.attribute("media")).map(Into::into).collect();
+            Some(Incoming::Proposed(Proposal { from, id, media, client: client.clone() }))
+        }
+        "retract" => Some(Incoming::Retracted(id)),
+        _ => None,
+    }
+}
+
+/// Passes an offered call to the subscription. If the request does not start a call, it is returned for other handlers.
+fn intercept_offer(
+    client: &Client,
+    request: IqRequest,
+    subscription: &SubscriptionSender<Incoming>,
+) -> Option<IqRequest> {
+    let Some(jingle) = jingle::parse_session_initiate(&request, sdp::RTP_NS) else { return Some(request) };
+    let mut session = Session::from_initiate(client, request, &jingle)?;
+    match sdp::from_jingle(&jingle, BY_INITIATOR) {
+        Ok(offer) => {
+            let call = Call { session, is_initiator: false, local_description: Vec::new(), events: Default::default() };
+            subscription.push(Incoming::Offered(call, offer));
+        }
+        // Dropping the session terminates it with this reason.
+        Err(_) => session.drop_reason = Some("failed-application"),
+    }
+    None
+}
+
+/// Returns the answering device and its `<proceed/>` or `<reject/>`, if the stanza answers this call to `callee`.
+fn parse_answer(stanza: &Envelope, callee: &BareJid, call_id: &str) -> Option<(Jid, Element)> {
+    let (device, signal) = parse_call_message(stanza)?;
+    let is_answer = device.bare_str() == callee.as_str()
+        && signal.attribute("id") == Some(call_id)
+        && matches!(signal.name(), "proceed" | "reject");
+    is_answer.then_some((device, signal))
+}
+
 impl Proposal {
     /// Accepts the call on this device.
     ///
@@ -130,37 +180,12 @@ impl Client {
         let proposal_client = self.clone();
         let offer_client = self.clone();
         let observe = move |stanza: &Envelope, subscription: &SubscriptionSender<Incoming>| {
-            // Ignore delayed proposals: they come from offline storage and are stale.
-            if stanza.flags.has(vesta_xmpp::Flags::DELAY) {
-                return;
-            }
-            let Some((from, signal)) = parse_call_message(stanza) else {
-                return;
-            };
-            let id = signal.attribute("id").unwrap_or_default().to_owned();
-            let media = signal.children().filter_map(|it| it.attribute("media"));
-            match signal.name() {
-                "propose" => subscription.push(Incoming::Proposed(Proposal {
-                    from,
-                    id,
-                    media: media.map(Into::into).collect(),
-                    client: proposal_client.clone(),
-                })),
-                "retract" => subscription.push(Incoming::Retracted(id)),
-                _ => {}
+            if let Some(incoming) = parse_proposal_or_retraction(&proposal_client, stanza) {
+                subscription.push(incoming);
             }
         };
         let intercept = move |request: IqRequest, subscription: &SubscriptionSender<Incoming>| {
-            let Some(jingle) = jingle::parse_session_initiate(&request, sdp::RTP_NS) else { return Some(request) };
-            let mut session = Session::from_initiate(&offer_client, request, &jingle)?;
-            match sdp::from_jingle(&jingle, true) {
-                Ok(offer) => subscription.push(Incoming::Offered(
-                    Call { session, is_initiator: false, local_description: Vec::new(), events: Default::default() },
-                    offer,
-                )),
-                Err(_) => session.drop_reason = Some("failed-application"),
-            }
-            None
+            intercept_offer(&offer_client, request, subscription)
         };
         Subscription::new(self, Some(observe), Some(intercept))
     }
@@ -172,16 +197,11 @@ impl Client {
     /// The offer is invalid, or as [`Client::set`].
     pub async fn ring(&self, callee: &BareJid, offer: &str) -> Result<Option<Call>, Error> {
         let id = random::id();
-        let local_description = sdp::to_jingle(offer, true)?;
+        let local_description = sdp::to_jingle(offer, BY_INITIATOR)?;
         let call_id = id.clone();
         let account = callee.clone();
         let mut answers = Subscription::with_observer(self, move |stanza, subscription| {
-            let is_answer = |(from, it): &(Jid, Element)| {
-                from.bare_str() == account.as_str()
-                    && it.attribute("id") == Some(&call_id)
-                    && ["proceed", "reject"].contains(&it.name())
-            };
-            if let Some(answer) = parse_call_message(stanza).filter(is_answer) {
+            if let Some(answer) = parse_answer(stanza, &account, &call_id) {
                 subscription.push(answer);
             }
         });
@@ -205,7 +225,7 @@ impl Client {
     /// # Errors
     /// The offer is invalid, or as [`Client::set`].
     pub async fn call_device(&self, device: impl Into<Jid>, offer: &str) -> Result<Call, Error> {
-        self.initiate(device.into(), &random::id(), sdp::to_jingle(offer, true)?).await
+        self.initiate(device.into(), &random::id(), sdp::to_jingle(offer, BY_INITIATOR)?).await
     }
 
     async fn initiate(&self, device: Jid, id: &str, local_description: Vec<Element>) -> Result<Call, Error> {
@@ -248,11 +268,8 @@ impl Call {
             .and_then(|it| it.child(sdp::ICE_UDP_NS, "transport"));
         let local_transport =
             transport.ok_or_else(|| Error::Malformed(format!("the local SDP has no section {mid:?}")))?;
-        let Some(candidate) =
-            sdp::candidate_to_jingle(candidate.trim().trim_start_matches("a=").trim_start_matches("candidate:"))
-        else {
-            return Ok(());
-        };
+        let attribute_value = candidate.trim().trim_start_matches("a=").trim_start_matches("candidate:");
+        let Some(candidate) = sdp::candidate_to_jingle(attribute_value) else { return Ok(()) };
         let transport = Element::new(sdp::ICE_UDP_NS, "transport")
             .with_optional("ufrag", local_transport.attribute("ufrag"))
             .with_optional("pwd", local_transport.attribute("pwd"));
@@ -276,23 +293,23 @@ impl Call {
             let jingle = self.session.next_action().await?;
             match jingle::action_of(&jingle) {
                 "session-accept" if self.is_initiator => {
-                    return Ok(CallEvent::Answered(sdp::from_jingle(&jingle, false)?));
+                    return Ok(CallEvent::Answered(sdp::from_jingle(&jingle, BY_RESPONDER)?));
                 }
                 "session-terminate" => return Ok(CallEvent::Ended(jingle::reason_of(&jingle))),
                 "session-info" if jingle.children().any(|it| it.name() == "ringing") => return Ok(CallEvent::Ringing),
-                "transport-info" => {
-                    for content in jingle::contents(&jingle) {
-                        let mid = content.attribute("name").unwrap_or_default();
-                        let candidates = content
-                            .child(sdp::ICE_UDP_NS, "transport")
-                            .into_iter()
-                            .flat_map(Element::children)
-                            .filter_map(sdp::candidate_to_sdp);
-                        self.events
-                            .extend(candidates.map(|candidate| CallEvent::Candidate { mid: mid.into(), candidate }));
-                    }
-                }
+                "transport-info" => self.queue_candidates(&jingle),
                 _ => {}
+            }
+        }
+    }
+
+    /// Queues one event for each ICE candidate in a `transport-info` action.
+    fn queue_candidates(&mut self, jingle: &Element) {
+        for content in jingle::contents(jingle) {
+            let mid = content.attribute("name").unwrap_or_default();
+            let Some(transport) = content.child(sdp::ICE_UDP_NS, "transport") else { continue };
+            for candidate in transport.children().filter_map(sdp::candidate_to_sdp) {
+                self.events.push_back(CallEvent::Candidate { mid: mid.into(), candidate });
             }
         }
     }
@@ -302,7 +319,8 @@ impl Call {
     /// # Errors
     /// As [`Client::send`].
     pub async fn hang_up(mut self) -> Result<(), Error> {
-        let reason = if self.session.drop_reason == Some("decline") { "decline" } else { "success" };
+        let is_unanswered_incoming_call = self.session.drop_reason == Some("decline");
+        let reason = if is_unanswered_incoming_call { "decline" } else { "success" };
         self.session.terminate(reason).await
     }
 }
