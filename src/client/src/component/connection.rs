@@ -1,5 +1,6 @@
 //! One connection of a component: the handshake, and the dispatch of stanzas to handlers.
 
+use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -29,29 +30,32 @@ fn fail_on_stream_end(item: Item) -> Result<Item, Error> {
     }
 }
 
+/// Connects to the server and authenticates.
 pub(super) async fn connect(config: &Config) -> Result<Stream, Error> {
     let mut stream = Stream::dial(config).await?;
-    let handshake = async {
-        let mut header =
-            format!("<stream:stream xmlns='{}' xmlns:stream='{}' to='", ns::COMPONENT, ns::STREAM).into_bytes();
-        escape_into(&mut header, config.account.as_str());
-        stream.send_raw(&[&header[..], b"'>"].concat()).await?;
-        let Item::Open(header) = fail_on_stream_end(stream.next().await?)? else {
-            return Err(Error::Malformed("no stream header".into()));
-        };
-        let digest =
-            Hash::Sha1.compute_digest(&[header.id.unwrap_or_default().as_bytes(), config.password.expose()].concat());
-        let digest = hex::encode(digest);
-        stream.send_raw(format!("<handshake>{digest}</handshake>").as_bytes()).await?;
-        match fail_on_stream_end(stream.next().await?)? {
-            Item::Element(element) if element.name() == "handshake" => Ok(()),
-            _ => Err(Error::Malformed("no handshake".into())),
-        }
-    };
-    tokio::time::timeout(config.timeouts.negotiate, handshake)
+    tokio::time::timeout(config.timeouts.negotiate, handshake(&mut stream, config))
         .await
         .map_err(|_| Error::TimedOut("the handshake"))??;
     Ok(stream)
+}
+
+/// Opens the stream, and proves knowledge of the secret with the SHA-1 hash of the stream id and the secret.
+async fn handshake(stream: &mut Stream, config: &Config) -> Result<(), Error> {
+    let mut header =
+        format!("<stream:stream xmlns='{}' xmlns:stream='{}' to='", ns::COMPONENT, ns::STREAM).into_bytes();
+    escape_into(&mut header, config.account.as_str());
+    header.extend_from_slice(b"'>");
+    stream.send_raw(&header).await?;
+    let Item::Open(server_header) = fail_on_stream_end(stream.next().await?)? else {
+        return Err(Error::Malformed("no stream header".into()));
+    };
+    let stream_id = server_header.id.unwrap_or_default();
+    let digest = hex::encode(Hash::Sha1.compute_digest(&[stream_id.as_bytes(), config.password.expose()].concat()));
+    stream.send_raw(format!("<handshake>{digest}</handshake>").as_bytes()).await?;
+    match fail_on_stream_end(stream.next().await?)? {
+        Item::Element(element) if element.name() == "handshake" => Ok(()),
+        _ => Err(Error::Malformed("no handshake".into())),
+    }
 }
 
 /// Dispatches incoming stanzas and sends queued ones until the connection fails. Messages and presence wait in `queued`
@@ -60,21 +64,14 @@ pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<I
     let (mut reader, mut writer) = stream.split();
     let mut pending = PendingRequests::default();
     let own_jid = component.config.account.with_resource("component")?;
-    let mut queued = std::collections::VecDeque::new();
+    let mut queued = VecDeque::new();
     let mut requests = FuturesUnordered::new();
     let mut running = component.handlers.connect.as_ref().map(|handler| handler(component.link(), ()));
     let mut keepalive = tokio::time::interval(KEEPALIVE_INTERVAL);
     let mut commands = Vec::new();
     loop {
-        while running.is_none()
-            && let Some(stanza) = queued.pop_front()
-        {
-            running = start_handler(component, stanza);
-            // Poll the handler at once, so that one that never waits finishes before any later response is processed.
-            if let Some(outcome) = running.as_mut().and_then(FutureExt::now_or_never) {
-                running = None;
-                log_failure(component, outcome);
-            }
+        if running.is_none() {
+            running = run_queued_handlers(component, &mut queued);
         }
         tokio::select! {
             item = reader.next(), if queued.len() < QUEUED_STANZAS_MAX && writer.has_capacity() => {
@@ -83,12 +80,7 @@ pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<I
                     StanzaType::Iq(IqType::Result | IqType::Error) => pending.resolve(stanza, &own_jid),
                     StanzaType::Iq(_) if requests.len() < CONCURRENT_REQUESTS_MAX => {
                         let response = answer_request(component, &stanza);
-                        requests.push(async move {
-                            match response.await {
-                                Ok(payload) => Some(stanza.result(payload.as_ref())),
-                                Err(error) => stanza.error(&error),
-                            }
-                        });
+                        requests.push(response_stanza(stanza, response));
                     }
                     StanzaType::Iq(_) => {
                         if let Some(refusal) = stanza.error(&Condition::ResourceConstraint.into()) {
@@ -107,16 +99,46 @@ pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<I
                     writer.push_stanza(&response);
                 }
             }
+            // The pattern is the number of commands received.
             1.. = component.commands.recv_many(&mut commands, QUEUED_COMMANDS_MAX), if writer.has_capacity() => {
                 for (stanza, reply) in commands.drain(..) {
-                    if reply.is_none_or(|reply| pending.add(&stanza, 0, reply)) {
-                        writer.push_stanza(&stanza);
+                    if let Some(reply) = reply {
+                        let archive_results_max = 0;
+                        let is_registered = pending.add(&stanza, archive_results_max, reply);
+                        if !is_registered {
+                            continue;
+                        }
                     }
+                    writer.push_stanza(&stanza);
                 }
             }
             written = writer.write(), if !writer.is_flushed() => written?,
             _ = keepalive.tick() => writer.push(b" "),
         }
+    }
+}
+
+/// Runs the handlers of the queued stanzas in order, until one has to wait, and returns that one. Each handler is
+/// polled at once, so that one that never waits finishes before any later response is processed.
+fn run_queued_handlers(
+    component: &Component,
+    queued: &mut VecDeque<Envelope>,
+) -> Option<BoxFuture<'static, Result<(), Error>>> {
+    while let Some(stanza) = queued.pop_front() {
+        let Some(mut handler) = start_handler(component, stanza) else { continue };
+        match (&mut handler).now_or_never() {
+            Some(outcome) => log_failure(component, outcome),
+            None => return Some(handler),
+        }
+    }
+    None
+}
+
+/// Waits for a handler's response to `request`, and turns it into a result or an error stanza.
+async fn response_stanza(request: Envelope, response: BoxFuture<'static, Response>) -> Option<Envelope> {
+    match response.await {
+        Ok(payload) => Some(request.result(payload.as_ref())),
+        Err(error) => request.error(&error),
     }
 }
 
@@ -126,6 +148,7 @@ fn log_failure(component: &Component, outcome: Result<(), Error>) {
     }
 }
 
+/// Calls the handler for a message or presence. Returns `None` if there is no handler, or an address is missing.
 fn start_handler(component: &Component, stanza: Envelope) -> Option<BoxFuture<'static, Result<(), Error>>> {
     let from = stanza.from.clone()?;
     let to = stanza.to.clone()?;
@@ -142,6 +165,7 @@ fn start_handler(component: &Component, stanza: Envelope) -> Option<BoxFuture<'s
     }
 }
 
+/// Calls the handler for the request's namespace, or answers with the default response.
 fn answer_request(component: &Component, iq: &Envelope) -> BoxFuture<'static, Response> {
     let (Some(from), Some(to), Ok(Some(payload))) = (iq.from.clone(), iq.to.clone(), iq.payload_element()) else {
         return Box::pin(std::future::ready(Err(Condition::BadRequest.into())));
@@ -153,11 +177,14 @@ fn answer_request(component: &Component, iq: &Envelope) -> BoxFuture<'static, Re
     }
 }
 
+/// Answers discovery, ping and version requests to the component's domain, and refuses everything else.
 fn default_response(component: &Component, request: &Request) -> Response {
+    if request.is_set || !request.to.is_domain() {
+        return Err(StanzaError::new(Condition::ServiceUnavailable));
+    }
     let text = |name, text: &String| Element::new(ns::VERSION, name).with_text(text);
     let (name, version) = &component.software_name_and_version;
     match request.payload.namespace() {
-        _ if request.is_set || !request.to.is_domain() => Err(StanzaError::new(Condition::ServiceUnavailable)),
         ns::DISCO_INFO | ns::DISCO_ITEMS if request.payload.attribute("node").is_some() => {
             Err(Condition::ItemNotFound.into())
         }

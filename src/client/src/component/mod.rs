@@ -110,6 +110,7 @@ impl Link {
         self.queue(stanza, None).await
     }
 
+    /// Queues a stanza. For an IQ request, `reply` receives the response.
     async fn queue(&self, mut stanza: Envelope, reply: Option<ResponseSender>) -> Result<(), Error> {
         stanza.from.get_or_insert_with(|| self.domain.clone());
         self.commands.send((stanza, reply)).await.map_err(|_| Error::Closed)
@@ -139,7 +140,9 @@ impl Link {
         let answer = tokio::time::timeout(self.timeout, answer);
         Ok(async move {
             let received = answer.await.map_err(|_| Error::TimedOut("the request"))?;
-            let iq = received.map_err(|_| Error::NotConnected)??.iq;
+            // The channel closes without a response when the connection is lost.
+            let response = received.map_err(|_| Error::NotConnected)?;
+            let iq = response?.iq;
             match stanza::error(&iq) {
                 Some(error) if iq.kind.is_error() => Err(error.into()),
                 _ => Ok(iq.payload_element()?),
@@ -154,6 +157,7 @@ struct Handlers {
     disconnect: Option<ErrorHandler>,
     message: Option<Handler<Message>>,
     presence: Option<Handler<Presence>>,
+    /// The handlers of IQ requests, each with its namespace.
     requests: Vec<(String, Handler<Request, Response>)>,
 }
 
@@ -189,7 +193,9 @@ impl Component {
     #[must_use]
     pub fn with_tls(mut self, trust: Trust) -> Self {
         if let Server::At(endpoints) = &mut self.config.server {
-            endpoints.iter_mut().for_each(|endpoint| endpoint.security = Security::DirectTls);
+            for endpoint in endpoints {
+                endpoint.security = Security::DirectTls;
+            }
         }
         self.config.trust = trust;
         self
