@@ -23,10 +23,10 @@ async fn main() -> common::Result<()> {
         while let Some(incoming) = calls.next().await {
             match incoming {
                 Incoming::Proposed(proposal) => proposal.proceed().await?,
-                Incoming::Offered(call, offer) => println!(
-                    "the call has ended: {}",
-                    Box::pin(answer_and_echo_media(call, &offer, ip)).await.unwrap_or_else(|it| it.to_string())
-                ),
+                Incoming::Offered(call, offer) => {
+                    let outcome = Box::pin(answer_and_echo_media(call, &offer, ip)).await;
+                    println!("the call has ended: {}", outcome.unwrap_or_else(|error| error.to_string()));
+                }
                 _ => {}
             }
         }
@@ -63,6 +63,7 @@ async fn answer_and_echo_media(mut call: Call, offer: &str, ip: IpAddr) -> commo
                 return Ok("no media".into());
             }
             Output::Event(_) => {}
+            // `rtc` has no more output. Wait for its next input: the deadline, a packet or the peer's signalling.
             Output::Timeout(deadline) => tokio::select! {
                 () = sleep_until(deadline.into()) => rtc.handle_input(Input::Timeout(Instant::now().into_std()))?,
                 received = socket.recv_from(&mut packet) => {
@@ -72,7 +73,11 @@ async fn answer_and_echo_media(mut call: Call, offer: &str, ip: IpAddr) -> commo
                     }
                 }
                 event = call.next() => match event? {
-                    CallEvent::Candidate { candidate, .. } => Candidate::from_sdp_string(&candidate).into_iter().for_each(|it| rtc.add_remote_candidate(it)),
+                    CallEvent::Candidate { candidate, .. } => {
+                        if let Ok(candidate) = Candidate::from_sdp_string(&candidate) {
+                            rtc.add_remote_candidate(candidate);
+                        }
+                    }
                     CallEvent::Ended(reason) => return Ok(reason),
                     _ => {}
                 },

@@ -13,6 +13,7 @@ async fn main() -> common::Result<()> {
     let (client, events) = Client::connect(common::config()?).await?;
     let node = client.node(Jid::parse(&common::argument(1, "SERVICE")?)?, &common::argument(2, "NODE")?);
     match node.create(&[("access_model", "open"), ("max_items", "60")]).await {
+        // The node exists already.
         Err(Error::Refused(error)) if error.condition == Condition::Conflict => {}
         created => created?,
     }

@@ -11,6 +11,7 @@ async fn main() -> common::Result<()> {
     let (client, mut events) = Client::connect(common::config()?).await?;
     let mut messages = client.new_messages();
     let room = client.join(&BareJid::parse(&common::argument(1, "ROOM")?)?, "Bot", Join::default()).await?;
+    // If the join creates the room, the room stays locked until its owner submits a configuration.
     let unlock = async {
         while let Some(event) = events.recv().await {
             if let ClientEvent::Room { event: MucEvent::Joined { is_new: true, .. }, .. } = event {

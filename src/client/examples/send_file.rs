@@ -21,5 +21,6 @@ async fn main() -> common::Result<()> {
         client.close().await;
         outcome
     };
-    tokio::join!(transfer, events.discard()).0
+    let (outcome, ()) = tokio::join!(transfer, events.discard());
+    outcome
 }
