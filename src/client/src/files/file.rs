@@ -29,34 +29,38 @@ pub struct FileInfo {
 impl FileInfo {
     /// The name as a single component of a path, which is neither hidden nor special on any common system.
     pub fn safe_name(&self) -> String {
-        // The Unicode characters change the text direction, which could disguise the extension.
-        let is_unsafe = |it: char| {
-            it.is_control()
-                || "<>:\"|?*".contains(it)
-                || matches!(it, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-        };
-        let name = self.name.rsplit(['/', '\\']).next().unwrap_or_default().replace(is_unsafe, "_");
+        let last_component = self.name.rsplit(['/', '\\']).next().unwrap_or_default();
+        let cleaned = last_component.replace(is_unsafe_in_name, "_");
         // Truncate at the front, to keep the extension.
-        let name =
-            name[name.ceil_char_boundary(name.len().saturating_sub(NAME_BYTES_MAX))..].trim_matches(['.', ' ', '-']);
-        let stem = name
-            .split('.')
-            .next()
-            .unwrap_or_default()
-            .trim_end()
-            .trim_end_matches(|it: char| it.is_ascii_digit())
-            .to_ascii_uppercase();
-        match name {
-            "" => "file".into(),
-            // Windows reserves these names for devices.
-            _ if ["CON", "PRN", "AUX", "NUL", "COM", "LPT"].contains(&stem.as_str()) => format!("_{name}"),
-            _ => name.into(),
+        let start = cleaned.ceil_char_boundary(cleaned.len().saturating_sub(NAME_BYTES_MAX));
+        let name = cleaned[start..].trim_matches(['.', ' ', '-']);
+        if name.is_empty() {
+            "file".into()
+        } else if is_windows_device_name(name) {
+            format!("_{name}")
+        } else {
+            name.into()
         }
     }
 
+    /// The announced digest for this algorithm.
     pub(super) fn hash(&self, algorithm: &str) -> Option<&[u8]> {
         self.hashes.iter().find(|(name, _)| name == algorithm).map(|(_, digest)| &digest[..])
     }
+}
+
+fn is_unsafe_in_name(character: char) -> bool {
+    // A change of the text direction could disguise the extension.
+    let changes_direction =
+        matches!(character, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    character.is_control() || "<>:\"|?*".contains(character) || changes_direction
+}
+
+/// Whether Windows may reserve the name for a device, as it does with `nul.txt` and `COM1`.
+fn is_windows_device_name(name: &str) -> bool {
+    let stem = name.split('.').next().unwrap_or_default().trim_end();
+    let letters = stem.trim_end_matches(|it: char| it.is_ascii_digit()).to_ascii_uppercase();
+    ["CON", "PRN", "AUX", "NUL", "COM", "LPT"].contains(&letters.as_str())
 }
 
 enum Hasher {
@@ -119,16 +123,19 @@ impl OutgoingFile {
         let mut size = 0;
         let mut hashers: Vec<_> =
             ["sha-256", "md5"].into_iter().filter_map(|name| Some((name, Hasher::new(name)?))).collect();
-        while let count @ 1.. = file.read(&mut chunk).await? {
-            hashers.iter_mut().for_each(|(_, hasher)| hasher.update(&chunk[..count]));
+        loop {
+            let count = file.read(&mut chunk).await?;
+            if count == 0 {
+                break;
+            }
+            for (_, hasher) in &mut hashers {
+                hasher.update(&chunk[..count]);
+            }
             size += count as u64;
         }
         file.rewind().await?;
-        let mut outgoing = Self::new(
-            &path.as_ref().file_name().unwrap_or_default().to_string_lossy().replace(char::is_control, "_"),
-            size,
-            file,
-        );
+        let name = path.as_ref().file_name().unwrap_or_default().to_string_lossy().replace(char::is_control, "_");
+        let mut outgoing = Self::new(&name, size, file);
         outgoing.info.hashes = hashers.into_iter().map(|(name, hasher)| (name.into(), hasher.finish())).collect();
         Ok(outgoing)
     }
@@ -195,16 +202,20 @@ impl<'a> FileSink<'a> {
         Ok(())
     }
 
+    /// Copies from `stream` until the file is complete or the stream ends. `finish` detects an early end.
     pub(super) async fn read_from(&mut self, stream: &mut (impl AsyncRead + Unpin)) -> Result<()> {
         let mut chunk = vec![0; CHUNK_BYTES];
-        while !self.is_complete()
-            && let count @ 1.. = with_stall_timeout(stream.read(&mut chunk)).await??
-        {
+        while !self.is_complete() {
+            let count = with_stall_timeout(stream.read(&mut chunk)).await??;
+            if count == 0 {
+                break;
+            }
             self.write(&chunk[..count]).await?;
         }
         Ok(())
     }
 
+    /// Checks the received data against the announced size and hash, and flushes the writer.
     pub(super) async fn finish(self) -> Result<()> {
         if !self.is_complete() {
             return Err(TransferError::Corrupt("size"));
@@ -223,6 +234,7 @@ impl<'a> FileSink<'a> {
 pub(super) struct PartialFileGuard(Option<PathBuf>);
 
 impl PartialFileGuard {
+    /// Disarms the guard, and returns the file's path.
     pub(super) fn keep(mut self) -> PathBuf {
         self.0.take().unwrap_or_default()
     }
@@ -230,7 +242,8 @@ impl PartialFileGuard {
 
 impl Drop for PartialFileGuard {
     fn drop(&mut self) {
-        if let Some(Err(error)) = self.0.as_ref().map(std::fs::remove_file) {
+        let Some(path) = &self.0 else { return };
+        if let Err(error) = std::fs::remove_file(path) {
             tracing::warn!(%error, path = ?self.0, "cannot remove an incomplete file");
         }
     }

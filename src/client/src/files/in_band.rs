@@ -59,15 +59,15 @@ impl InBandStream {
         let client = self.client.clone();
         let peer = Some(self.peer.clone());
         let mut sequence = 0_u16;
-        client
-            .set(peer.clone(), &self.element("open").with("block-size", block_bytes.to_string()).with("stanza", "iq"))
-            .await?;
+        let open = self.element("open").with("block-size", block_bytes.to_string()).with("stanza", "iq");
+        client.set(peer.clone(), &open).await?;
         self.is_open = true;
         while let Some(block) = file.next_chunk(block_bytes, options).await? {
             let data = self.element("data").with("seq", sequence.to_string()).with_text(encode_base64(&block));
             tokio::select! {
                 biased;
                 acknowledged = client.set(peer.clone(), &data) => drop(acknowledged?),
+                // Any request from the recipient counts as closing the stream.
                 Some(close) = self.requests.next() => {
                     close.answer(None);
                     self.is_open = false;
@@ -122,9 +122,8 @@ impl InBandStream {
 impl Drop for InBandStream {
     fn drop(&mut self) {
         if self.is_open {
-            self.client.try_send(
-                Envelope::iq(IqType::Set, &random::id(), Some(&self.element("close"))).with_to(self.peer.clone()),
-            );
+            let close = Envelope::iq(IqType::Set, &random::id(), Some(&self.element("close")));
+            self.client.try_send(close.with_to(self.peer.clone()));
         }
     }
 }

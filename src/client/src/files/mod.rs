@@ -169,12 +169,15 @@ impl Client {
         Subscription::with_interceptor(self, move |request, subscription| {
             let offer = match crate::jingle::parse_session_initiate(&request, jingle::FILE_TRANSFER_NS) {
                 Some(initiation) => jingle::parse_offer(&client, request, &initiation),
-                None if request.has_payload(stream_initiation::FEATURES[0], "si") => {
+                None if request.has_payload(stream_initiation::SI_NS, "si") => {
                     stream_initiation::parse_offer(&client, request)
                 }
                 None => return Some(request),
             };
-            subscription.push(offer?);
+            // A request whose offer cannot be parsed is consumed too.
+            if let Some(offer) = offer {
+                subscription.push(offer);
+            }
             None
         })
     }

@@ -54,11 +54,12 @@ impl StreamHost {
             .with("port", self.port.to_string())
     }
 
+    /// Connects to this host, and requests the SOCKS5 destination `address`.
     async fn connect(&self, client: &Client, address: &str) -> Result<TcpStream> {
         let connecting = async {
-            let stream =
-                Socks5Stream::connect_with_socket(client.network.connect(&self.host, self.port).await?, (address, 0))
-                    .await;
+            let socket = client.network.connect(&self.host, self.port).await?;
+            // XEP-0065 fixes the destination's port at 0.
+            let stream = Socks5Stream::connect_with_socket(socket, (address, 0)).await;
             Ok(stream.map_err(std::io::Error::other)?.into_inner())
         };
         tokio::time::timeout(CONNECT_TIMEOUT, connecting)
@@ -94,6 +95,7 @@ pub(super) struct OfferedHosts {
     peer: Jid,
     socks5_destination: String,
     direct_connection: oneshot::Receiver<TcpStream>,
+    /// The task that waits for a direct connection. Dropping this stops it.
     _listener: JoinSet<()>,
 }
 
@@ -126,25 +128,11 @@ impl OfferedHosts {
             });
             // Accept both SOCKS5 addresses, because Jingle implementations disagree on the order of the two JIDs in the
             // hash.
-            listener.spawn(accept_direct_connection(
-                socket,
-                [socks5_destination.clone(), bytestreams::destination_address(sid, peer, &own_jid)],
-                sender,
-            ));
+            let addresses = [socks5_destination.clone(), bytestreams::destination_address(sid, peer, &own_jid)];
+            listener.spawn(accept_direct_connection(socket, addresses, sender));
         }
-        let proxies =
-            if wants_proxies && !options.in_band_only { client.find_services(NAMESPACE).await? } else { Vec::new() };
-        for (proxy, _) in proxies {
-            match client.get(Some(proxy.clone()), &Element::new(NAMESPACE, "query")).await {
-                Ok(answer) => hosts.extend(
-                    answer.iter().flat_map(Element::children).filter_map(StreamHost::parse).map(|it| StreamHost {
-                        is_proxy: true,
-                        priority: PROXY_PRIORITY,
-                        ..it
-                    }),
-                ),
-                Err(error) => tracing::debug!(%proxy, %error, "cannot use a proxy"),
-            }
+        if wants_proxies && !options.in_band_only {
+            hosts.extend(find_proxy_hosts(client).await?);
         }
         Ok(Self {
             hosts,
@@ -172,6 +160,38 @@ impl OfferedHosts {
     }
 }
 
+/// Asks each of the server's proxies for its addresses. A proxy that does not answer is skipped.
+async fn find_proxy_hosts(client: &Client) -> Result<Vec<StreamHost>> {
+    let mut hosts = Vec::new();
+    for (proxy, _) in client.find_services(NAMESPACE).await? {
+        match client.get(Some(proxy.clone()), &Element::new(NAMESPACE, "query")).await {
+            Ok(Some(answer)) => {
+                for host in answer.children().filter_map(StreamHost::parse) {
+                    hosts.push(StreamHost { is_proxy: true, priority: PROXY_PRIORITY, ..host });
+                }
+            }
+            Ok(None) => {}
+            Err(error) => tracing::debug!(%proxy, %error, "cannot use a proxy"),
+        }
+    }
+    Ok(hosts)
+}
+
+/// Runs the server's side of a SOCKS5 handshake. Returns the stream if the client requests one of `addresses`.
+async fn serve_handshake(mut stream: TcpStream, addresses: &[String; 2]) -> Option<TcpStream> {
+    let mut greeting = [0_u8; 2];
+    stream.read_exact(&mut greeting).await.ok()?;
+    // The client's authentication methods are read and ignored.
+    let [_version, method_count] = greeting;
+    stream.read_exact(&mut vec![0; usize::from(method_count)]).await.ok()?;
+    stream.write_all(&bytestreams::METHOD_REPLY).await.ok()?;
+    let mut request = [0; bytestreams::REQUEST_BYTES];
+    stream.read_exact(&mut request).await.ok()?;
+    let (_, reply) = bytestreams::parse_request(&request).filter(|(address, _)| addresses.contains(address))?;
+    stream.write_all(&reply).await.ok()?;
+    Some(stream)
+}
+
 /// Serves SOCKS5 handshakes on `socket`, and sends the first connection that requests one of `addresses` to
 /// `direct_connection`.
 async fn accept_direct_connection(
@@ -179,23 +199,11 @@ async fn accept_direct_connection(
     addresses: [String; 2],
     direct_connection: oneshot::Sender<TcpStream>,
 ) {
-    let addresses = &addresses;
-    let handshake = |mut stream: TcpStream| async move {
-        let mut greeting = [0; 2];
-        let mut request = [0; bytestreams::REQUEST_BYTES];
-        stream.read_exact(&mut greeting).await.ok()?;
-        // Skip the client's authentication methods, whose number is the greeting's second byte.
-        stream.read_exact(&mut vec![0; greeting[1].into()]).await.ok()?;
-        stream.write_all(&bytestreams::METHOD_REPLY).await.ok()?;
-        stream.read_exact(&mut request).await.ok()?;
-        let (_, reply) = bytestreams::parse_request(&request).filter(|(address, _)| addresses.contains(address))?;
-        stream.write_all(&reply).await.ok().map(|()| stream)
-    };
     let mut handshakes = FuturesUnordered::new();
     loop {
         tokio::select! {
             Ok((stream, _)) = socket.accept(), if handshakes.len() < STREAM_HOSTS_MAX => {
-                handshakes.push(tokio::time::timeout(CONNECT_TIMEOUT, handshake(stream)));
+                handshakes.push(tokio::time::timeout(CONNECT_TIMEOUT, serve_handshake(stream, &addresses)));
             }
             Some(outcome) = handshakes.next() => {
                 if let Ok(Some(stream)) = outcome {

@@ -15,6 +15,35 @@ use crate::transport::http::{connect_error, parse_url};
 /// The only HTTP headers that an upload slot may add to the PUT request.
 const ALLOWED_HEADERS: [&str; 3] = ["authorization", "cookie", "expires"];
 
+/// The URL in a slot's `<put/>` or `<get/>`.
+fn slot_url<'a>(slot: &'a Element, name: &str) -> Result<&'a str> {
+    slot.child(ns::HTTP_UPLOAD, name)
+        .and_then(|it| it.attribute("url"))
+        .ok_or_else(|| malformed_error("the slot has no URL"))
+}
+
+/// The names and values of the allowed headers that a slot asks for. Line breaks are removed from the values.
+fn allowed_put_headers(slot: &Element) -> Vec<(&str, String)> {
+    let Some(put) = slot.child(ns::HTTP_UPLOAD, "put") else { return Vec::new() };
+    let mut headers = Vec::new();
+    for header in put.children() {
+        let Some(name) = header.attribute("name") else { continue };
+        if ALLOWED_HEADERS.iter().any(|allowed| allowed.eq_ignore_ascii_case(name)) {
+            headers.push((name, header.text().replace(['\r', '\n'], "")));
+        }
+    }
+    headers
+}
+
+/// Returns the timeout error once `progress` has not been signalled for too long.
+async fn wait_for_stall(progress: &mut watch::Receiver<()>) -> TransferError {
+    loop {
+        if let Err(stalled) = with_stall_timeout(progress.changed()).await {
+            return stalled;
+        }
+    }
+}
+
 impl Client {
     /// Uploads a file to the account's server, and returns its URL, for
     /// [`message::attachment`](crate::message::attachment).
@@ -32,20 +61,9 @@ impl Client {
             .with("size", &size)
             .with("content-type", &media_type);
         let slot = self.get_required_payload(Some(service), &request).await?;
-        let url_of = |name| {
-            slot.child(ns::HTTP_UPLOAD, name)
-                .and_then(|it| it.attribute("url"))
-                .ok_or_else(|| malformed_error("the slot has no URL"))
-        };
-        let put = parse_url(url_of("put")?)?;
-        let get = url_of("get")?;
-        let slot_headers = slot
-            .child(ns::HTTP_UPLOAD, "put")
-            .into_iter()
-            .flat_map(Element::children)
-            .filter_map(|it| Some((it.attribute("name")?, it.text().replace(['\r', '\n'], ""))));
-        let slot_headers: Vec<_> =
-            slot_headers.filter(|(name, _)| ALLOWED_HEADERS.iter().any(|it| it.eq_ignore_ascii_case(name))).collect();
+        let put = parse_url(slot_url(&slot, "put")?)?;
+        let get = slot_url(&slot, "get")?;
+        let slot_headers = allowed_put_headers(&slot);
         let headers: Vec<_> = slot_headers
             .iter()
             .map(|(name, value)| (*name, value.as_str()))
@@ -57,23 +75,14 @@ impl Client {
             (file, options.clone(), progress.clone()),
             |(mut file, options, progress)| async move {
                 progress.send_replace(());
-                Ok(file
-                    .next_chunk(CHUNK_BYTES, &options)
-                    .await?
-                    .map(|chunk| (Frame::data(chunk.into()), (file, options, progress))))
+                let chunk = file.next_chunk(CHUNK_BYTES, &options).await?;
+                Ok(chunk.map(|chunk| (Frame::data(chunk.into()), (file, options, progress))))
             },
         );
         let (mut connection, _) = Box::pin(self.network.connect_http(&put)).await?;
-        let wait_for_stall = async {
-            loop {
-                if let Err(stalled) = with_stall_timeout(progress_rx.changed()).await {
-                    break stalled;
-                }
-            }
-        };
         let response = tokio::select! {
             response = connection.send(Method::PUT, &put, &headers, StreamBody::new(chunks).boxed_unsync()) => response?,
-            stalled = wait_for_stall => return Err(stalled),
+            stalled = wait_for_stall(&mut progress_rx) => return Err(stalled),
         };
         if !response.status().is_success() {
             return Err(connect_error(&put, format!("HTTP {}", response.status())).into());
