@@ -25,7 +25,9 @@ impl Room {
     /// # Errors
     /// As [`Client::get`].
     pub async fn configuration(&self) -> Result<Form, Error> {
-        match owner::Query::parse(&self.get_required_payload(&owner::Query::Configure(None).to_element()).await?)? {
+        let request = owner::Query::Configure(None).to_element();
+        let answer = self.get_required_payload(&request).await?;
+        match owner::Query::parse(&answer)? {
             owner::Query::Configure(Some(form)) => Ok(form),
             _ => Err(Error::Malformed("the room sent no configuration form".into())),
         }

@@ -20,7 +20,9 @@ const BUFFERED_MESSAGES_MAX: usize = 1024;
 pub(super) struct CatchUp {
     /// The id of the outstanding archive query.
     query_id: Option<String>,
+    /// The results that the outstanding query has brought so far.
     page: Vec<ArchiveResult>,
+    /// The live messages that have arrived since the rejoin.
     buffered_messages: VecDeque<RoomMessage>,
 }
 
@@ -82,7 +84,9 @@ impl CatchUp {
                 answer.to_element().ok().and_then(|it| it.child(ns::CLIENT, "error").map(StanzaError::from_element));
             return Err(error.unwrap_or_else(|| vesta_xmpp::stanza_error::Condition::UndefinedCondition.into()));
         }
+        // A response without a valid `<fin/>` ends the catch-up too.
         let is_complete = element.and_then(|fin| Fin::parse(&fin).ok()).is_none_or(|fin| fin.complete);
+        // A message that has arrived live and is also in this page must be reported only once.
         let is_in_page = |buffered: &RoomMessage| results.iter().any(|result| Some(&result.id) == buffered.id.as_ref());
         self.buffered_messages.retain(|buffered| !is_in_page(buffered));
         let is_last = is_complete || results.is_empty();

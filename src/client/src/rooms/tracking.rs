@@ -77,16 +77,19 @@ impl Rooms {
 
     /// Starts rejoining all rooms after a lost session. Returns the events to report and the join presences to send.
     pub(crate) fn rejoin_all(&mut self) -> (Vec<AddressedEvent>, Vec<Envelope>) {
+        // A first join that is still in progress fails, because removing the room drops the caller's reply channel.
         self.0.retain(|_, tracked| !matches!(tracked.state, State::Joining(_)));
-        let events = self.0.keys().map(|room| (room.clone(), RoomEvent::Lost)).collect();
-        let presences = self.0.values_mut().map(|tracked| {
+        let mut events = Vec::new();
+        let mut presences = Vec::new();
+        for (room, tracked) in &mut self.0 {
+            events.push((room.clone(), RoomEvent::Lost));
             tracked.state = State::Rejoining;
             // Prefer the archive to room history: it returns the missed messages without gaps or duplicates.
             tracked.join_options.history =
                 if tracked.last_archive_id.is_some() { HistoryRequest::NONE } else { HistoryRequest::default() };
-            tracked.join_presence()
-        });
-        (events, presences.collect())
+            presences.push(tracked.join_presence());
+        }
+        (events, presences)
     }
 
     /// Converts a presence from a tracked room into an event.
@@ -101,35 +104,46 @@ impl Rooms {
                 if matches!(tracked.state, State::Joined | State::CatchingUp(_)) {
                     return None; // The room refused a nick change or presence update. We are still joined.
                 }
-                if let Some(TrackedRoom { state: State::Joining(reply), .. }) = self.0.remove(&room) {
-                    // The caller may have stopped waiting.
-                    let _ = reply.send(Err(error.clone().into()));
-                }
-                RoomEvent::Left(Departure::Refused(error))
+                self.on_join_refused(&room, error)
             }
             StanzaType::Presence(PresenceType::Available) => {
                 tracked.on_available(presence, &User::from_stanza(&element)?)?
             }
             StanzaType::Presence(PresenceType::Unavailable) => {
                 let user = User::from_stanza(&element)?;
-                let nick = from.resource()?.to_owned();
-                let next = user.items.first().and_then(|item| item.nick.clone());
-                if let Some(to) = next
-                    && user.statuses.contains(&Status::NickChanged)
-                {
-                    return Some((room, RoomEvent::NickChanged { from: nick, to }));
-                }
-                let departure = departure_reason(&user);
-                if user.statuses.contains(&Status::OwnPresence) {
-                    self.0.remove(&room);
-                    RoomEvent::Left(departure)
-                } else {
-                    RoomEvent::Gone { nick, departure }
-                }
+                self.on_unavailable(&room, from.resource()?.to_owned(), &user)
             }
             _ => return None,
         };
         Some((room, event))
+    }
+
+    /// Stops tracking a room that has refused a join or rejoin, and tells the caller who waits for a first join.
+    fn on_join_refused(&mut self, room: &BareJid, error: StanzaError) -> RoomEvent {
+        let removed = self.0.remove(room);
+        if let Some(TrackedRoom { state: State::Joining(reply), .. }) = removed {
+            // The caller may have stopped waiting.
+            let _ = reply.send(Err(error.clone().into()));
+        }
+        RoomEvent::Left(Departure::Refused(error))
+    }
+
+    /// Handles an unavailable presence, which announces a nickname change or a departure. The client's own departure
+    /// ends the tracking of the room.
+    fn on_unavailable(&mut self, room: &BareJid, nick: String, user: &User) -> RoomEvent {
+        let new_nick = user.items.first().and_then(|item| item.nick.clone());
+        if let Some(to) = new_nick
+            && user.statuses.contains(&Status::NickChanged)
+        {
+            return RoomEvent::NickChanged { from: nick, to };
+        }
+        let departure = departure_reason(user);
+        if user.statuses.contains(&Status::OwnPresence) {
+            self.0.remove(room);
+            RoomEvent::Left(departure)
+        } else {
+            RoomEvent::Gone { nick, departure }
+        }
     }
 
     /// Returns the events to report now for a `groupchat` message, or `None` if it is not from a tracked room.
@@ -146,7 +160,10 @@ impl Rooms {
                 catch_up.buffer(received);
                 Some(Vec::new())
             }
-            _ => Some(tracked.live_events([received]).map(|event| (room.clone(), event)).collect()),
+            _ => match tracked.track_live_message(received) {
+                Some(event) => Some(vec![(room, event)]),
+                None => Some(Vec::new()),
+            },
         }
     }
 
@@ -183,16 +200,21 @@ impl Rooms {
         }
         let room = tracked.own_occupant_jid.to_bare();
         let page = catch_up.complete_query(answer);
-        let is_last = page.as_ref().map_or(true, |page| page.is_last);
-        let mut events = match page {
+        let mut events = Vec::new();
+        match page {
             Ok(page) => {
                 tracked.fetched_archive_ids = page.messages.iter().filter_map(|message| message.id.clone()).collect();
-                page.messages.into_iter().map(|message| tracked.track_archive_id(message)).collect()
+                for message in page.messages {
+                    events.push(tracked.track_archive_id(message));
+                }
+                if page.is_last {
+                    tracked.finish_catch_up(&mut events);
+                }
             }
-            Err(error) => vec![RoomEvent::Missed { since: tracked.last_archive_id.clone().unwrap_or_default(), error }],
-        };
-        if is_last && let State::CatchingUp(catch_up) = std::mem::replace(&mut tracked.state, State::Joined) {
-            events.extend(tracked.live_events(catch_up.into_buffered()));
+            Err(error) => {
+                events.push(RoomEvent::Missed { since: tracked.last_archive_id.clone().unwrap_or_default(), error });
+                tracked.finish_catch_up(&mut events);
+            }
         }
         let addressed = events.into_iter().map(|event| (room.clone(), event)).collect();
         Some((room, addressed))
@@ -235,20 +257,27 @@ impl TrackedRoom {
         presence
     }
 
-    /// Converts live messages into events, skipping those already read from the archive.
-    fn live_events<'a>(
-        &'a mut self,
-        messages: impl IntoIterator<Item = RoomMessage> + 'a,
-    ) -> impl Iterator<Item = RoomEvent> + 'a {
-        messages.into_iter().filter_map(|message| {
-            if message.id.as_ref().is_some_and(|id| self.fetched_archive_ids.contains(id)) {
-                None
-            } else {
-                Some(self.track_archive_id(message))
+    /// Ends the catch-up, and appends the live messages that were buffered meanwhile to `events`.
+    fn finish_catch_up(&mut self, events: &mut Vec<RoomEvent>) {
+        let previous_state = std::mem::replace(&mut self.state, State::Joined);
+        let State::CatchingUp(catch_up) = previous_state else { return };
+        for message in catch_up.into_buffered() {
+            if let Some(event) = self.track_live_message(message) {
+                events.push(event);
             }
-        })
+        }
     }
 
+    /// As `track_archive_id`, but returns `None` if the message was already read from the archive.
+    fn track_live_message(&mut self, message: RoomMessage) -> Option<RoomEvent> {
+        let is_duplicate = message.id.as_ref().is_some_and(|id| self.fetched_archive_ids.contains(id));
+        if is_duplicate {
+            return None;
+        }
+        Some(self.track_archive_id(message))
+    }
+
+    /// Records the message as the point from which a later catch-up continues, and returns its event.
     fn track_archive_id(&mut self, message: RoomMessage) -> RoomEvent {
         self.last_archive_id = message.id.or(self.last_archive_id.take());
         message.event
@@ -288,6 +317,7 @@ impl TrackedRoom {
     }
 }
 
+/// Derives the reason for a departure from the status codes of an unavailable presence.
 fn departure_reason(user: &User) -> Departure {
     let reason = || user.items.first().and_then(|item| item.reason.clone());
     if let Some(destroy) = &user.destroy {
