@@ -19,30 +19,37 @@ impl Session<'_> {
             self.connection.registry.notify_observers(&stanza, stanza.from.as_ref().is_some_and(is_own));
         }
         match stanza.kind {
-            StanzaType::Message(_) => return self.on_message(stanza),
-            StanzaType::Presence(_) => match self.connection.rooms.on_presence(&stanza) {
-                Some((room, event)) => {
-                    self.emit(Event::Room { room: room.clone(), event });
-                    return self.query_missed_messages(&room);
-                }
-                None => self.emit(Event::Presence(stanza)),
-            },
-            StanzaType::Iq(IqType::Result | IqType::Error) => {
-                match self.connection.rooms.on_archive_response(&stanza) {
-                    Some((room, events)) => {
-                        self.emit_room_events(events);
-                        return self.query_missed_messages(&room);
-                    }
-                    None => self.connection.pending_requests.resolve(stanza, &self.own_jid),
-                }
-            }
-            StanzaType::Iq(IqType::Get | IqType::Set) => return self.on_iq_request(stanza),
+            StanzaType::Message(_) => self.on_message(stanza),
+            StanzaType::Presence(_) => self.on_presence(stanza),
+            StanzaType::Iq(IqType::Result | IqType::Error) => self.on_iq_response(stanza),
+            StanzaType::Iq(IqType::Get | IqType::Set) => self.on_iq_request(stanza),
         }
-        Ok(())
     }
 
+    /// Reports a presence. If it completes a rejoin, this also starts the room's catch-up.
+    fn on_presence(&mut self, presence: Envelope) -> Result<(), Error> {
+        let Some((room, event)) = self.connection.rooms.on_presence(&presence) else {
+            self.emit(Event::Presence(presence));
+            return Ok(());
+        };
+        self.emit(Event::Room { room: room.clone(), event });
+        self.query_missed_messages(&room)
+    }
+
+    /// Passes a response to the room's catch-up that awaits it, or else to the waiting caller.
+    fn on_iq_response(&mut self, response: Envelope) -> Result<(), Error> {
+        let Some((room, events)) = self.connection.rooms.on_archive_response(&response) else {
+            self.connection.pending_requests.resolve(response, &self.own_jid);
+            return Ok(());
+        };
+        self.emit_room_events(events);
+        self.query_missed_messages(&room)
+    }
+
+    /// Requests the next page of the room's archive, if the room is catching up and no query is outstanding.
     fn query_missed_messages(&mut self, room: &BareJid) -> Result<(), Error> {
-        self.connection.rooms.next_archive_query(room).map_or(Ok(()), |query| self.send(query))
+        let Some(query) = self.connection.rooms.next_archive_query(room) else { return Ok(()) };
+        self.send(query)
     }
 
     pub(super) fn emit_room_events(&mut self, events: impl IntoIterator<Item = AddressedEvent>) {
@@ -55,6 +62,7 @@ impl Session<'_> {
         self.connection.buffered_events.push_back(event);
     }
 
+    /// Answers the requests that the library handles itself, and passes all others to the application.
     fn on_iq_request(&mut self, request: Envelope) -> Result<(), Error> {
         let has_namespace = |namespace: &str| request.payload.as_ref().is_some_and(|it| *it.namespace == *namespace);
         match request.kind {
@@ -66,17 +74,21 @@ impl Session<'_> {
             {
                 self.send(answer)
             }
-            // Each request reserves a place for its answer, which limits the number of unanswered requests.
-            _ => match self.connection.answers_tx.clone().try_reserve_owned() {
-                Ok(permit) => {
-                    if let Some(request) = self.connection.registry.dispatch_request(IqRequest::new(request, permit)) {
-                        self.emit(Event::Request(request));
-                    }
-                    Ok(())
-                }
-                Err(_) => self.refuse(&request, &StanzaError::new(Condition::ResourceConstraint)),
-            },
+            _ => self.pass_request_to_application(request),
         }
+    }
+
+    /// Offers a request to the subscriptions, and reports it as an event if none of them takes it.
+    fn pass_request_to_application(&mut self, request: Envelope) -> Result<(), Error> {
+        // Each request reserves a place for its answer, which limits the number of unanswered requests.
+        let Ok(permit) = self.connection.answers_tx.clone().try_reserve_owned() else {
+            return self.refuse(&request, &StanzaError::new(Condition::ResourceConstraint));
+        };
+        let unclaimed = self.connection.registry.dispatch_request(IqRequest::new(request, permit));
+        if let Some(request) = unclaimed {
+            self.emit(Event::Request(request));
+        }
+        Ok(())
     }
 
     fn disco_info_response(&self, request: &Envelope) -> Option<Envelope> {
@@ -84,7 +96,8 @@ impl Session<'_> {
     }
 
     fn refuse(&mut self, request: &Envelope, error: &StanzaError) -> Result<(), Error> {
-        request.error(error).map_or(Ok(()), |answer| self.send(answer))
+        let Some(answer) = request.error(error) else { return Ok(()) };
+        self.send(answer)
     }
 
     /// Handles a roster push. RFC 6121 §2.1.6: a push from anyone but the client's own account is ignored, so the
@@ -96,12 +109,11 @@ impl Session<'_> {
         }
         let roster = push.payload_element().ok().flatten().and_then(|query| Roster::parse(&query).ok());
         // A valid push has exactly one item.
-        match roster.map(|roster| (roster.version, <[_; 1]>::try_from(roster.items))) {
-            Some((version, Ok([item]))) => {
-                self.emit(Event::RosterPush { version, item });
-                self.send(push.result(None))
-            }
-            _ => self.refuse(push, &StanzaError::new(Condition::BadRequest)),
-        }
+        let Some(mut roster) = roster.filter(|it| it.items.len() == 1) else {
+            return self.refuse(push, &StanzaError::new(Condition::BadRequest));
+        };
+        let item = roster.items.remove(0);
+        self.emit(Event::RosterPush { version: roster.version, item });
+        self.send(push.result(None))
     }
 }

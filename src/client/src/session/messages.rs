@@ -2,7 +2,7 @@
 
 use vesta_xmpp::payload::archive::ArchiveResult;
 use vesta_xmpp::payload::carbon::Carbon;
-use vesta_xmpp::{Element, Envelope, Flags, MessageType, StanzaType, ns};
+use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
 use super::Session;
 use crate::event::Event;
@@ -37,13 +37,21 @@ impl Session<'_> {
     /// Collects an archive result if it matches an outstanding query and comes from that query's recipient.
     fn on_archive_result(&mut self, message: &Envelope, result: &Element) {
         let from = message.from.as_ref();
-        let is_collected = ArchiveResult::parse(result).is_ok_and(|result| {
-            self.connection.rooms.collect_archive_result(from, &result)
-                || self.connection.pending_requests.collect_archive_result(from, result, &self.own_jid)
-        });
+        let is_collected = match ArchiveResult::parse(result) {
+            Ok(result) => self.collect_archive_result(from, result),
+            Err(_) => false,
+        };
         if !is_collected {
             self.record_forged_message("dropping an unsolicited archive result", message);
         }
+    }
+
+    /// Gives the result to a room's catch-up, or else to a caller's query. Returns whether one of them has taken it.
+    fn collect_archive_result(&mut self, from: Option<&Jid>, result: ArchiveResult) -> bool {
+        if self.connection.rooms.collect_archive_result(from, &result) {
+            return true;
+        }
+        self.connection.pending_requests.collect_archive_result(from, result, &self.own_jid)
     }
 
     /// Handles a carbon. XEP-0280 §11: one from anyone but the client's own account is ignored, so conversations cannot
@@ -66,21 +74,29 @@ impl Session<'_> {
 
     /// Handles an ordinary message, which may request or carry a receipt (XEP-0184).
     fn on_ordinary_message(&mut self, message: Envelope, element: &Element) -> Result<(), Error> {
-        let receipt = element.child(ns::RECEIPTS, "received").and_then(|it| it.attribute("id"));
-        let receipt = receipt.zip(message.from.clone());
+        let delivered = delivery_event(&message, element);
         let wants_receipt = self.connection.config.answer_receipts
             && element.child(ns::RECEIPTS, "request").is_some()
             && matches!(message.kind, StanzaType::Message(MessageType::Normal | MessageType::Chat));
         let answer = if wants_receipt { stanza::receipt(&message) } else { None };
-        let is_receipt_alone = receipt.is_some() && !message.flags.has(Flags::BODY);
-        if let Some((id, from)) = receipt {
-            self.emit(Event::Delivered { id: id.to_owned(), from });
+        let is_receipt_alone = delivered.is_some() && !message.flags.has(Flags::BODY);
+        if let Some(event) = delivered {
+            self.emit(event);
         }
         if !is_receipt_alone {
             self.emit(Event::Message(message));
         }
-        answer.map_or(Ok(()), |answer| self.send(answer))
+        if let Some(answer) = answer {
+            self.send(answer)?;
+        }
+        Ok(())
     }
+}
+
+/// The event for the receipt that a message carries, if it carries one. `element` is the parsed message.
+fn delivery_event(message: &Envelope, element: &Element) -> Option<Event> {
+    let id = element.child(ns::RECEIPTS, "received")?.attribute("id")?;
+    Some(Event::Delivered { id: id.to_owned(), from: message.from.clone()? })
 }
 
 /// Whether any element is named like an archive result, a carbon or a receipt. Most messages have none, so they need no
@@ -88,7 +104,8 @@ impl Session<'_> {
 fn may_have_session_payload(message: &Envelope) -> bool {
     message.content.split(|&byte| byte == b'<').any(|tag| {
         let name = tag.split(|byte| byte.is_ascii_whitespace() || b"/>".contains(byte)).next().unwrap_or_default();
-        matches!(name.rsplit(|&byte| byte == b':').next(), Some(b"result" | b"received" | b"sent" | b"request"))
+        let name_without_prefix = name.rsplit(|&byte| byte == b':').next();
+        matches!(name_without_prefix, Some(b"result" | b"received" | b"sent" | b"request"))
     })
 }
 

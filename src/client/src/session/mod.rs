@@ -35,6 +35,13 @@ pub(crate) enum ConnectionEnd {
     Lost(Error),
 }
 
+/// What a session does after one step.
+enum Next {
+    Continue,
+    /// The application has closed the client or dropped its events.
+    Close,
+}
+
 /// A session with an established stream.
 pub(crate) struct Session<'a> {
     connection: &'a mut Connection,
@@ -74,11 +81,11 @@ impl<'a> Session<'a> {
     /// Runs until the connection ends.
     pub(crate) async fn run(mut self, start: SessionStart) -> ConnectionEnd {
         let mut ticks = keepalive_interval(self.connection.config.keepalive);
-        let mut outcome = self.begin(start).map(|()| true);
+        let mut outcome = self.begin(start).map(|()| Next::Continue);
         loop {
             match outcome {
-                Ok(true) => outcome = self.step(&mut ticks).await,
-                Ok(false) => {
+                Ok(Next::Continue) => outcome = self.step(&mut ticks).await,
+                Ok(Next::Close) => {
                     self.close_gracefully().await;
                     return ConnectionEnd::ClosedByApplication;
                 }
@@ -124,12 +131,13 @@ impl<'a> Session<'a> {
         self.connection.session.send_replace(Some(info.into()));
     }
 
-    /// Waits for the next event and handles it. Returns `Ok(false)` if the client must close.
-    async fn step(&mut self, ticks: &mut Option<Interval>) -> Result<bool, Error> {
+    /// Waits for the next event and handles it.
+    async fn step(&mut self, ticks: &mut Option<Interval>) -> Result<Next, Error> {
         let may_read = self.may_read();
         let has_capacity = self.writer.has_capacity() && self.connection.stream_management.has_capacity();
         let has_undelivered = !self.connection.buffered_events.is_empty();
-        if !has_capacity || self.connection.commands.is_empty() {
+        let has_nothing_to_send = !has_capacity || self.connection.commands.is_empty();
+        if has_nothing_to_send {
             self.step_stream_management(Input::SendQueueEmpty)?;
         }
         tokio::select! {
@@ -154,10 +162,10 @@ impl<'a> Session<'a> {
                 }
                 self.keep_alive(may_read)?;
             }
-            () = self.connection.events.closed() => return Ok(false),
-            () = self.connection.closing.cancelled() => return Ok(false),
+            () = self.connection.events.closed() => return Ok(Next::Close),
+            () = self.connection.closing.cancelled() => return Ok(Next::Close),
         }
-        Ok(true)
+        Ok(Next::Continue)
     }
 
     /// Whether the event and subscription queues have capacity for more incoming stanzas (guarantee P7).
@@ -176,28 +184,35 @@ impl<'a> Session<'a> {
     fn handle_command(&mut self, command: Command) -> Result<(), Error> {
         match command {
             Command::Send(mut stanza) => {
-                match (stanza.kind, &stanza.to) {
-                    (StanzaType::Presence(PresenceType::Available), None) => {
-                        self.connection.presence = Some(Box::new(stanza.clone()))
-                    }
-                    (StanzaType::Presence(PresenceType::Unavailable), None) => self.connection.presence = None,
-                    // XEP-0045 §7.14: the presence that leaves a room goes to the occupant's address.
-                    (StanzaType::Presence(PresenceType::Unavailable), Some(to)) => {
-                        stanza.to = self.connection.rooms.own_occupant_jid(to).or(stanza.to.take());
-                    }
-                    _ => {}
-                }
+                self.prepare_outgoing_presence(&mut stanza);
                 self.send(stanza)
             }
-            Command::Join(entering) => {
-                let presence = self.connection.rooms.join(entering);
+            Command::Join(request) => {
+                let presence = self.connection.rooms.join(request);
                 self.send(presence)
             }
             // The caller has stopped waiting.
             Command::Request(request) if request.reply.is_closed() => Ok(()),
             Command::Request(Request { iq, results_max, reply }) => {
-                if self.connection.pending_requests.add(&iq, results_max, reply) { self.send(iq) } else { Ok(()) }
+                let is_registered = self.connection.pending_requests.add(&iq, results_max, reply);
+                if is_registered { self.send(iq) } else { Ok(()) }
             }
+        }
+    }
+
+    /// Remembers a broadcast presence for the next session, and readdresses a presence that leaves a room. Other
+    /// stanzas are not affected.
+    fn prepare_outgoing_presence(&mut self, stanza: &mut Envelope) {
+        match (stanza.kind, &stanza.to) {
+            (StanzaType::Presence(PresenceType::Available), None) => {
+                self.connection.presence = Some(Box::new(stanza.clone()));
+            }
+            (StanzaType::Presence(PresenceType::Unavailable), None) => self.connection.presence = None,
+            // XEP-0045 §7.14: the presence that leaves a room goes to the occupant's address.
+            (StanzaType::Presence(PresenceType::Unavailable), Some(to)) => {
+                stanza.to = self.connection.rooms.own_occupant_jid(to).or(stanza.to.take());
+            }
+            _ => {}
         }
     }
 
@@ -209,22 +224,21 @@ impl<'a> Session<'a> {
         self.step_stream_management(Input::Send(stanza))
     }
 
+    /// Gives one input to the stream management state machine, and carries out its outputs.
     fn step_stream_management(&mut self, input: Input) -> Result<(), Error> {
         let is_first = self.connection.is_first_session;
         for output in self.connection.stream_management.handle(input) {
             match output {
                 Output::Write(element) => self.writer.push(&element.to_bytes(ns::CLIENT)),
                 Output::Send(stanza) => self.writer.push_stanza(&stanza),
+                // The application learns the outcome of an IQ from its response instead.
                 Output::Acknowledged(stanza) if matches!(stanza.kind, StanzaType::Iq(_)) => {}
                 Output::Acknowledged(stanza) => self.emit(Event::Acknowledged(stanza)),
+                // The first session replaces no earlier one, so there is nothing to report or restore.
                 Output::NewSession { .. } if is_first => self.connection.is_first_session = false,
                 Output::NewSession { unacknowledged, resent } => {
                     self.emit(Event::NewSession { jid: self.own_jid.clone(), unacknowledged, resent: resent.clone() });
-                    if let Some(presence) = self.connection.presence.clone() {
-                        self.send(*presence)?;
-                    }
-                    self.rejoin_rooms()?;
-                    resent.into_iter().try_for_each(|stanza| self.send(stanza))?;
+                    self.restore_lost_session(resent)?;
                 }
                 Output::Fail(error) => {
                     let mut out = Vec::new();
@@ -237,13 +251,20 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Rejoins the rooms of the lost session.
-    fn rejoin_rooms(&mut self) -> Result<(), Error> {
-        let (events, presences) = self.connection.rooms.rejoin_all();
+    /// Broadcasts the lost session's presence, rejoins its rooms, and sends the messages in `resent` again.
+    fn restore_lost_session(&mut self, resent: Vec<Envelope>) -> Result<(), Error> {
+        if let Some(presence) = self.connection.presence.clone() {
+            self.send(*presence)?;
+        }
+        let (events, join_presences) = self.connection.rooms.rejoin_all();
         self.emit_room_events(events);
-        presences.into_iter().try_for_each(|presence| self.send(presence))
+        for stanza in join_presences.into_iter().chain(resent) {
+            self.send(stanza)?;
+        }
+        Ok(())
     }
 
+    /// Handles one item from the server. An error ends the connection.
     fn handle_item(&mut self, item: Item) -> Result<(), Error> {
         self.liveness = Liveness { has_received_since_tick: true, is_ping_pending: false };
         match item {
@@ -278,7 +299,11 @@ impl<'a> Session<'a> {
             self.writer.push(b" ");
             return Ok(());
         }
-        if !is_reading || std::mem::take(&mut self.liveness.has_received_since_tick) {
+        if !is_reading {
+            return Ok(());
+        }
+        if self.liveness.has_received_since_tick {
+            self.liveness.has_received_since_tick = false;
             return Ok(());
         }
         if self.liveness.is_ping_pending {
@@ -368,6 +393,7 @@ fn keepalive_interval(keepalive: Keepalive) -> Option<Interval> {
     Some(ticks)
 }
 
+/// Waits for the next keepalive tick, or forever if keepalives are off.
 async fn next_tick(ticks: &mut Option<Interval>) {
     match ticks {
         Some(ticks) => drop(ticks.tick().await),
