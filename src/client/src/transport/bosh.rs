@@ -30,6 +30,8 @@ use super::web::read_body;
 use crate::{Config, Error, TlsInfo, Transport, random};
 
 const LONG_POLL_WAIT_SECONDS: u64 = 50;
+/// One attempt at a request may take somewhat longer than the server may hold it.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(LONG_POLL_WAIT_SECONDS + 15);
 const PIPE_CAPACITY_BYTES: usize = 64 * 1024;
 /// No more stanzas are added to a request once it reaches this size.
 const REQUEST_BATCH_BYTES: usize = 8 * 1024;
@@ -60,6 +62,7 @@ pub(super) async fn connect(
     Ok((Box::new(Bosh { pipe, task }), tls))
 }
 
+/// The server's BOSH URL, and the means to reach it.
 struct BoshEndpoint {
     network: Connector,
     url: Url,
@@ -75,36 +78,61 @@ impl BoshEndpoint {
         request: Bytes,
         sent_at: watch::Sender<Option<Instant>>,
     ) -> Result<(Connection, Bytes), Error> {
-        let attempt = async |idle: Option<Connection>| {
-            sent_at.send_replace(None);
-            let mut connection =
-                if let Some(idle) = idle { idle } else { self.network.connect_http(&self.url).await?.0 };
-            let sent_at = sent_at.clone();
-            let length = request.len().to_string();
-            let body = http::body_from_bytes(request.clone()).map_frame(move |frame| {
-                sent_at.send_replace(Some(Instant::now()));
-                frame
-            });
-            let headers = [("content-type", "text/xml; charset=utf-8"), ("content-length", &length)];
-            let response = connection.send(Method::POST, &self.url, &headers, body.boxed_unsync()).await?;
-            if !response.status().is_success() {
-                return Err(connect_error(&self.url, format!("HTTP {}", response.status())));
-            }
-            Ok((connection, read_body(&self.url, response, self.response_bytes_max).await?))
-        };
-        let limit = Duration::from_secs(LONG_POLL_WAIT_SECONDS + 15);
-        match tokio::time::timeout(limit, attempt(idle)).await {
-            Ok(Ok(response)) => Ok(response),
-            _ => tokio::time::timeout(limit, attempt(None)).await.map_err(|_| Error::TimedOut("a BOSH request"))?,
+        let first_attempt = tokio::time::timeout(ATTEMPT_TIMEOUT, self.post_once(idle, &request, &sent_at)).await;
+        if let Ok(Ok(response)) = first_attempt {
+            return Ok(response);
         }
+        tokio::time::timeout(ATTEMPT_TIMEOUT, self.post_once(None, &request, &sent_at))
+            .await
+            .map_err(|_| Error::TimedOut("a BOSH request"))?
+    }
+
+    /// Makes one attempt for `post`. Returns the connection, which is idle again, and the response's body.
+    async fn post_once(
+        &self,
+        idle: Option<Connection>,
+        request: &Bytes,
+        sent_at: &watch::Sender<Option<Instant>>,
+    ) -> Result<(Connection, Bytes), Error> {
+        sent_at.send_replace(None);
+        let mut connection = match idle {
+            Some(connection) => connection,
+            None => {
+                let (connection, _tls) = self.network.connect_http(&self.url).await?;
+                connection
+            }
+        };
+        let sent_at = sent_at.clone();
+        let length = request.len().to_string();
+        // The HTTP client takes the body's frame when it begins to write it.
+        let body = http::body_from_bytes(request.clone()).map_frame(move |frame| {
+            sent_at.send_replace(Some(Instant::now()));
+            frame
+        });
+        let headers = [("content-type", "text/xml; charset=utf-8"), ("content-length", &length)];
+        let response = connection.send(Method::POST, &self.url, &headers, body.boxed_unsync()).await?;
+        if !response.status().is_success() {
+            return Err(connect_error(&self.url, format!("HTTP {}", response.status())));
+        }
+        Ok((connection, read_body(&self.url, response, self.response_bytes_max).await?))
     }
 }
 
+/// The state of one BOSH session.
 struct Session {
     domain: String,
+    /// The session id. `None` until the server's first response.
     sid: Option<String>,
+    /// The id of the last request.
     rid: u64,
+    /// Whether the client has sent the request that terminates the session.
     is_ending: bool,
+}
+
+/// The state in which a response leaves the session.
+enum SessionState {
+    Open,
+    Ended,
 }
 
 impl Session {
@@ -115,7 +143,8 @@ impl Session {
         let mut idle = vec![first];
         let mut output = Vec::new();
         let mut input = Vec::new();
-        let mut last_sent_at = watch::channel(None::<Instant>).1;
+        // When the newest request began to be written, and whether the server is known to have received it.
+        let (_, mut last_sent_at) = watch::channel(None::<Instant>);
         let mut has_last_arrived = false;
         let mut poll_at = Instant::now();
         loop {
@@ -147,9 +176,11 @@ impl Session {
                     let (connection, body) = response?;
                     idle.push(connection);
                     let input_bytes = input.len();
-                    if let Some(outcome) = self.on_response(&target.url, &body, &mut input).transpose() {
+                    let outcome = self.on_response(&target.url, &body, &mut input);
+                    if !matches!(outcome, Ok(SessionState::Open)) {
+                        // The client gets the remaining input, however the session has ended.
                         to_client.write_all(&input).await?;
-                        return outcome;
+                        return outcome.map(|_| ());
                     }
                     // The server answers a held request with nothing when the next one arrives.
                     has_last_arrived = input.len() == input_bytes;
@@ -163,27 +194,18 @@ impl Session {
     fn next_request(&mut self, output: &mut Vec<u8>, input: &mut Vec<u8>, may_poll: bool) -> Option<Bytes> {
         let mut rest = &output[..];
         let mut content = Vec::new();
-        let mut attributes = Vec::new();
+        let mut attributes: Vec<(&'static str, String)> = Vec::new();
+        // The start or end of a stream becomes attributes of the request, and nothing may follow it in that request.
         while content.len() < REQUEST_BATCH_BYTES
             && attributes.is_empty()
             && let Some(part) = framing::next_part(&mut rest)
         {
             match part {
                 Part::Open(_) => {
-                    framing::write_stream_start(
-                        [("from", self.domain.as_str()), ("id", "bosh"), ("version", "1.0")],
-                        input,
-                    );
-                    attributes = vec![("to", self.domain.clone()), ("xmlns:xmpp", ns::XBOSH.into())];
-                    match self.sid {
-                        Some(_) => attributes.push(("xmpp:restart", "true".into())),
-                        None => attributes.extend([
-                            ("hold", "1".into()),
-                            ("wait", LONG_POLL_WAIT_SECONDS.to_string()),
-                            ("ver", "1.11".into()),
-                            ("xmpp:version", "1.0".into()),
-                        ]),
-                    }
+                    // BOSH has no stream headers, so make up the one that the client expects from the server.
+                    let header = [("from", self.domain.as_str()), ("id", "bosh"), ("version", "1.0")];
+                    framing::write_stream_start(header, input);
+                    attributes = self.stream_start_attributes();
                 }
                 Part::Close => attributes.push(("type", "terminate".into())),
                 Part::Element(_) | Part::Whitespace => part.write_document(&mut content),
@@ -197,35 +219,62 @@ impl Session {
         }
         self.rid += 1;
         self.is_ending = attributes.iter().any(|(name, _)| *name == "type");
+        Some(self.write_request(attributes, &content))
+    }
+
+    /// The attributes of a request that creates the session, or that restarts the stream of an existing session.
+    fn stream_start_attributes(&self) -> Vec<(&'static str, String)> {
+        let mut attributes = vec![("to", self.domain.clone()), ("xmlns:xmpp", ns::XBOSH.into())];
+        match self.sid {
+            Some(_) => attributes.push(("xmpp:restart", "true".into())),
+            None => attributes.extend([
+                ("hold", "1".into()),
+                ("wait", LONG_POLL_WAIT_SECONDS.to_string()),
+                ("ver", "1.11".into()),
+                ("xmpp:version", "1.0".into()),
+            ]),
+        }
+        attributes
+    }
+
+    /// Serializes a request's `<body/>`, and adds the attributes that every request has.
+    fn write_request(&self, mut attributes: Vec<(&'static str, String)>, content: &[u8]) -> Bytes {
         attributes.push(("xmlns", ns::HTTP_BIND.into()));
         attributes.push(("rid", self.rid.to_string()));
         if let Some(sid) = &self.sid {
             attributes.push(("sid", sid.clone()));
         }
         let mut request = b"<body".to_vec();
-        attributes.iter().for_each(|(name, value)| framing::write_attribute(name, value, &mut request));
-        Some([&request[..], b">", &content, b"</body>"].concat().into())
+        for (name, value) in &attributes {
+            framing::write_attribute(name, value, &mut request);
+        }
+        [&request[..], b">", content, b"</body>"].concat().into()
     }
 
-    /// Appends the response's content to `input`. Returns `Some` if the BOSH session has ended cleanly.
-    fn on_response(&mut self, url: &Url, body: &[u8], input: &mut Vec<u8>) -> Result<Option<()>, Error> {
+    /// Appends the response's content to `input`. An unclean end of the session is an error.
+    fn on_response(&mut self, url: &Url, body: &[u8], input: &mut Vec<u8>) -> Result<SessionState, Error> {
         let body = framing::without_declaration(body.trim_ascii());
         let malformed = || connect_error(url, "the response is not BOSH");
         let (tag, rest) = body.split_at(framing::tag_length(body).ok_or_else(malformed)?);
+        // Only the attributes of `<body/>` are needed, so parse the element without its content.
         let empty_body = if tag.ends_with(b"/>") { tag.to_vec() } else { [tag, b"</body>"].concat() };
         let header = Element::parse(&empty_body).map_err(|_| malformed())?;
         input.extend_from_slice(rest.strip_suffix(b"</body>").unwrap_or_default());
         if header.attribute("type") == Some("terminate") {
-            if let Some(condition) =
-                header.attribute("condition").filter(|it| !self.is_ending && *it != "remote-stream-error")
+            // A stream error is in the response's content, from which the client reads it like any other element.
+            if let Some(condition) = header.attribute("condition")
+                && !self.is_ending
+                && condition != "remote-stream-error"
             {
                 return Err(connect_error(url, format!("the BOSH session has ended: {condition}")));
             }
             input.extend_from_slice(framing::STREAM_END);
-            return Ok(Some(()));
+            return Ok(SessionState::Ended);
         }
-        self.sid = Some(self.sid.take().or(header.attribute("sid").map(str::to_owned)).ok_or_else(malformed)?);
-        Ok(None)
+        if self.sid.is_none() {
+            self.sid = Some(header.attribute("sid").ok_or_else(malformed)?.to_owned());
+        }
+        Ok(SessionState::Open)
     }
 }
 

@@ -36,6 +36,7 @@ pub(crate) fn parse_url(text: &str) -> Result<Url, Error> {
 /// An HTTP connection that sends requests sequentially.
 pub(crate) struct Connection {
     sender: SendRequest<Body>,
+    /// The task that does the connection's I/O. Dropping this stops it.
     _driver: JoinSet<hyper::Result<()>>,
 }
 
@@ -56,15 +57,16 @@ impl Connector {
             return Ok((Box::new(connection), None));
         }
         let name = ServerName::try_from(host.to_owned()).map_err(|error| connect_error(url, error))?;
-        let handshake = tokio::time::timeout(
-            self.timeout,
-            TlsConnector::from(cache.tls_config(trust, false)?).connect(name, connection),
-        );
+        // The ALPN protocol of direct TLS is for XMPP, and not for HTTP.
+        let is_direct_tls = false;
+        let connector = TlsConnector::from(cache.tls_config(trust, is_direct_tls)?);
+        let handshake = tokio::time::timeout(self.timeout, connector.connect(name, connection));
         let secured = handshake
             .await
             .map_err(|_| Error::TimedOut("the TLS handshake"))?
             .map_err(|error| connect_error(url, error))?;
-        let tls = TlsInfo::from_connection(secured.get_ref().1);
+        let (_, tls_connection) = secured.get_ref();
+        let tls = TlsInfo::from_connection(tls_connection);
         Ok((Box::new(secured), tls))
     }
 
@@ -85,10 +87,14 @@ impl Connector {
                 tokio::time::timeout(3 * self.timeout, connection.send(Method::GET, &url, &[], body_from_bytes("")))
                     .await;
             let response = response.map_err(|_| Error::TimedOut("the HTTP response"))??;
-            match response.headers().get("location").and_then(|it| url.join(it.to_str().ok()?).ok()) {
-                Some(next) if response.status().is_redirection() => url = parse_url(next.as_str())?,
-                _ if response.status().is_success() => return Ok((connection, response)),
-                _ => return Err(connect_error(&url, format!("HTTP {}", response.status()))),
+            let status = response.status();
+            if status.is_success() {
+                return Ok((connection, response));
+            }
+            let location = response.headers().get("location").and_then(|it| url.join(it.to_str().ok()?).ok());
+            match location {
+                Some(next) if status.is_redirection() => url = parse_url(next.as_str())?,
+                _ => return Err(connect_error(&url, format!("HTTP {status}"))),
             }
         }
         Err(connect_error(&url, "too many redirects"))
@@ -103,10 +109,13 @@ impl Connection {
         headers: &[(&str, &str)],
         body: Body,
     ) -> Result<Response<Incoming>, Error> {
-        let request = Request::builder().method(method).uri(&url[Position::BeforePath..Position::AfterQuery]);
-        let request = request.header("host", &url[Position::BeforeHost..Position::AfterPort]);
-        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value)).body(body);
-        let request = request.map_err(|error| connect_error(url, error))?;
+        let path_and_query = &url[Position::BeforePath..Position::AfterQuery];
+        let host_and_port = &url[Position::BeforeHost..Position::AfterPort];
+        let mut builder = Request::builder().method(method).uri(path_and_query).header("host", host_and_port);
+        for (name, value) in headers {
+            builder = builder.header(*name, *value);
+        }
+        let request = builder.body(body).map_err(|error| connect_error(url, error))?;
         self.sender.ready().await.map_err(|error| connect_error(url, error))?;
         self.sender.send_request(request).await.map_err(|error| connect_error(url, error))
     }

@@ -9,10 +9,14 @@ use url::Url;
 
 use crate::{Config, Error};
 
+const SOCKS_PORT: u16 = 1080;
+
+/// A SOCKS5 or HTTP proxy.
 pub(super) struct Proxy {
     is_socks: bool,
     host: String,
     port: u16,
+    /// The user name and the password.
     credentials: Option<(String, String)>,
 }
 
@@ -42,7 +46,7 @@ impl Config {
         self.known.transport.proxy = Some(Arc::new(Proxy {
             is_socks: url.scheme() != "http",
             host: url.host_str().ok_or_else(invalid)?.trim_matches(['[', ']']).into(),
-            port: url.port_or_known_default().unwrap_or(1080),
+            port: url.port_or_known_default().unwrap_or(SOCKS_PORT),
             credentials: url.password().map(|password| (decode(url.username()), decode(password))),
         }));
         Ok(self)

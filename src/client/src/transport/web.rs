@@ -20,6 +20,7 @@ const HOST_META_RELATIONS: [(&str, bool); 2] = [
     ("urn:xmpp:alt-connections:xbosh", cfg!(feature = "bosh")),
 ];
 
+/// Where the client gets its WebSocket or BOSH URLs from.
 #[derive(Clone, Debug)]
 pub(crate) enum UrlSource {
     Urls(Vec<String>),
@@ -76,38 +77,19 @@ pub(super) async fn read_body(
 async fn discover_urls(config: &Config) -> Result<Vec<String>, Error> {
     let domain = ascii_domain(config.account.domain())?;
     let network = Connector::from_config(config);
-    let fetch = async |name: &str| {
-        let url = parse_url(&format!("https://{domain}/.well-known/{name}"))?;
-        let (_connection, response) = network.get(url.clone()).await?;
-        tokio::time::timeout(config.timeouts.connect, read_body(&url, response, HOST_META_BYTES_MAX))
-            .await
-            .map_err(|_| Error::TimedOut("host-meta"))?
-    };
-    let from_xml = |bytes: bytes::Bytes| {
-        let xml = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&bytes).trim_ascii();
-        let document = Element::parse(framing::without_declaration(xml)).ok()?;
-        Some(Vec::from_iter(
-            document
-                .children()
-                .filter_map(|it| Some((it.attribute("rel")?.to_owned(), it.attribute("href")?.to_owned()))),
-        ))
-    };
-    let links = match fetch("host-meta").await.ok().and_then(from_xml) {
+    let xml = fetch_well_known(config, &network, &domain, "host-meta").await;
+    let links = match xml.ok().and_then(|bytes| parse_xml_links(&bytes)) {
         Some(links) => links,
-        None => {
-            let document: serde_json::Value =
-                serde_json::from_slice(&fetch("host-meta.json").await?).unwrap_or_default();
-            let link = |it: &serde_json::Value| Some((it["rel"].as_str()?.to_owned(), it["href"].as_str()?.to_owned()));
-            document["links"].as_array().into_iter().flatten().filter_map(link).collect()
-        }
+        None => parse_json_links(&fetch_well_known(config, &network, &domain, "host-meta.json").await?),
     };
-    let is_secure = |url: &str| url.starts_with("wss://") || url.starts_with("https://");
-    let wanted = HOST_META_RELATIONS.iter().filter(|(_, is_supported)| *is_supported);
-    let urls: Vec<_> = wanted
-        .flat_map(|(wanted, _)| links.iter().filter(move |(rel, url)| rel == wanted && is_secure(url)))
-        .map(|(_, url)| url.clone())
-        .take(DISCOVERED_URLS_MAX)
-        .collect();
+    let mut urls = Vec::new();
+    for (relation, is_supported) in HOST_META_RELATIONS {
+        if is_supported {
+            let usable = links.iter().filter(|link| link.relation == relation && link.is_secure());
+            urls.extend(usable.map(|link| link.url.clone()));
+        }
+    }
+    urls.truncate(DISCOVERED_URLS_MAX);
     if urls.is_empty() {
         Err(Error::Lookup { domain, reason: "its host-meta has no secure WebSocket or BOSH URL".into() })
     } else {
@@ -115,6 +97,51 @@ async fn discover_urls(config: &Config) -> Result<Vec<String>, Error> {
     }
 }
 
+/// Downloads a file from the domain's `/.well-known/` directory.
+async fn fetch_well_known(
+    config: &Config,
+    network: &Connector,
+    domain: &str,
+    name: &str,
+) -> Result<bytes::Bytes, Error> {
+    let url = parse_url(&format!("https://{domain}/.well-known/{name}"))?;
+    let (_connection, response) = network.get(url.clone()).await?;
+    tokio::time::timeout(config.timeouts.connect, read_body(&url, response, HOST_META_BYTES_MAX))
+        .await
+        .map_err(|_| Error::TimedOut("host-meta"))?
+}
+
+/// A link in a host-meta document.
+struct HostMetaLink {
+    relation: String,
+    url: String,
+}
+
+impl HostMetaLink {
+    fn new(relation: Option<&str>, url: Option<&str>) -> Option<Self> {
+        Some(Self { relation: relation?.to_owned(), url: url?.to_owned() })
+    }
+
+    fn is_secure(&self) -> bool {
+        self.url.starts_with("wss://") || self.url.starts_with("https://")
+    }
+}
+
+/// Returns `None` if the document is not XML.
+fn parse_xml_links(bytes: &[u8]) -> Option<Vec<HostMetaLink>> {
+    let xml = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes).trim_ascii();
+    let document = Element::parse(framing::without_declaration(xml)).ok()?;
+    Some(document.children().filter_map(|it| HostMetaLink::new(it.attribute("rel"), it.attribute("href"))).collect())
+}
+
+/// Returns no links if the document is not JSON.
+fn parse_json_links(bytes: &[u8]) -> Vec<HostMetaLink> {
+    let document: serde_json::Value = serde_json::from_slice(bytes).unwrap_or_default();
+    let Some(links) = document["links"].as_array() else { return Vec::new() };
+    links.iter().filter_map(|it| HostMetaLink::new(it["rel"].as_str(), it["href"].as_str())).collect()
+}
+
+/// Connects by WebSocket or BOSH, depending on the URL's scheme.
 pub(crate) async fn connect(config: &Config, url: &str) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
     let url = parse_url(url)?;
     let network = Connector::from_config(config);

@@ -43,13 +43,16 @@ impl WebSocket {
         loop {
             let mut rest = &self.output[self.sent_bytes..];
             let Some(part) = framing::next_part(&mut rest) else {
-                self.output.drain(..std::mem::take(&mut self.sent_bytes));
+                // Keep only the incomplete part at the end.
+                self.output.drain(..self.sent_bytes);
+                self.sent_bytes = 0;
                 return Poll::Ready(Ok(()));
             };
             ready!(self.inner.poll_ready_unpin(cx)).map_err(io::Error::other)?;
             let mut document = Vec::new();
             part.write_document(&mut document);
             let message = match part {
+                // RFC 7395 forbids whitespace keepalives, so a WebSocket ping takes their place.
                 Part::Whitespace => Message::Ping(Default::default()),
                 _ => Message::text(String::from_utf8(document).map_err(io::Error::other)?),
             };
