@@ -45,16 +45,30 @@ const RESERVED_RANGES: [&str; 14] = [
     "fe00::/7",
 ];
 
+/// The leading segments of IPv6 addresses that lead to an IPv4 address. With NAT64 and SIIT (RFC 2765), that address is
+/// in the last 32 bits. With 6to4, it follows the prefix.
+const NAT64_PREFIX: [u16; 6] = [0x64, 0xff9b, 0, 0, 0, 0];
+const SIIT_PREFIX: [u16; 6] = [0, 0, 0, 0, 0xffff, 0];
+const SIX_TO_FOUR_PREFIX: [u16; 1] = [0x2002];
+
+/// Returns the IPv4 address that an IPv6 address leads to. Any other address is returned unchanged.
+fn unwrap_embedded_ipv4(address: IpAddr) -> IpAddr {
+    let address = address.to_canonical();
+    let IpAddr::V6(v6) = address else { return address };
+    let segments = v6.segments();
+    if segments.starts_with(&NAT64_PREFIX) || segments.starts_with(&SIIT_PREFIX) {
+        IpAddr::V4((v6.to_bits() as u32).into())
+    } else if segments.starts_with(&SIX_TO_FOUR_PREFIX) {
+        // 80 bits follow the 16 of the prefix and the 32 of the IPv4 address.
+        IpAddr::V4(((v6.to_bits() >> 80) as u32).into())
+    } else {
+        address
+    }
+}
+
 /// Whether an address is on the public Internet.
 pub fn is_public(address: IpAddr) -> bool {
-    let address = match address.to_canonical() {
-        // NAT64 reaches the IPv4 address in the last 32 bits.
-        IpAddr::V6(v6) if v6.segments()[..6] == [0x64, 0xff9b, 0, 0, 0, 0] => IpAddr::V4((v6.to_bits() as u32).into()),
-        // So does SIIT (RFC 2765). 6to4 has the address right after its prefix.
-        IpAddr::V6(v6) if v6.segments()[..6] == [0, 0, 0, 0, 0xffff, 0] => IpAddr::V4((v6.to_bits() as u32).into()),
-        IpAddr::V6(v6) if v6.segments()[0] == 0x2002 => IpAddr::V4(((v6.to_bits() >> 80) as u32).into()),
-        other => other,
-    };
+    let address = unwrap_embedded_ipv4(address);
     !RESERVED_RANGES.iter().any(|range| range.parse::<IpNet>().is_ok_and(|range| range.contains(&address)))
 }
 

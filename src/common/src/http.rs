@@ -57,7 +57,9 @@ impl Resolve for AllowList {
         let allowed = self.clone();
         Box::pin(async move {
             let addresses: Vec<SocketAddr> = tokio::net::lookup_host((name.as_str(), 0)).await?.collect();
-            addresses.iter().try_for_each(|address| allowed.check_address(name.as_str(), address.ip()))?;
+            for address in &addresses {
+                allowed.check_address(name.as_str(), address.ip())?;
+            }
             Ok(Box::new(addresses.into_iter()) as Addrs)
         })
     }
@@ -129,7 +131,11 @@ pub async fn send(request: RequestBuilder, bytes_max: usize) -> Result<(StatusCo
 
 /// Returns the message of an error's root cause, with the remedy for an unusable certificate.
 pub fn format_error_chain(error: &(dyn std::error::Error + 'static)) -> String {
-    crate::tls::with_remedy(std::iter::successors(Some(error), |error| error.source()).last().unwrap_or(error))
+    let mut root_cause = error;
+    while let Some(source) = root_cause.source() {
+        root_cause = source;
+    }
+    crate::tls::with_remedy(root_cause)
 }
 
 /// Reads `Retry-After`, up to `max` (RFC 9110 §10.2.3). A date is compared with the response's own, so clock skew does
@@ -137,14 +143,14 @@ pub fn format_error_chain(error: &(dyn std::error::Error + 'static)) -> String {
 #[allow(clippy::disallowed_methods, reason = "a response need not have a date")]
 pub fn retry_after(headers: &HeaderMap, max: Duration) -> Option<Duration> {
     let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
-    let delay = if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
+    let is_seconds = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let delay = if is_seconds {
+        // Parsing fails only if the number overflows.
         text.parse().map_or(max, Duration::from_secs)
     } else {
+        let retry_at = httpdate::parse_http_date(text).ok()?;
         let sent_at = headers.get(DATE).and_then(|date| httpdate::parse_http_date(date.to_str().ok()?).ok());
-        httpdate::parse_http_date(text)
-            .ok()?
-            .duration_since(sent_at.unwrap_or_else(SystemTime::now))
-            .unwrap_or_default()
+        retry_at.duration_since(sent_at.unwrap_or_else(SystemTime::now)).unwrap_or_default()
     };
     Some(delay.min(max))
 }

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
+/// The status of every registered job. An entry is dead once its `Schedule` is dropped.
 static JOBS: Mutex<Vec<Weak<watch::Sender<Status>>>> = Mutex::new(Vec::new());
 
 /// The state of one job.
@@ -85,6 +86,7 @@ impl Schedule {
     }
 }
 
+/// The status channels of the jobs of one name, or of all jobs.
 fn find(name: Option<&str>) -> Vec<Arc<watch::Sender<Status>>> {
     JOBS.lock().iter().filter_map(Weak::upgrade).filter(|job| name.is_none_or(|it| it == job.borrow().name)).collect()
 }
@@ -100,7 +102,8 @@ pub async fn run(name: &str, timeout: Duration) -> bool {
     let mut have_ended = true;
     for job in find(Some(name)) {
         job.send_modify(|it| it.is_requested = true);
-        have_ended &= timeout_at(deadline, job.subscribe().wait_for(|it| !it.is_busy())).await.is_ok();
+        let has_ended = timeout_at(deadline, job.subscribe().wait_for(|it| !it.is_busy())).await.is_ok();
+        have_ended &= has_ended;
     }
     have_ended
 }

@@ -120,11 +120,12 @@ struct State {
 }
 
 impl State {
+    /// Whether a batch should be taken without waiting for further successes.
     fn is_due(&self) -> bool {
         self.has_failure || self.logins.len() >= BATCH_MAX
     }
 
-    /// Returns when the next batch may be taken.
+    /// Counts a batch against the rate limit, and returns when it may be taken. A full batch is exempt.
     fn reserve_batch(&mut self, now: Instant) -> Instant {
         if self.logins.len() >= BATCH_MAX {
             return now;
@@ -160,9 +161,13 @@ impl LoginBuffer {
     /// Adds another buffer's batch, or puts one back for a retry.
     pub fn add_batch(&self, batch: LoginBatch) {
         self.state.lock().dropped += batch.dropped;
-        batch.logins.into_iter().for_each(|(attempt, occurrences)| self.add(attempt, occurrences));
+        for (attempt, occurrences) in batch.logins {
+            self.add(attempt, occurrences);
+        }
     }
 
+    /// Merges `new` into the attempt's entry, and wakes the consumer if necessary. A full buffer only counts a new
+    /// attempt as dropped.
     fn add(&self, attempt: LoginAttempt, new: Occurrences) {
         let mut state = self.state.lock();
         let is_failure = attempt.outcome != LoginOutcome::Success;

@@ -10,6 +10,7 @@ use crate::rate::{Bucket, Rate};
 
 /// The table size that triggers the first cleanup.
 const CLEANUP_THRESHOLD: usize = 1024;
+const TOKENS_PER_CONNECTION: f64 = 1.0;
 
 /// The reason that a connection is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,11 +60,11 @@ impl PerAddressLimiter {
         if address.connection_count >= connections_max {
             return Err(Refusal::TooManyConnections);
         }
-        if address.bucket.time_until_available(rate, 1.0, now) > wait_max {
+        if address.bucket.time_until_available(rate, TOKENS_PER_CONNECTION, now) > wait_max {
             return Err(Refusal::RateExceeded);
         }
         address.connection_count += 1;
-        Ok(address.bucket.take(rate, 1.0, now))
+        Ok(address.bucket.take(rate, TOKENS_PER_CONNECTION, now))
     }
 
     /// Like [`PerAddressLimiter::admit`], but without the rate limit. Used for a request on a proxy's connection.
@@ -102,6 +103,8 @@ impl PerAddressLimiter {
         self.addresses.iter().map(|(network, address)| (*network, address.connection_count))
     }
 
+    /// Returns the address's entry, which is created if it is missing. Whenever the table has doubled, this first
+    /// removes the idle entries.
     fn state_of(&mut self, network: IpAddr, now: Instant) -> &mut AddressState {
         let rate = self.rate;
         if self.addresses.len() >= self.cleanup_threshold {

@@ -68,12 +68,14 @@ impl<P: Clone + Eq + Hash> Pool<P> {
     /// pool's capacity is checked.
     pub fn try_take(&self, party: Option<P>, amount: u64) -> Option<Permit<P>> {
         let mut permit = Permit { pool: self.0.clone(), party, amount: 0 };
-        permit.try_grow(amount).then_some(permit)
+        let is_admitted = permit.try_grow(amount);
+        is_admitted.then_some(permit)
     }
 
     /// Waits until [`Pool::try_take`] succeeds. The caller must limit the waiting time and the number of waiting tasks.
     pub async fn take(&self, party: Option<P>, amount: u64) -> Permit<P> {
         loop {
+            // Listen before trying, so that a release between the attempt and the wait is not missed.
             let mut released = pin!(self.0.release_notify.notified());
             released.as_mut().enable();
             if let Some(permit) = self.try_take(party.clone(), amount) {
@@ -111,7 +113,11 @@ impl<P: Eq + Hash> Drop for Permit<P> {
         let mut usage = self.pool.usage.lock();
         usage.total -= self.amount;
         // A party keeps its entry only while it holds something.
-        if let Some((party, own)) = self.party.as_ref().and_then(|party| usage.by_party.remove_entry(party))
+        let removed = match &self.party {
+            Some(party) => usage.by_party.remove_entry(party),
+            None => None,
+        };
+        if let Some((party, own)) = removed
             && own > self.amount
         {
             usage.by_party.insert(party, own - self.amount);

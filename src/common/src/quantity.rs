@@ -32,15 +32,17 @@ impl From<Written> for String {
         match written {
             Written::Text(text) => text,
             Written::Number(number) => number.to_string(),
+            // No unit parser accepts this word, so it ends up as the subject of the error message.
             Written::Other(_) => "this".into(),
         }
     }
 }
 
+/// The units for formatting, largest first, each with its size in milliseconds or bytes.
 const DURATION_UNITS: &[(&str, u64)] = &[("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1_000), ("ms", 1)];
 const SIZE_UNITS: &[(&str, u64)] = &[("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)];
 
-/// Formats `number` in the largest unit that divides it evenly.
+/// Formats `number` in the largest unit that divides it evenly. Zero gets the smallest unit.
 fn format_with_unit(number: u64, units: &[(&str, u64)]) -> String {
     let (name, factor) = units
         .iter()

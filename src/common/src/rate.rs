@@ -4,6 +4,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+/// A lower rate counts as this one when a wait is computed, so that a rate of 0 gives a finite wait.
+const PER_SECOND_MIN: f64 = 1e-3;
+
 /// A token bucket: a sustained rate per second, and a burst.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Rate {
@@ -41,7 +44,7 @@ impl Bucket {
     pub fn time_until_available(&mut self, rate: Rate, amount: f64, now: Instant) -> Duration {
         self.refill(rate, now);
         let debt = amount - self.tokens;
-        if debt <= 0.0 { Duration::ZERO } else { Duration::from_secs_f64(debt / rate.per_second.max(1e-3)) }
+        if debt <= 0.0 { Duration::ZERO } else { Duration::from_secs_f64(debt / rate.per_second.max(PER_SECOND_MIN)) }
     }
 
     /// Takes one token if one is available.

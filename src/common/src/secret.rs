@@ -28,8 +28,10 @@ impl std::fmt::Debug for Hidden {
 pub fn read(path: &Path) -> Result<String, String> {
     let invalid = |reason: &dyn std::fmt::Display| format!("{}: {reason}", path.display());
     let mut bytes = Vec::new();
-    let read = std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
-    if read.map_err(|error| invalid(&error))? as u64 > FILE_BYTES_MAX {
+    let file = std::fs::File::open(path).map_err(|error| invalid(&error))?;
+    // Reading one byte more than the limit reveals a file that is too large.
+    file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| invalid(&error))?;
+    if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(invalid(&"the file is larger than 64 KiB"));
     }
     let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));

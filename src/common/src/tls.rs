@@ -30,7 +30,10 @@ pub static SYSTEM_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
 /// # Errors
 /// The file is unreadable, or has no usable certificate.
 pub fn client_config(ca: Option<&Path>) -> Result<ClientConfig, String> {
-    let roots = ca.map_or_else(|| Ok(SYSTEM_ROOTS.clone()), load_roots)?;
+    let roots = match ca {
+        Some(path) => load_roots(path)?,
+        None => SYSTEM_ROOTS.clone(),
+    };
     let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
     Ok(builder
         .with_safe_default_protocol_versions()
@@ -43,11 +46,14 @@ pub fn client_config(ca: Option<&Path>) -> Result<ClientConfig, String> {
 /// searches the text, because several client libraries expose nothing else.
 pub fn with_remedy(error: impl std::fmt::Display) -> String {
     let text = error.to_string();
-    let defect = match &text {
-        text if text.contains("UnsupportedCertVersion") => "has X.509 version 1",
-        text if text.contains("CaUsedAsEndEntity") => "is marked as a CA",
-        text if text.contains("not valid for any names") => "has no subjectAltName",
-        _ => return text,
+    let defect = if text.contains("UnsupportedCertVersion") {
+        "has X.509 version 1"
+    } else if text.contains("CaUsedAsEndEntity") {
+        "is marked as a CA"
+    } else if text.contains("not valid for any names") {
+        "has no subjectAltName"
+    } else {
+        return text;
     };
     format!("{text}. The server's certificate {defect}. Reissue it as version 3, with a subjectAltName and CA:FALSE")
 }
@@ -58,8 +64,10 @@ fn load_roots(path: &Path) -> Result<Arc<RootCertStore>, String> {
     let pem = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&bytes);
     roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).flatten());
     // A file without PEM may be in DER, which is how Windows exports a CA.
-    if roots.is_empty() && roots.add(CertificateDer::from(bytes)).is_err() {
-        return Err(format!("{}: the file holds no certificate", path.display()));
+    if roots.is_empty() {
+        roots
+            .add(CertificateDer::from(bytes))
+            .map_err(|_| format!("{}: the file holds no certificate", path.display()))?;
     }
     Ok(Arc::new(roots))
 }
