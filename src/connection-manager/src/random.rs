@@ -24,7 +24,7 @@ pub(crate) fn next_fraction() -> f64 {
     (next_u64() >> 11) as f64 / (1u64 << 53) as f64
 }
 
-/// Between half and all of a delay, so that those whom one failure hits do not retry together.
+/// A random duration between half and all of `delay`, so that tasks which have failed together do not retry together.
 pub(crate) fn jitter(delay: std::time::Duration) -> std::time::Duration {
     delay.mul_f64(0.5 + next_fraction() / 2.0)
 }
