@@ -22,9 +22,11 @@ pub(super) async fn synchronize_contact(config: &AcmeConfig, state: SharedState<
     let mut backoff = Backoff::new(CONTACT_RETRY_MIN, CONTACT_RETRY_MAX);
     while let Err(error) = Box::pin(attempt()).await {
         tracing::warn!(%error, "cannot update the ACME account's contact address");
+        let is_transient = error.is_outage() || error.is("badNonce");
         if error.is("rateLimited") {
+            // From now on, every retry waits for the longest delay.
             backoff = Backoff::new(CONTACT_RETRY_MAX, CONTACT_RETRY_MAX);
-        } else if !error.is_outage() && !error.is("badNonce") {
+        } else if !is_transient {
             return;
         }
         tokio::time::sleep(backoff.next_delay()).await;
@@ -54,7 +56,8 @@ impl AccountSource<'_> {
             }
             // Only the holder of the lease registers, because CAs limit registrations, and some accept a binding key
             // only once.
-            if let Some(outcome) = self.state.with_lease(&lease, Box::pin(self.load_or_register())).await? {
+            let outcome_if_leased = self.state.with_lease(&lease, Box::pin(self.load_or_register())).await?;
+            if let Some(outcome) = outcome_if_leased {
                 return outcome;
             }
             tokio::time::sleep(LEASE_POLL_INTERVAL).await;
@@ -71,6 +74,7 @@ impl AccountSource<'_> {
         self.config.email.as_ref().map(|email| format!("mailto:{email}"))
     }
 
+    /// Sends the configured contact address to the CA, unless the shared state shows that the CA already has it.
     async fn update_contact(&self) -> Result<(), Error> {
         let key = self.storage_key("contact");
         let contact = self.contact();
@@ -78,6 +82,7 @@ impl AccountSource<'_> {
         if self.state.get(&key).await?.as_ref() == Some(&value) {
             return Ok(());
         }
+        // Without an account there is nothing to update, because the registration will carry the address.
         let Some(account) = self.load().await? else { return Ok(()) };
         account.update_contacts(contact.as_deref().as_slice()).await?;
         self.state.put(&key, &value).await?;
@@ -85,13 +90,16 @@ impl AccountSource<'_> {
         Ok(())
     }
 
+    /// Returns the stored account, or `None` if there is none or the CA has rejected its key.
     async fn load(&self) -> Result<Option<Account>, Error> {
         let Some(credentials) = self.state.get(&self.storage_key("account")).await? else { return Ok(None) };
         let builder = Account::builder_with_http(Box::new(self.server.clone()));
         let account = builder.from_credentials(serde_json::from_str(&credentials)?).await?;
-        Ok(Some(account).filter(|account| self.rejected_key.as_deref() != Some(account.key_thumbprint())))
+        let is_rejected = self.rejected_key.as_deref() == Some(account.key_thumbprint());
+        Ok(if is_rejected { None } else { Some(account) })
     }
 
+    /// Registers and stores an account, unless another manager has done so before this one got the lease.
     async fn load_or_register(&self) -> Result<Account, Error> {
         if let Some(account) = self.load().await? {
             return Ok(account);

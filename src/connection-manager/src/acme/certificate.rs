@@ -15,6 +15,7 @@ pub(super) struct Certificate {
 }
 
 impl Certificate {
+    /// Reads the first certificate of a PEM chain, which is the leaf. Returns `None` if there is no valid one.
     pub(super) fn parse(chain: &str) -> Option<Self> {
         let (_, pem) = x509_parser::pem::parse_x509_pem(chain.as_bytes()).ok()?;
         let leaf = pem.parse_x509().ok()?;

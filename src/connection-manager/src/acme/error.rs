@@ -32,7 +32,10 @@ impl From<instant_acme::Error> for Error {
             instant_acme::Error::Api(problem) => Self::Problem(problem),
             instant_acme::Error::Other(error) => {
                 // `Server` passes its own errors through `instant_acme` in this variant.
-                error.downcast::<Self>().map_or_else(|it| Self::Other(it.to_string()), |it| *it)
+                match error.downcast::<Self>() {
+                    Ok(own_error) => *own_error,
+                    Err(other_error) => Self::Other(other_error.to_string()),
+                }
             }
             error => Self::Other(error.to_string()),
         }
@@ -66,15 +69,18 @@ impl Error {
         matches!(self, Self::Unreachable(_) | Self::SharedState(_)) || self.is("serverInternal")
     }
 
+    /// Whether the CA has forgotten or deactivated the ACME account.
     pub(super) fn is_account_gone(&self) -> bool {
         self.is("accountDoesNotExist") || (self.is("unauthorized") && self.to_string().contains("deactivated"))
     }
 }
 
+/// The error type of a problem without its URN prefix, such as `badNonce`.
 fn kind_of(problem: &Problem) -> &str {
     problem.r#type.as_deref().unwrap_or_default().trim_start_matches("urn:ietf:params:acme:error:")
 }
 
+/// Advice for the operator, to be appended to the description. It is empty if there is none.
 fn remedy(problem: &Problem) -> &'static str {
     match kind_of(problem) {
         "connection" | "incorrectResponse" => "; port 80 of this name must reach acme.http or web.http",
@@ -87,7 +93,9 @@ fn remedy(problem: &Problem) -> &'static str {
     }
 }
 
+/// The details of a problem and of its subproblems, followed by the error type.
 fn describe(problem: &Problem) -> String {
-    let details = problem.detail.iter().chain(problem.subproblems.iter().filter_map(|it| it.detail.as_ref()));
-    format!("{} ({})", Vec::from_iter(details.map(String::as_str)).join(": "), kind_of(problem))
+    let subproblem_details = problem.subproblems.iter().filter_map(|it| it.detail.as_deref());
+    let details: Vec<&str> = problem.detail.as_deref().into_iter().chain(subproblem_details).collect();
+    format!("{} ({})", details.join(": "), kind_of(problem))
 }

@@ -33,6 +33,7 @@ impl AcmeConfig {
     }
 }
 
+/// The shared-state key of the response to the HTTP-01 challenge with this token.
 pub(super) fn challenge_key(token: &str) -> String {
     format!("acme challenge {token}")
 }

@@ -38,6 +38,7 @@ use crate::state::shared_state::SharedState;
 
 const CONCURRENT_ORDERS_MAX: usize = 8;
 
+/// Runs a renewer for each domain name that needs a certificate.
 #[derive(Debug)]
 pub(crate) struct Acme {
     config: Arc<AcmeConfig>,
@@ -77,6 +78,8 @@ impl Acme {
             .collect()
     }
 
+    /// Asks the renewer of `name` to refresh its renewal information, and to repeat the order that failed at
+    /// `failed_at`, in seconds since 1970.
     pub(crate) fn retry(&self, name: &str, failed_at: Option<i64>) {
         if let Some(renewer) = self.renewers.lock().get(name) {
             renewer.retry(failed_at);
@@ -99,16 +102,7 @@ impl Acme {
         tasks.spawn(async move { account::synchronize_contact(&acme.config, SharedState::new(&acme.shared)).await });
         loop {
             let names = changes.borrow_and_update().clone();
-            let mut added = Vec::new();
-            // Dropping a handle ends the renewer of a name that was removed.
-            self.renewers.lock().retain(|name, _| names.contains(name));
-            for name in names {
-                if !self.renewers.lock().contains_key(&name) {
-                    let (renewer, handle) = Renewer::load(&name, &self.config, &self.shared, &permits).await;
-                    self.renewers.lock().insert(name, handle);
-                    added.push(renewer);
-                }
-            }
+            let added = self.update_renewers(names, &permits).await;
             // A load balancer forwards challenges only to a manager that is ready, so orders start afterwards.
             self.has_loaded_certificates.store(true, Ordering::Relaxed);
             for renewer in added {
@@ -119,5 +113,21 @@ impl Acme {
                 Some(_) = tasks.join_next() => {}
             }
         }
+    }
+
+    /// Ends the renewers of names that are not in `names`, and loads a renewer for each new name. Returns the new
+    /// renewers, which are not running yet.
+    async fn update_renewers(&self, names: Vec<String>, permits: &Arc<Semaphore>) -> Vec<Renewer> {
+        // Dropping a handle ends the renewer of a name that was removed.
+        self.renewers.lock().retain(|name, _| names.contains(name));
+        let mut added = Vec::new();
+        for name in names {
+            if !self.renewers.lock().contains_key(&name) {
+                let (renewer, handle) = Renewer::load(&name, &self.config, &self.shared, permits).await;
+                self.renewers.lock().insert(name, handle);
+                added.push(renewer);
+            }
+        }
+        added
     }
 }

@@ -40,7 +40,7 @@ struct Attempt<'a> {
     answered_urls: Vec<String>,
 }
 
-/// Orders and stores a certificate for `name`.
+/// Orders and stores a certificate for `name`. `replaces` identifies the certificate that is being renewed.
 pub(super) async fn order_certificate(
     name: &str,
     replaces: Option<CertificateIdentifier<'static>>,
@@ -52,11 +52,7 @@ pub(super) async fn order_certificate(
     let mut attempt =
         Attempt { name, config, state, server: &server, challenge_keys: Vec::new(), answered_urls: Vec::new() };
     let outcome = tokio::time::timeout(ORDER_TIMEOUT, Box::pin(attempt.run(replaces))).await;
-    for key in &attempt.challenge_keys {
-        if let Err(error) = state.put(key, "").await {
-            tracing::warn!(name, %error, "cannot remove the response to an ACME challenge");
-        }
-    }
+    attempt.remove_challenge_responses().await;
     outcome.unwrap_or(Err(Error::TimedOut)).map_err(|error| Failure {
         // Once validation has begun, the CA may count the failure against the name.
         is_outage: error.is_outage() && attempt.challenge_keys.is_empty(),
@@ -66,6 +62,7 @@ pub(super) async fn order_certificate(
 }
 
 impl Attempt<'_> {
+    /// Places the order, and polls it until the certificate is stored or an error ends the attempt.
     async fn run(&mut self, replaces: Option<CertificateIdentifier<'static>>) -> Result<Certificate, Error> {
         let mut order = Box::pin(self.place_order(replaces)).await?;
         let key = KeyPair::generate()?;
@@ -79,16 +76,40 @@ impl Attempt<'_> {
                     errors += 1;
                     let is_transient =
                         error.is("badNonce") || (error.is_outage() && order.state().status != OrderStatus::Invalid);
-                    if !is_transient
-                        || errors > TRANSIENT_ERRORS_MAX
-                        || self.server.retry_after() > Some(POLL_RETRY_AFTER_MAX)
-                    {
+                    if !is_transient || errors > TRANSIENT_ERRORS_MAX || self.is_retry_after_too_long() {
                         return Err(error);
                     }
                 }
             }
             let pause = self.server.retry_after().unwrap_or(backoff.next_delay());
             tokio::time::sleep(pause.clamp(POLL_INTERVAL_MIN, POLL_RETRY_AFTER_MAX)).await;
+        }
+    }
+
+    /// Removes the published challenge responses from the shared state, by storing empty values.
+    async fn remove_challenge_responses(&self) {
+        let name = self.name;
+        for key in &self.challenge_keys {
+            if let Err(error) = self.state.put(key, "").await {
+                tracing::warn!(name, %error, "cannot remove the response to an ACME challenge");
+            }
+        }
+    }
+
+    /// Whether the CA has asked for a longer pause than an order can afford.
+    fn is_retry_after_too_long(&self) -> bool {
+        self.server.retry_after() > Some(POLL_RETRY_AFTER_MAX)
+    }
+
+    /// Whether `error` is a rate limit, or an outage for which the CA has named a time to retry.
+    fn is_told_to_wait(&self, error: &Error) -> bool {
+        error.is("rateLimited") || (self.server.retry_after().is_some() && error.is_outage())
+    }
+
+    fn identifier(&self) -> Identifier {
+        match self.subject().parse() {
+            Ok(address) => Identifier::Ip(address),
+            Err(_) => Identifier::Dns(self.subject()),
         }
     }
 
@@ -100,7 +121,7 @@ impl Attempt<'_> {
     /// Creates the order. It is repeated after a bad nonce, with a new account if the CA has dropped the old one, and
     /// without `replaces` if the CA refuses that.
     async fn place_order(&self, mut replaces: Option<CertificateIdentifier<'static>>) -> Result<Order, Error> {
-        let identifiers = [self.subject().parse().map_or_else(|_| Identifier::Dns(self.subject()), Identifier::Ip)];
+        let identifiers = [self.identifier()];
         let mut accounts =
             AccountSource { config: self.config, state: self.state, server: self.server, rejected_key: None };
         for _ in 0..TRANSIENT_ERRORS_MAX {
@@ -118,23 +139,25 @@ impl Attempt<'_> {
                 }
                 request = request.profile(profile);
             }
-            match account.new_order(&request).await.map_err(Error::from) {
-                Err(error) if error.is("badNonce") => {}
-                Err(error) if error.is_account_gone() && accounts.rejected_key.is_none() => {
-                    tracing::warn!(%error, "the CA no longer accepts the ACME account; registering another");
-                    accounts.rejected_key = Some(account.key_thumbprint().into());
-                }
-                Err(error) if error.is("rateLimited") || (self.server.retry_after().is_some() && error.is_outage()) => {
-                    return Err(error);
-                }
-                // CAs refuse `replaces` with various errors: unsupported, already replaced, another account's, or
-                // unknown.
-                Err(error) if replaces.is_some() && !matches!(error, Error::Unreachable(_)) => {
-                    tracing::debug!(name = self.name, %error, "ordering again without naming the previous certificate");
-                    replaces = None;
-                }
-                outcome => return outcome,
+            let error = match account.new_order(&request).await {
+                Ok(order) => return Ok(order),
+                Err(error) => Error::from(error),
+            };
+            if error.is("badNonce") {
+                continue;
             }
+            if error.is_account_gone() && accounts.rejected_key.is_none() {
+                tracing::warn!(%error, "the CA no longer accepts the ACME account; registering another");
+                accounts.rejected_key = Some(account.key_thumbprint().into());
+                continue;
+            }
+            // CAs refuse `replaces` with various errors: unsupported, already replaced, another account's, or unknown.
+            let may_have_refused_replaces = replaces.is_some() && !matches!(error, Error::Unreachable(_));
+            if self.is_told_to_wait(&error) || !may_have_refused_replaces {
+                return Err(error);
+            }
+            tracing::debug!(name = self.name, %error, "ordering again without naming the previous certificate");
+            replaces = None;
         }
         Err(Error::Unreachable("it rejects every nonce".into()))
     }
@@ -151,7 +174,9 @@ impl Attempt<'_> {
             }
             OrderStatus::Processing => {}
             OrderStatus::Valid => {
-                return self.store(&order.certificate().await?.unwrap_or_default(), key).await.map(Some);
+                let chain = order.certificate().await?.unwrap_or_default();
+                let certificate = self.store(&chain, key).await?;
+                return Ok(Some(certificate));
             }
             OrderStatus::Invalid => return Err(find_cause(order).await?),
         }
@@ -182,6 +207,7 @@ impl Attempt<'_> {
         Ok(())
     }
 
+    /// Checks the chain that the CA has issued, and writes it to the shared state together with its private key.
     async fn store(&self, chain: &str, key: &KeyPair) -> Result<Certificate, Error> {
         let certificate =
             Certificate::parse(chain).ok_or_else(|| Error::Other("the CA has sent no certificate".into()))?;
@@ -198,7 +224,8 @@ impl Attempt<'_> {
     }
 }
 
-/// Why an order is invalid. A challenge's error is more specific than the order's.
+/// Finds out why an order is invalid. `Ok` holds that cause, and `Err` means that the CA could not be asked. A
+/// challenge's error is preferred, because it is more specific than the order's.
 async fn find_cause(order: &mut Order) -> Result<Error, Error> {
     let mut problem = order.state().error.clone();
     let mut authorizations = order.authorizations();

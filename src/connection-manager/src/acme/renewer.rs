@@ -37,8 +37,8 @@ pub struct AcmeStatus {
     pub rate_limited_until: i64,
 }
 
-/// A request to refresh the renewal information, and to repeat a failed order. All managers get it, so it names the
-/// failure.
+/// A request to refresh the renewal information, and to repeat a failed order. Every manager receives the request. It
+/// names the failure by its time, so that the order is repeated only once.
 #[derive(Clone, Copy, Debug, Default)]
 struct RetryRequest {
     failed_at: Option<i64>,
@@ -66,6 +66,7 @@ pub(super) struct Renewer {
     name: String,
     config: Arc<AcmeConfig>,
     shared: Arc<ManagerState>,
+    /// Limits how many renewers contact the CA at the same time.
     permits: Arc<Semaphore>,
     status: watch::Sender<AcmeStatus>,
     requests: watch::Receiver<RetryRequest>,
@@ -75,12 +76,13 @@ pub(super) struct Renewer {
     schedule: Schedule,
 }
 
+/// The time in seconds since 1970.
 fn now() -> i64 {
     ASN1Time::now().timestamp()
 }
 
 impl Renewer {
-    /// Installs the stored certificate, if there is one.
+    /// Creates the renewer of `name` and its handle, and installs the stored certificate, if there is one.
     pub(super) async fn load(
         name: &str,
         config: &Arc<AcmeConfig>,
@@ -111,6 +113,7 @@ impl Renewer {
         (renewer, handle)
     }
 
+    /// Checks the certificate after each pause and on each retry request, until the handle is dropped.
     pub(super) async fn run(mut self) {
         loop {
             let pause = Box::pin(self.check()).await.unwrap_or_else(|error| {
@@ -135,6 +138,7 @@ impl Renewer {
         self.schedule.last_failure.as_ref().map(|(at, _)| *at)
     }
 
+    /// When to ask the CA for renewal information. `i64::MAX`, or never, if there is no unexpired certificate.
     fn next_window_check(&self) -> i64 {
         self.schedule.renewal.as_ref().and_then(|it| it.next_window_check(now())).unwrap_or(i64::MAX)
     }
@@ -164,36 +168,50 @@ impl Renewer {
         let stored = state.get(&self.key("certificate")).await?.unwrap_or_default();
         let (chain, key) = AcmeConfig::split_chain_and_key(&stored).unwrap_or_default();
         self.certificate = Certificate::parse(chain);
-        let serial = self.certificate.as_ref().map(|it| &it.serial);
-        if serial.is_some() && serial != self.installed_serial.as_ref() {
+        let serial = self.certificate.as_ref().map(|it| it.serial.clone());
+        let is_new_certificate = serial.is_some() && serial != self.installed_serial;
+        if is_new_certificate {
             match self.shared.certificates.install(&self.name, chain, key) {
                 Ok(()) => {
                     tracing::info!(name = self.name, "installed a certificate from ACME");
-                    self.installed_serial = serial.cloned();
+                    self.installed_serial = serial;
                 }
                 Err(error) => tracing::error!(name = self.name, %error, "cannot install the certificate from ACME"),
             }
         }
-        self.schedule = serde_json::from_str(state.get(&self.key("schedule")).await?.as_deref().unwrap_or("{}"))?;
-        let is_for_other_certificate = self.schedule.renewal.as_ref().map(|it| &it.serial) != serial;
-        if is_for_other_certificate {
-            self.schedule = self
-                .certificate
-                .as_ref()
-                .map(|it| Schedule::for_certificate(&it.serial, &it.validity))
-                .unwrap_or_default();
+        let stored_schedule = state.get(&self.key("schedule")).await?;
+        self.schedule = serde_json::from_str(stored_schedule.as_deref().unwrap_or("{}"))?;
+        self.reset_schedule_of_other_certificate();
+        self.publish_status();
+        Ok(())
+    }
+
+    /// Starts a new schedule if the loaded one does not belong to the loaded certificate.
+    fn reset_schedule_of_other_certificate(&mut self) {
+        let serial = self.certificate.as_ref().map(|it| &it.serial);
+        let scheduled_serial = self.schedule.renewal.as_ref().map(|it| &it.serial);
+        if scheduled_serial == serial {
+            return;
         }
+        self.schedule = match &self.certificate {
+            Some(certificate) => Schedule::for_certificate(&certificate.serial, &certificate.validity),
+            None => Schedule::default(),
+        };
+    }
+
+    fn publish_status(&self) {
         self.status.send_replace(AcmeStatus {
             renews_at: self.schedule.renewal.as_ref().map(|it| it.due_at),
             last_failure: self.schedule.coded_failure(),
             retries_at: self.failed_at().map(|_| self.schedule.next_order_at().max(now())),
             rate_limited_until: self.schedule.rate_limited_until(),
         });
-        Ok(())
     }
 
     async fn store_schedule(&self) -> Result<(), Error> {
-        Ok(SharedState::new(&self.shared).put(&self.key("schedule"), &serde_json::to_string(&self.schedule)?).await?)
+        let json = serde_json::to_string(&self.schedule)?;
+        SharedState::new(&self.shared).put(&self.key("schedule"), &json).await?;
+        Ok(())
     }
 
     /// Refreshes the renewal information and orders a certificate, if they are due. The caller must hold the name's
@@ -205,6 +223,7 @@ impl Renewer {
             tracing::debug!(name = self.name, ?request, "contacting the CA ahead of schedule");
             self.schedule.end_backoff();
             if let Some(renewal) = &mut self.schedule.renewal {
+                // A time in the past makes the check due at once.
                 renewal.window_check_at = 0;
             }
         }
@@ -219,12 +238,15 @@ impl Renewer {
         Ok(())
     }
 
+    /// Asks the CA in which period the certificate should be renewed (RFC 9773), and updates the schedule.
     async fn check_renewal_window(&mut self) {
-        let (window, retry_after) =
-            match (self.certificate.as_ref().and_then(|it| it.id.as_ref()), Server::new(&self.config)) {
-                (Some(id), Ok(server)) => (server.renewal_window(id).await, server.retry_after()),
-                (_, server) => (server.map(|_| None), None),
-            };
+        let certificate_id = self.certificate.as_ref().and_then(|it| it.id.as_ref());
+        let (window, retry_after) = match (certificate_id, Server::new(&self.config)) {
+            (Some(id), Ok(server)) => (server.renewal_window(id).await, server.retry_after()),
+            // The CA cannot be asked about a certificate that has no identifier.
+            (None, Ok(_)) => (Ok(None), None),
+            (_, Err(error)) => (Err(error), None),
+        };
         let window = window.unwrap_or_else(|error| {
             tracing::warn!(name = self.name, %error, "cannot get ACME renewal information; the renewal time stays");
             None
@@ -234,6 +256,8 @@ impl Renewer {
         }
     }
 
+    /// Orders a certificate and records the outcome in the schedule. A failed order still returns `Ok`: `Err` means
+    /// that the schedule could not be stored.
     async fn order(&mut self) -> Result<(), Error> {
         // The attempt is stored first, so that a manager that keeps crashing stays within the rate limit.
         self.schedule.record_attempt(now());

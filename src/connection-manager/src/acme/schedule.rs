@@ -37,11 +37,13 @@ pub(super) struct Schedule {
     pub(super) renewal: Option<Renewal>,
     /// The time and cause of the last failure since a certificate was issued.
     pub(super) last_failure: Option<(i64, String)>,
-    /// That cause with its code. An earlier release drops it.
+    /// The cause in `last_failure`, with its code. It is missing if an earlier release has rewritten the schedule.
     last_cause: Option<Notice>,
     /// The digest of the settings at the last attempt.
     pub(super) settings: String,
+    /// The number of failed orders since a certificate was issued, not counting outages.
     failures: u32,
+    /// The number of orders in a row that have failed because of an outage.
     outages: u32,
     backoff_ends_at: i64,
     retry_after_ends_at: i64,
@@ -55,7 +57,9 @@ pub(super) struct Schedule {
 pub(super) struct Renewal {
     pub(super) serial: String,
     pub(super) due_at: i64,
+    /// When to ask the CA for its renewal window next.
     pub(super) window_check_at: i64,
+    /// The period in which the CA suggests renewing the certificate (RFC 9773).
     window: Option<Range<i64>>,
     obtained_at: i64,
     expires_at: i64,
@@ -65,7 +69,8 @@ pub(super) struct Renewal {
 
 /// The pause after `count` events in a row. It doubles with each.
 fn backoff(limits: Range<Duration>, count: u32) -> i64 {
-    count.checked_sub(1).map_or(0, |doublings| seconds(backoff::delay(limits.start, limits.end, doublings)))
+    let Some(doublings) = count.checked_sub(1) else { return 0 };
+    seconds(backoff::delay(limits.start, limits.end, doublings))
 }
 
 fn seconds(duration: Duration) -> i64 {
@@ -85,12 +90,17 @@ impl Schedule {
 
     /// No order is placed before this time, even at an operator's request.
     pub(super) fn rate_limited_until(&self) -> i64 {
-        let hourly = self.attempts.iter().rev().nth(ATTEMPTS_PER_HOUR_MAX - 1).map_or(0, |at| at + HOUR);
-        hourly.max(self.retry_after_ends_at)
+        // Once the hourly limit is used up, the next attempt waits until the oldest counted one is an hour old.
+        let oldest_counted_attempt = self.attempts.iter().rev().nth(ATTEMPTS_PER_HOUR_MAX - 1);
+        let hourly_limit_ends_at = oldest_counted_attempt.map_or(0, |at| at + HOUR);
+        hourly_limit_ends_at.max(self.retry_after_ends_at)
     }
 
+    /// The time and cause of the last failure. The cause is plain text if its code was not stored.
     pub(super) fn coded_failure(&self) -> Option<(i64, Notice)> {
-        self.last_failure.clone().map(|(at, text)| (at, self.last_cause.clone().unwrap_or_else(|| text.into())))
+        let (failed_at, text) = self.last_failure.clone()?;
+        let cause = self.last_cause.clone().unwrap_or_else(|| text.into());
+        Some((failed_at, cause))
     }
 
     pub(super) fn end_backoff(&mut self) {
@@ -102,6 +112,7 @@ impl Schedule {
         self.attempts.push(now);
     }
 
+    /// Records a failed order, and sets the backoff before the next attempt.
     pub(super) fn record_failure(&mut self, failure: Failure, now: i64, random: f64) {
         let mut pause = if failure.is_outage {
             // The CA has not counted this attempt, so it does not count against the hourly limit.
@@ -126,6 +137,7 @@ impl Schedule {
         self.last_cause = Some(failure.cause);
     }
 
+    /// Starts a new schedule for the certificate that was just issued.
     pub(super) fn record_success(&mut self, serial: &str, validity: &Range<i64>, now: i64) {
         let mut renewal = Renewal::new(serial, validity, now);
         let recent = self.renewal.as_ref().filter(|previous| now < previous.obtained_at + 2 * DAY);
@@ -148,7 +160,8 @@ impl Renewal {
         (now < self.expires_at).then_some(self.window_check_at)
     }
 
-    /// Picks a random time in the CA's window, if there is a new one.
+    /// Schedules the next request for renewal information. If the CA has sent a new `window`, also moves the renewal to
+    /// a random time in that window.
     pub(super) fn record_window(
         &mut self,
         window: Option<Range<i64>>,
@@ -157,7 +170,10 @@ impl Renewal {
         random: f64,
     ) {
         self.window_check_at = now + retry_after.map_or(WINDOW_CHECK_INTERVAL, seconds).clamp(MINUTE, DAY);
-        let Some(window) = window.filter(|window| self.window.as_ref() != Some(window)) else { return };
+        let Some(window) = window else { return };
+        if self.window.as_ref() == Some(&window) {
+            return;
+        }
         let lifetime = self.expires_at - self.obtained_at;
         // A CA that calls every new certificate due must not cause a loop of orders.
         let earliest = self.obtained_at + backoff(FAILURE_BACKOFF, self.early_renewals).min(lifetime / 2);

@@ -19,6 +19,7 @@ use super::error::Error;
 use crate::config::acme::AcmeConfig;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+const MS_PER_SECOND: i64 = 1000;
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 /// The longest period of Let's Encrypt's rate limits.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -33,8 +34,11 @@ pub(super) struct Server {
 
 impl Server {
     pub(super) fn new(config: &AcmeConfig) -> Result<Self, Error> {
-        // The operator has chosen this server, and a private CA has private addresses.
-        let ranges = vec![ipnet::Ipv4Net::default().into(), ipnet::Ipv6Net::default().into()];
+        // Every address is allowed, because the operator has chosen this server, and a private CA has private
+        // addresses. The default networks are 0.0.0.0/0 and ::/0.
+        let all_ipv4 = ipnet::Ipv4Net::default();
+        let all_ipv6 = ipnet::Ipv6Net::default();
+        let ranges = vec![all_ipv4.into(), all_ipv6.into()];
         let client = Client::new(AllowList { ranges, host: None }, config.ca_file.as_deref(), REQUEST_TIMEOUT)
             .map_err(|error| Error::Other(format!("cannot use acme.ca: {error}")))?;
         Ok(Self { client, directory_url: config.directory_url.trim().into(), retry_after: Arc::default() })
@@ -45,6 +49,7 @@ impl Server {
         *self.retry_after.lock()
     }
 
+    /// Fetches the directory, which lists the server's URLs (RFC 8555 §7.1.1).
     pub(super) async fn directory(&self) -> Result<Value, Error> {
         let directory = self.get(&self.directory_url).await?;
         if !directory["newOrder"].is_string() {
@@ -53,8 +58,8 @@ impl Server {
         Ok(directory)
     }
 
-    /// The period in which the CA wants a certificate renewed (RFC 9773 §4.2). `None` if it offers no renewal
-    /// information.
+    /// The period in which the CA wants a certificate renewed (RFC 9773 §4.2), in seconds since the Unix epoch. `None`
+    /// if the CA offers no renewal information.
     pub(super) async fn renewal_window(&self, id: &CertificateIdentifier<'_>) -> Result<Option<Range<i64>>, Error> {
         let directory = self.directory().await?;
         let Some(url) = directory["renewalInfo"].as_str() else { return Ok(None) };
@@ -63,8 +68,10 @@ impl Server {
             tracing::info!(explanation, "the CA explains its renewal window");
         }
         let time = |name: &str| DateTime::parse(information["suggestedWindow"][name].as_str()?);
-        match time("start").zip(time("end")) {
-            Some((start, end)) if start < end => Ok(Some(start.0 / 1000..end.0 / 1000)),
+        match (time("start"), time("end")) {
+            (Some(DateTime(start_ms)), Some(DateTime(end_ms))) if start_ms < end_ms => {
+                Ok(Some(start_ms / MS_PER_SECOND..end_ms / MS_PER_SECOND))
+            }
             _ => Err(Error::Other("the renewal window is invalid".into())),
         }
     }
@@ -85,22 +92,22 @@ impl Server {
             return Err(Error::Other(format!("ACME requires HTTPS, but the URL is {url}")));
         }
         let request = self.client.request(head.method, &url).map_err(Error::Other)?.headers(head.headers).body(body);
-        let mut response = request.send().await.map_err(|error| unreachable(&error))?;
+        let mut response = request.send().await.map_err(|error| connection_error(&error))?;
         let status = response.status();
         let mut headers = response.headers().clone();
         let mut body = Vec::new();
         *self.retry_after.lock() = retry_after(&headers, RETRY_AFTER_MAX);
+        // Vesta paces its retries by the capped value above, so `instant_acme` does not need the header. It would add
+        // the uncapped value to the current time, which panics on an overflow.
         headers.remove(http::header::RETRY_AFTER);
-        while let Some(chunk) = response.chunk().await.map_err(|error| unreachable(&error))? {
+        while let Some(chunk) = response.chunk().await.map_err(|error| connection_error(&error))? {
             if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
                 return Err(Error::Other(format!("the response from {url} is too large")));
             }
             body.extend_from_slice(&chunk);
         }
         if !status.is_success() {
-            let problem = serde_json::from_slice::<Problem>(&body).ok().filter(|it| it.r#type.is_some());
-            let error =
-                problem.map_or_else(|| Error::Unreachable(format!("{url} answers with {status}")), Error::Problem);
+            let error = response_error(&url, status, &body);
             if !error.is("badNonce") {
                 return Err(error);
             }
@@ -128,7 +135,16 @@ impl HttpClient for Server {
     }
 }
 
-fn unreachable(error: &(dyn std::error::Error + 'static)) -> Error {
+/// The error for an unsuccessful response: its ACME problem document, or else its status.
+fn response_error(url: &str, status: http::StatusCode, body: &[u8]) -> Error {
+    match serde_json::from_slice::<Problem>(body) {
+        Ok(problem) if problem.r#type.is_some() => Error::Problem(problem),
+        _ => Error::Unreachable(format!("{url} answers with {status}")),
+    }
+}
+
+/// Describes a failed connection, with a remedy if the server's certificate is not trusted.
+fn connection_error(error: &(dyn std::error::Error + 'static)) -> Error {
     let cause = format_error_chain(error);
     Error::Unreachable(if cause.contains("UnknownIssuer") { cause + "; set acme.ca to its CA" } else { cause })
 }
