@@ -45,31 +45,45 @@ pub(crate) struct Budgets {
     pub(crate) http2_stream_window_bytes: u32,
 }
 
+/// The memory limit divided by `divisor`, clamped between `min_bytes` and `max_bytes`. Without a limit, `max_bytes`.
+fn part_of_memory(memory: Option<u64>, divisor: u64, min_bytes: u64, max_bytes: u64) -> u64 {
+    memory.map_or(max_bytes, |bytes| (bytes / divisor).clamp(min_bytes, max_bytes))
+}
+
+/// A budget of which one address or account may use at most the fraction 1/`parties`.
+fn shared_by(parties: u64, capacity: u64) -> Budget {
+    Budget { capacity, per_party_max: capacity / parties }
+}
+
+/// A pool for as many connections before login as fit in half of the memory, and for at least 1,024.
+fn anonymous_connection_pool(memory_bytes: u64, limits: &LimitsConfig) -> Pool<AnonymousSource> {
+    let connection_bytes = BYTES_PER_CONNECTION + limits.stanza_bytes_before_auth as u64;
+    let capacity = (memory_bytes / 2 / connection_bytes).max(1_024);
+    Pool::new(shared_by(4, capacity))
+}
+
 impl Budgets {
     pub(crate) fn new(limits: &LimitsConfig) -> Self {
         let memory = memory::effective_limit_bytes(limits.memory_bytes_max);
-        // A fraction of the memory limit, within bounds. Without a limit, the upper bound applies.
-        let part_of_memory = |divisor: u64, min, max| memory.map_or(max, |bytes| (bytes / divisor).clamp(min, max));
-        // A budget of which one party may use at most the fraction 1/`parties`.
-        let shared_by = |parties: u64, capacity: u64| Budget { capacity, per_party_max: capacity / parties };
-        let connection_bytes = BYTES_PER_CONNECTION + limits.stanza_bytes_before_auth as u64;
         // The pool for large BOSH requests holds at least 32 stanzas of the largest size.
         let large_bytes = 32 * limits.stanza_bytes_after_auth.max(256 << 10) as u64;
-        let downloads = part_of_memory(8, 512 * BYTES_PER_DOWNLOAD, 8_192 * BYTES_PER_DOWNLOAD) / BYTES_PER_DOWNLOAD;
-        let stream_window = part_of_memory(4_096, 64 << 10, 256 << 10);
-        let uploads = part_of_memory(4, 256 * stream_window, 8_192 * stream_window) / stream_window;
+        // Downloads get an eighth of the memory, for 512 to 8,192 of them.
+        let downloads =
+            part_of_memory(memory, 8, 512 * BYTES_PER_DOWNLOAD, 8_192 * BYTES_PER_DOWNLOAD) / BYTES_PER_DOWNLOAD;
+        let stream_window = part_of_memory(memory, 4_096, 64 << 10, 256 << 10);
+        // An upload can fill one stream window. Uploads get a quarter of the memory, for 256 to 8,192 of them.
+        let uploads = part_of_memory(memory, 4, 256 * stream_window, 8_192 * stream_window) / stream_window;
         Self {
             http2_stream_window_bytes: stream_window as u32,
-            anonymous_connections: memory
-                .map(|bytes| Pool::new(shared_by(4, (bytes / 2 / connection_bytes).max(1_024)))),
+            anonymous_connections: memory.map(|bytes| anonymous_connection_pool(bytes, limits)),
             handshakes: Pool::new(shared_by(4, limits.concurrent_logins_max.max(1) as u64)),
-            small_request_bytes: Pool::new(shared_by(8, part_of_memory(16, 8 * MIB, 128 * MIB))),
+            small_request_bytes: Pool::new(shared_by(8, part_of_memory(memory, 16, 8 * MIB, 128 * MIB))),
             large_request_bytes: Pool::new(Budget {
-                capacity: part_of_memory(8, large_bytes, large_bytes.max(256 * MIB)),
+                capacity: part_of_memory(memory, 8, large_bytes, large_bytes.max(256 * MIB)),
                 per_party_max: large_bytes / 4,
             }),
             uploads: Pool::new(Budget { capacity: uploads, per_party_max: UPLOADS_PER_ACCOUNT }),
-            upload_buffers: Pool::new(shared_by(8, part_of_memory(4, 32 * MIB, 256 * MIB))),
+            upload_buffers: Pool::new(shared_by(8, part_of_memory(memory, 4, 32 * MIB, 256 * MIB))),
             downloads: Pool::new(Budget { capacity: downloads, per_party_max: (downloads / 4).min(256) }),
             dialbacks: Pool::new(shared_by(8, 256)),
         }

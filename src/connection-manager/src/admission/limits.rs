@@ -93,33 +93,18 @@ impl AdmissionControl {
         let network = network_of(ip);
         let ip = ip.to_canonical();
         let is_exempt = is_in_ranges(&self.limits.exempt_networks, ip);
-        let source = if transport == TransportLabel::Http {
-            AnonymousSource::Http(network)
-        } else {
-            AnonymousSource::Stream(network)
+        let permit = match self.take_capacity(network, transport, is_exempt, now) {
+            Ok(permit) => permit,
+            Err(limit) => {
+                self.metrics.record_limit(limit);
+                tracing::warn!(address = %ip, reason = refusal_reason(limit), "refused a connection");
+                return None;
+            }
         };
-        let permit =
-            self.budgets.anonymous_connections.as_ref().map(|pool| pool.try_take((!is_exempt).then_some(source), 1));
-        // The outer `None` means that there is no memory limit, and therefore no pool.
-        let is_pool_exhausted = matches!(permit, Some(None));
-        let admitted = if is_pool_exhausted {
-            Err(LimitLabel::Memory)
-        } else if is_exempt {
-            self.table.lock().take_slot(&self.limits)
-        } else if self.reputation.is_banned(network, now) {
-            Err(LimitLabel::Banned)
-        } else {
-            self.table.lock().admit(&self.limits, network, self.reputation.remote_connections(network), now)
-        };
-        if let Err(limit) = admitted {
-            self.metrics.record_limit(limit);
-            tracing::warn!(address = %ip, reason = refusal_reason(limit), "refused a connection");
-            return None;
-        }
         let labels = TransportLabelSet { transport };
         self.metrics.connections_accepted.get_or_create(&labels).inc();
         self.metrics.connections.get_or_create(&labels).inc();
-        let pre_login_state = Some(Box::new(PreLoginState { _permit: permit.flatten(), account: Arc::default() }));
+        let pre_login_state = Some(Box::new(PreLoginState { _permit: permit, account: Arc::default() }));
         Some(AdmittedConnection {
             admission: self.clone(),
             pre_login_state,
@@ -130,13 +115,43 @@ impl AdmissionControl {
         })
     }
 
+    /// Counts a new connection against the memory budget and the connection limits. Returns the connection's permit
+    /// from the memory budget, which is `None` if memory is unlimited, or the limit that refuses the connection.
+    fn take_capacity(
+        &self,
+        network: IpAddr,
+        transport: TransportLabel,
+        is_exempt: bool,
+        now: Instant,
+    ) -> Result<Option<Permit<AnonymousSource>>, LimitLabel> {
+        let source = if transport == TransportLabel::Http {
+            AnonymousSource::Http(network)
+        } else {
+            AnonymousSource::Stream(network)
+        };
+        let quota_key = (!is_exempt).then_some(source);
+        let permit = match &self.budgets.anonymous_connections {
+            Some(pool) => Some(pool.try_take(quota_key, 1).ok_or(LimitLabel::Memory)?),
+            None => None,
+        };
+        if is_exempt {
+            self.table.lock().take_slot(&self.limits)?;
+        } else if self.reputation.is_banned(network, now) {
+            return Err(LimitLabel::Banned);
+        } else {
+            self.table.lock().admit(&self.limits, network, self.reputation.remote_connections(network), now)?;
+        }
+        Ok(permit)
+    }
+
     /// Checks an HTTP request against the bans. A request that needs a database read also counts against the address's
     /// connection rate.
     pub(crate) fn check_request(&self, ip: IpAddr, is_costly: bool, now: Instant) -> Result<(), LimitLabel> {
         let network = network_of(ip);
-        let limit = if is_in_ranges(&self.limits.exempt_networks, ip) {
+        if is_in_ranges(&self.limits.exempt_networks, ip) {
             return Ok(());
-        } else if self.reputation.is_banned(network, now) {
+        }
+        let limit = if self.reputation.is_banned(network, now) {
             LimitLabel::Banned
         } else if is_costly && !self.table.lock().address_limiter.try_take_token(network, now) {
             LimitLabel::RequestRate
@@ -188,6 +203,8 @@ impl ConnectionTable {
         Ok(())
     }
 
+    /// Counts a connection against the process's limit and its network's limits. `remote_connections` is the number of
+    /// that network's connections at other managers.
     fn admit(
         &mut self,
         limits: &LimitsConfig,
@@ -270,17 +287,16 @@ impl AdmittedConnection {
         if self.is_exempt {
             return Duration::ZERO;
         }
-        LoginFailureCounts { per_account: 0, ..self.admission.reputation.failures(self.network, host).await }.delay()
+        let failures = self.admission.reputation.failures(self.network, host).await;
+        LoginFailureCounts { per_account: 0, ..failures }.delay()
     }
 
     /// Records a failed login for `account`. Repeated failures ban the address temporarily.
     pub(crate) async fn record_login_failure(&self, account: &BareJid) {
         let AdmissionControl { limits, reputation, .. } = &*self.admission;
         let LoginFailureCounts { per_address, .. } = reputation.record_failure(self.network, account).await;
-        if !self.is_exempt
-            && per_address >= limits.auth_failures_before_ban
-            && !reputation.is_banned(self.network, Instant::now())
-        {
+        let deserves_ban = !self.is_exempt && per_address >= limits.auth_failures_before_ban;
+        if deserves_ban && !reputation.is_banned(self.network, Instant::now()) {
             tracing::warn!(address = %self.network, failures = per_address, lasts = ?limits.ban_duration, "address banned after repeated login failures; lift the ban with `vesta ctl ban` if it is a shared address");
             reputation.ban(self.network, limits.ban_duration).await;
         }
@@ -289,7 +305,10 @@ impl AdmittedConnection {
     /// Counts a registration against the address's quota. `false`: the quota is used up.
     pub(crate) fn try_take_registration_quota(&self, now: Instant) -> bool {
         let AdmissionControl { registration_limiter, metrics, .. } = &*self.admission;
-        let is_allowed = !self.has_registration_limit() || registration_limiter.lock().try_take(self.network, now);
+        if !self.has_registration_limit() {
+            return true;
+        }
+        let is_allowed = registration_limiter.lock().try_take(self.network, now);
         if !is_allowed {
             metrics.record_limit(LimitLabel::Registrations);
         }

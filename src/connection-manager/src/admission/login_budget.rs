@@ -163,13 +163,15 @@ impl LoginBudget {
             let _head = self.queue_head.acquire().await;
             self.acquire(self.expected_cost(request)).await
         };
-        let permit = timeout(self.wait_max, permit).await.ok()??;
+        let Ok(Some(permit)) = timeout(self.wait_max, permit).await else { return None };
         Some(self.time_queries(request, permit))
     }
 
     /// Makes a permit for queries report its lifetime to the login window when it is dropped.
     fn time_queries(&self, request: StartRequest, mut permit: Permit) -> Permit {
-        permit.timing = (request == StartRequest::Queries).then(|| (Instant::now(), self.window.clone()));
+        if request == StartRequest::Queries {
+            permit.timing = Some((Instant::now(), self.window.clone()));
+        }
         permit
     }
 
@@ -177,7 +179,7 @@ impl LoginBudget {
     pub(crate) async fn run_authentication<T>(&self, work: Pin<&mut impl Future<Output = T>>) -> Option<T> {
         let permit = self.wait_for_step(self.acquire(self.scaled_cost(AUTHENTICATION_COST))).await?;
         let started = Instant::now();
-        // The shortest timeout, because waiting for a slow directory server causes no load.
+        // The permit is held only briefly, because waiting for a slow directory server causes no load.
         let verdict = hold_at_most(permit, STALL_TIMEOUT_MIN, work).await;
         let average_s = &mut self.load_estimate.lock().authentication_s;
         *average_s += EWMA_WEIGHT * (started.elapsed().as_secs_f64() - *average_s);
@@ -200,6 +202,7 @@ impl LoginBudget {
         Some(outcome)
     }
 
+    /// Awaits `permit`, and counts as a waiting step meanwhile. Returns `None` after `wait_max`.
     async fn wait_for_step<T>(&self, permit: impl Future<Output = T>) -> Option<T> {
         let _waiting = self.waiting_steps.clone();
         timeout(self.wait_max, permit).await.ok()
@@ -210,6 +213,7 @@ impl LoginBudget {
         Arc::strong_count(&self.waiting_steps) - 1
     }
 
+    /// Waits for the permit of a bind or a resumption. A resumption skips the queue in which binds wait.
     async fn admit_session(&self, request: SessionRequest) -> Option<Permit> {
         if request == SessionRequest::Resume {
             return self.acquire(self.scaled_cost(RESUMPTION_COST)).await;
@@ -265,6 +269,7 @@ impl LoginBudget {
         self.waiter_count.load(Ordering::Relaxed)
     }
 
+    /// The number of permits for a request, estimated from recent requests of its kind.
     fn expected_cost(&self, request: StartRequest) -> u32 {
         let stanzas = match request {
             StartRequest::Queries => self.load_estimate.lock().queries_per_request * QUERY_COST,
@@ -277,7 +282,9 @@ impl LoginBudget {
     /// stalled request never blocks all others.
     fn scaled_cost(&self, stanzas: f64) -> u32 {
         let window = self.window_size();
-        (stanzas.min(window / 2.0).max(1.0) / window * f64::from(PERMITS)) as u32
+        let charged_stanzas = stanzas.min(window / 2.0).max(1.0);
+        let fraction_of_window = charged_stanzas / window;
+        (fraction_of_window * f64::from(PERMITS)) as u32
     }
 
     async fn acquire(&self, cost: u32) -> Option<Permit> {
@@ -286,6 +293,7 @@ impl LoginBudget {
         Some(self.grant(permits))
     }
 
+    /// Wraps acquired permits, and tells the window if at least half of the budget is now in use.
     fn grant(&self, permits: OwnedSemaphorePermit) -> Permit {
         if self.permits.available_permits() <= PERMITS as usize / 2 {
             self.window.lock().mark_busy(Instant::now());

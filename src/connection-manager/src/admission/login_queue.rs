@@ -98,6 +98,7 @@ impl StepQueue {
         Duration::from_secs_f64(self.wait_per_position_s * (self.waiters.len() + 1) as f64)
     }
 
+    /// Removes the first waiter, and adds the time that it has waited to the moving average.
     fn pop(&mut self, now: Instant) -> Option<Waiter> {
         let next = self.waiters.pop_front()?;
         let wait_per_position_s = now.saturating_duration_since(next.queued_at).as_secs_f64() / next.position as f64;
@@ -130,16 +131,7 @@ impl LoginQueue {
             self.metrics.record_limit(LimitLabel::Memory);
             return Err(Overloaded);
         }
-        let wait = {
-            let mut state = self.state.lock();
-            let rate = self.limits.login_rate;
-            let now = Instant::now();
-            let wait = state.rate_limit.time_until_available(rate, 1.0, now);
-            if wait + self.expected_wait(&state, step) > self.limits.login_wait_max {
-                return Err(self.record_overload());
-            }
-            state.rate_limit.take(rate, 1.0, now)
-        };
+        let wait = self.reserve_login(step)?;
         // Timers have millisecond resolution, so a zero sleep would last until the next tick.
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
@@ -147,9 +139,23 @@ impl LoginQueue {
         Ok(())
     }
 
+    /// Charges one login to the rate limit, and returns how long the login must wait for its turn. Refuses the login if
+    /// that wait and the wait in the queue of `step` would take too long together.
+    fn reserve_login(&self, step: LoginStep) -> Result<Duration, Overloaded> {
+        let mut state = self.state.lock();
+        let rate = self.limits.login_rate;
+        let now = Instant::now();
+        let wait = state.rate_limit.time_until_available(rate, 1.0, now);
+        if wait + self.expected_wait(&state, step) > self.limits.login_wait_max {
+            return Err(self.record_overload());
+        }
+        Ok(state.rate_limit.take(rate, 1.0, now))
+    }
+
     /// Runs `work` once the limit on concurrent login steps allows it.
     pub(crate) async fn run<T>(&self, step: LoginStep, work: impl Future<Output = T>) -> Result<T, Overloaded> {
-        self.run_with_permit(step, || Some(()), work).await
+        let always_within_quota = || Some(());
+        self.run_with_permit(step, always_within_quota, work).await
     }
 
     /// Like [`LoginQueue::run`], for work that a client can stall. If `permit` returns `None`, the client's address has
@@ -166,11 +172,7 @@ impl LoginQueue {
         let start = Instant::now();
         let permit = permit();
         let is_over_quota = permit.is_none();
-        let average_duration_s = self.state.lock().queues[step as usize].average_duration_s;
-        let slot_time = Duration::from_secs_f64(average_duration_s * SLOT_HOLD_TIME_MULTIPLIER)
-            .min(self.limits.login_wait_max)
-            .max(SLOT_HOLD_TIME_MIN);
-        let hold_time = if is_over_quota { OVER_QUOTA_SLOT_HOLD_TIME } else { slot_time };
+        let hold_time = if is_over_quota { OVER_QUOTA_SLOT_HOLD_TIME } else { self.slot_hold_time(step) };
         let done = match timeout(hold_time, &mut work).await {
             Ok(done) => done,
             Err(_) => {
@@ -186,6 +188,15 @@ impl LoginQueue {
         Ok(done)
     }
 
+    /// How long a login step may hold its slot before it counts as stalled.
+    fn slot_hold_time(&self, step: LoginStep) -> Duration {
+        let average_duration_s = self.state.lock().queues[step as usize].average_duration_s;
+        Duration::from_secs_f64(average_duration_s * SLOT_HOLD_TIME_MULTIPLIER)
+            .min(self.limits.login_wait_max)
+            .max(SLOT_HOLD_TIME_MIN)
+    }
+
+    /// Takes a free slot, or waits for one in the queue of `step` for at most `login_wait_max`.
     async fn acquire_slot(&self, step: LoginStep) -> Result<Slot<'_>, Overloaded> {
         let grant_receiver = {
             let mut state = self.state.lock();
@@ -259,11 +270,11 @@ impl State {
     }
 
     fn enqueue(&mut self, step: LoginStep) -> oneshot::Receiver<()> {
-        let (grant_sender, request) = oneshot::channel();
+        let (grant_sender, grant_receiver) = oneshot::channel();
         let queue = &mut self.queues[step as usize].waiters;
         queue.push_back(Waiter { grant_sender, queued_at: Instant::now(), position: queue.len() + 1 });
         self.peak_waiters = self.peak_waiters.max(self.waiter_count());
-        request
+        grant_receiver
     }
 }
 

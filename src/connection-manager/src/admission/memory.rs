@@ -17,6 +17,7 @@ const UNLIMITED_BYTES_MIN: u64 = 1 << 60;
 pub(crate) struct MemoryMonitor {
     /// The threshold in bytes, or `None` if memory is unlimited.
     threshold_bytes: Option<u64>,
+    /// The time and the result of the last measurement.
     cached_is_low: Mutex<Option<(Instant, bool)>>,
 }
 
@@ -33,14 +34,14 @@ impl MemoryMonitor {
     pub(crate) fn is_low(&self, now: Instant) -> bool {
         let Some(threshold) = self.threshold_bytes else { return false };
         let mut cached = self.cached_is_low.lock();
-        match *cached {
-            Some((at, is_low)) if now.saturating_duration_since(at) < CACHE_TTL => is_low,
-            _ => {
-                let is_low = used_bytes().is_some_and(|used_bytes| used_bytes > threshold);
-                *cached = Some((now, is_low));
-                is_low
-            }
+        if let Some((measured_at, is_low)) = *cached
+            && now.saturating_duration_since(measured_at) < CACHE_TTL
+        {
+            return is_low;
         }
+        let is_low = used_bytes().is_some_and(|used_bytes| used_bytes > threshold);
+        *cached = Some((now, is_low));
+        is_low
     }
 }
 

@@ -40,6 +40,7 @@ impl RegistrationLimiter {
     /// Returns a registration to the quota of `network`, because it created no account.
     pub(crate) fn refund(&mut self, network: IpAddr, now: Instant) {
         if let Some(bucket) = self.buckets.get_mut(&network) {
+            // Taking a negative amount puts a token back.
             bucket.take(self.rate, -1.0, now);
         }
     }

@@ -49,6 +49,7 @@ pub(super) enum Probe {
     Queries,
 }
 
+/// The measured duration of one kind of probe.
 #[derive(Clone, Copy, Debug)]
 struct Latency {
     average_s: f64,
@@ -79,7 +80,7 @@ impl LoginWindow {
         Self { size, floor, ceiling, latencies: [None; 3], busy_until: now, idle_period_start: now }
     }
 
-    /// The size in stanzas, at least 1.
+    /// The size in stanzas, at least 1. If the window has been idle, this first moves it back towards its initial size.
     pub(super) fn size(&mut self, now: Instant) -> f64 {
         let idle_periods = now.saturating_duration_since(self.idle_period_start).as_secs() / IDLE_PERIOD_S;
         if idle_periods > 0 {
@@ -98,8 +99,18 @@ impl LoginWindow {
 
     /// Adapts the window to a step that took `duration` and ended at `now`.
     pub(super) fn record(&mut self, probe: Probe, duration: Duration, now: Instant) {
+        let (latency, elapsed_s) = self.next_latency(probe, duration, now);
+        self.latencies[probe as usize] = Some(latency);
+        self.resize(probe, latency.headroom, elapsed_s, now);
+    }
+
+    fn is_busy(&self, now: Instant) -> bool {
+        now < self.busy_until
+    }
+
+    /// Returns the latency of `probe` with a new sample included, and the seconds since the probe's previous sample.
+    fn next_latency(&self, probe: Probe, duration: Duration, now: Instant) -> (Latency, f64) {
         let sample_s = duration.as_secs_f64();
-        let is_busy = now < self.busy_until;
         let first = Latency { average_s: sample_s, baseline_s: sample_s, headroom: 1.0, sampled_at: now };
         let last = self.latencies[probe as usize].unwrap_or(first);
         let elapsed_s = now.saturating_duration_since(last.sampled_at).as_secs_f64();
@@ -107,15 +118,20 @@ impl LoginWindow {
             if probe == Probe::Queries { (QUERIES_EWMA_WEIGHT, QUERIES_DELAY_TARGET_S) } else { (1.0, DELAY_TARGET_S) };
         let average_s = last.average_s + weight * (sample_s - last.average_s);
         // The queue that a long storm causes must not become the baseline.
-        let drift_s = if is_busy && self.size > self.floor { 0.0 } else { BASELINE_DRIFT * elapsed_s };
+        let drift_s = if self.is_busy(now) && self.size > self.floor { 0.0 } else { BASELINE_DRIFT * elapsed_s };
         let baseline_s = average_s.min(last.baseline_s + drift_s);
-        let headroom = (1.0 - (average_s.min(sample_s) - baseline_s) / target_s).clamp(-1.0, 1.0);
-        self.latencies[probe as usize] = Some(Latency { average_s, baseline_s, headroom, sampled_at: now });
+        let delay_s = average_s.min(sample_s) - baseline_s;
+        let headroom = (1.0 - delay_s / target_s).clamp(-1.0, 1.0);
+        (Latency { average_s, baseline_s, headroom, sampled_at: now }, elapsed_s)
+    }
 
+    /// Shrinks the window if `headroom` is negative. Otherwise, a window that is in use grows as far as the recent
+    /// probe with the least headroom allows.
+    fn resize(&mut self, probe: Probe, headroom: f64, elapsed_s: f64, now: Instant) {
         let span_s = elapsed_s.min(SAMPLE_SPAN_MAX_S);
         if headroom < 0.0 {
             self.size *= (headroom * span_s / HALF_LIFE_S).exp2();
-        } else if is_busy && probe != Probe::Queries {
+        } else if self.is_busy(now) && probe != Probe::Queries {
             let recent = self.latencies.iter().flatten().filter(|latency| now < latency.sampled_at + SAMPLE_LIFETIME);
             let least_headroom = recent.map(|latency| latency.headroom).fold(headroom, f64::min).max(0.0);
             self.size += GROWTH_PER_SECOND * least_headroom * span_s * self.size.sqrt();

@@ -24,6 +24,8 @@ use super::LoginFailureCounts;
 const UNDELAYED_FAILURES_PER_ACCOUNT: u32 = 3;
 /// Failures per address, across all accounts, that cause no delay. Sized for a large network at its login peak.
 const UNDELAYED_FAILURES_PER_ADDRESS: u32 = 100;
+/// The delay that is doubled once for each failure beyond the allowance.
+const BASE_DELAY: Duration = Duration::from_millis(125);
 /// The maximum delay of an attempt.
 const DELAY_MAX: Duration = Duration::from_secs(8);
 /// The capacity of each failure table, which fits in 4 MiB. A full table drops new entries, so an attacker with enough
@@ -36,13 +38,11 @@ const PRUNE_INTERVAL: Duration = Duration::from_secs(10);
 impl LoginFailureCounts {
     /// The delay before an attempt's result: zero within the allowance, then doubling with each failure.
     pub fn delay(self) -> Duration {
-        let excess = self
-            .per_account
-            .saturating_sub(UNDELAYED_FAILURES_PER_ACCOUNT)
-            .max(self.per_address.saturating_sub(UNDELAYED_FAILURES_PER_ADDRESS));
-        match excess {
+        let account_excess = self.per_account.saturating_sub(UNDELAYED_FAILURES_PER_ACCOUNT);
+        let address_excess = self.per_address.saturating_sub(UNDELAYED_FAILURES_PER_ADDRESS);
+        match account_excess.max(address_excess) {
             0 => Duration::ZERO,
-            _ => backoff::delay(Duration::from_millis(125), DELAY_MAX, excess),
+            doublings => backoff::delay(BASE_DELAY, DELAY_MAX, doublings),
         }
     }
 }
@@ -110,9 +110,13 @@ impl FailureTable {
         self.entries.get(&key).filter(|entry| !entry.is_expired(ttl, now)).map_or(0, |entry| entry.count)
     }
 
+    /// Counts a failure. A full table ignores the failures of new keys.
     fn add(&mut self, key: u64, ttl: Duration, now: Instant) {
-        if !self.entries.contains_key(&key) && !self.has_capacity(ttl, now) {
-            return;
+        if !self.entries.contains_key(&key) {
+            self.prune_if_full(ttl, now);
+            if self.entries.len() >= ENTRIES_MAX {
+                return;
+            }
         }
         let entry = self.entries.entry(key).or_insert(Entry { count: 0, first_failure: now });
         if entry.is_expired(ttl, now) {
@@ -121,14 +125,13 @@ impl FailureTable {
         entry.count = entry.count.saturating_add(1);
     }
 
-    /// Whether another entry fits, after removing expired entries if necessary.
-    fn has_capacity(&mut self, ttl: Duration, now: Instant) -> bool {
+    /// Removes the expired entries of a full table, at most once per `PRUNE_INTERVAL`.
+    fn prune_if_full(&mut self, ttl: Duration, now: Instant) {
         let is_due = self.pruned_at.is_none_or(|pruned_at| now.saturating_duration_since(pruned_at) >= PRUNE_INTERVAL);
         if self.entries.len() >= ENTRIES_MAX && is_due {
             self.entries.retain(|_, entry| !entry.is_expired(ttl, now));
             self.pruned_at = Some(now);
         }
-        self.entries.len() < ENTRIES_MAX
     }
 }
 

@@ -65,6 +65,8 @@ impl ReputationTracker {
         }
     }
 
+    /// Publishes this manager's connection counts, adopts the other managers' counts and bans, and records whether the
+    /// shared store has answered.
     async fn sync_with_shared_store(&self, shared: &dyn ReputationStore, local_connections: Vec<(IpAddr, u32)>) {
         let report = timeout(STORE_SYNC_TIMEOUT, shared.sync_connection_counts(&local_connections)).await;
         let report =
