@@ -36,7 +36,8 @@ pub struct ExternalAccount {
 impl ExternalAccount {
     /// `None` unless the HMAC key is in base64url or base64, with or without padding.
     pub fn new(key_id: &str, key: &str) -> Option<Self> {
-        let key = URL_SAFE_NO_PAD.decode(key.trim().trim_end_matches('=').replace('+', "-").replace('/', "_")).ok()?;
+        let base64url = key.trim().trim_end_matches('=').replace('+', "-").replace('/', "_");
+        let key = URL_SAFE_NO_PAD.decode(base64url).ok()?;
         Some(Self { key_id: key_id.trim().into(), key: Secret::new(key) })
     }
 }

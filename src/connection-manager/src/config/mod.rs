@@ -43,7 +43,8 @@ pub struct Config {
     pub acme: Option<acme::AcmeConfig>,
     /// Peers that may begin a connection to a client port with a PROXY protocol header.
     pub trusted_proxies: Vec<IpNet>,
-    /// The same for the other listeners. The web listener's proxies may also send `X-Forwarded-For`.
+    /// Peers that may send a PROXY protocol header to the other listeners. The web listener's proxies may also send
+    /// `X-Forwarded-For`.
     pub listener_proxies: ListenerProxies,
     /// The accept backlog of each listener, capped by `net.core.somaxconn`. Beyond it, clients appear to connect and
     /// are reset when they send data.

@@ -34,6 +34,8 @@ impl TrustedProxies {
         Self { clients: config.trusted_proxies.clone(), others: config.listener_proxies.clone() }
     }
 
+    /// Whether `address` is a trusted proxy for this kind of listener. A listener without a list of its own uses that
+    /// of the client ports.
     pub(crate) fn contains(&self, listener: Protocol, address: IpAddr) -> bool {
         let own = match listener {
             Protocol::Starttls | Protocol::DirectTls => &None,
