@@ -12,8 +12,9 @@ use super::transport::Transport;
 
 /// The end tag of a stream.
 pub(super) const END_TAG: &[u8] = b"</stream:stream>";
-/// The last bytes of a connection that must look broken. Android's XML parser reports no error if the input ends
-/// between two elements, so Conversations would not notice until its next ping. A TCP reset would not pass every proxy.
+/// An incomplete start tag, which is sent last when the client should see its connection as broken and resume its
+/// session. Just closing the socket is not enough: Android's XML parser reports no error if the input ends between two
+/// elements, so the client Conversations would not notice until its next ping. A TCP reset would not pass every proxy.
 pub(super) const UNFINISHED_TAG: &[u8] = b"<r xmlns='urn:xmpp:sm:3'";
 /// Maximum bytes to read and discard while the peer closes its side.
 const LINGER_BYTES_MAX: usize = 1024 * 1024;
@@ -31,6 +32,7 @@ pub(super) async fn close(transport: Transport, final_bytes: Vec<u8>, timeout: D
     let _ = tokio::time::timeout(timeout, send_and_linger(transport, final_bytes)).await;
 }
 
+/// Sends `final_bytes` and closes our side. Then discards input until the peer closes, or has sent `LINGER_BYTES_MAX`.
 async fn send_and_linger(mut transport: Transport, final_bytes: Vec<u8>) -> io::Result<()> {
     transport.write_all(&final_bytes).await?;
     drop(final_bytes);

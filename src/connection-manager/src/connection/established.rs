@@ -18,7 +18,7 @@ use super::transport::Transport;
 use crate::admission::limits::AdmittedConnection;
 use crate::state::ManagerState;
 use crate::uplink::BoundSessionHandle;
-use crate::uplink::session::CloseCause;
+use crate::uplink::session::{CloseCause, Session};
 
 /// Maximum reads per poll before yielding to other tasks.
 const READS_PER_POLL: usize = 16;
@@ -63,6 +63,7 @@ impl EstablishedConnection {
         SessionTask::Established(self)
     }
 
+    /// Writes the queued output and handles the input, in turns. Returns `Ready` when the stream must end.
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<StreamEnd> {
         let session = self.handle.session();
         session.register_waker(cx);
@@ -79,27 +80,18 @@ impl EstablishedConnection {
                 Poll::Pending => return Poll::Pending,
             }
         }
+        // More input may be waiting. Let other tasks run, and ask to be polled again.
         cx.waker().wake_by_ref();
         Poll::Pending
     }
 
+    /// Reports the end of the stream to the session. Unless the connection is lost, also sends the remaining output and
+    /// closes the socket.
     async fn finish(self, end: StreamEnd) {
         // Drop the input now to release the session's login throttling permits, because closing may take long.
         drop(self.input);
         let session = self.handle.session();
-        match &end {
-            // Log this at info level, because a program that sends and exits never shows the error to its user.
-            StreamEnd::Failed(CloseCause { error, .. }) if is_caused_by_client(error) => {
-                let condition = error.condition.name();
-                tracing::info!(jid = %session.jid, condition, text = error.text, "closed a client's stream");
-            }
-            _ => tracing::debug!(jid = %session.jid, ?end, "stream ended"),
-        }
-        self.shared.metrics.record_stream_closed(match &end {
-            StreamEnd::Closed => "closed",
-            StreamEnd::Lost => "lost",
-            StreamEnd::Failed(cause) => cause.error.condition.name(),
-        });
+        record_stream_end(&end, session, &self.shared);
         let mut final_bytes = self.output.into_unwritten(session);
         match &end {
             StreamEnd::Lost => return self.handle.end(EndReason::Lost),
@@ -110,7 +102,9 @@ impl EstablishedConnection {
             }
             StreamEnd::Failed(CloseCause { reason, error }) => {
                 self.handle.end(*reason);
-                if session.is_resumption_expected() && matches!(self.transport, Transport::Tcp(_) | Transport::Tls(_)) {
+                // A client that should resume gets no stream error. Its connection is made to look broken instead.
+                let is_plain_xml_stream = matches!(self.transport, Transport::Tcp(_) | Transport::Tls(_));
+                if session.is_resumption_expected() && is_plain_xml_stream {
                     final_bytes.extend_from_slice(close::UNFINISHED_TAG);
                 } else {
                     close::write_error(&mut final_bytes, error);
@@ -120,6 +114,23 @@ impl EstablishedConnection {
         drop(self.handle);
         close::close(self.transport, final_bytes, self.shared.limits.close_timeout).await;
     }
+}
+
+/// Logs the end of a stream, and counts it in the metrics.
+fn record_stream_end(end: &StreamEnd, session: &Session, shared: &ManagerState) {
+    match end {
+        // Log this at info level, because a program that sends and exits never shows the error to its user.
+        StreamEnd::Failed(CloseCause { error, .. }) if is_caused_by_client(error) => {
+            let condition = error.condition.name();
+            tracing::info!(jid = %session.jid, condition, text = error.text, "closed a client's stream");
+        }
+        _ => tracing::debug!(jid = %session.jid, ?end, "stream ended"),
+    }
+    shared.metrics.record_stream_closed(match end {
+        StreamEnd::Closed => "closed",
+        StreamEnd::Lost => "lost",
+        StreamEnd::Failed(cause) => cause.error.condition.name(),
+    });
 }
 
 /// Whether a stream error says that the client has sent invalid XML or has exceeded a limit.
@@ -144,6 +155,7 @@ impl Future for SessionTask {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         if let SessionTask::Established(established) = &mut *self {
             let end = ready!(established.poll(cx));
+            // `finish` consumes the connection, so the connection is moved out of the task first.
             if let SessionTask::Established(established) = std::mem::replace(&mut *self, SessionTask::Finished) {
                 *self = SessionTask::Closing(Box::pin(established.finish(end)));
             }

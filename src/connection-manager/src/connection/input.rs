@@ -99,6 +99,7 @@ impl Input {
         session: &Arc<Session>,
         shared: &ManagerState,
     ) -> Poll<Option<StreamEnd>> {
+        // Once no request waits for the login budget, handle the items that were queued behind it.
         while self.login_throttle.poll(cx, session, shared).is_ready()
             && let Some(item) = self.login_throttle.next_queued()
         {
@@ -106,11 +107,15 @@ impl Input {
                 return Poll::Ready(Some(end));
             }
         }
-        let end = ready!(self.poll_socket(cx, transport, session, shared));
-        // If the stream ends, first submit the input that still waits for the login budget.
-        Poll::Ready(end.map(|end| self.flush_throttled(session, shared).unwrap_or(end)))
+        let Some(end) = ready!(self.poll_socket(cx, transport, session, shared)) else { return Poll::Ready(None) };
+        // The stream ends, so submit the input that still waits for the login budget. That input came first, and may
+        // itself end the stream.
+        let earlier_end = self.flush_throttled(session, shared);
+        Poll::Ready(Some(earlier_end.unwrap_or(end)))
     }
 
+    /// Handles the bytes left from an earlier read, or else reads once. Returns `Pending` while backpressure or a rate
+    /// limit pauses reading, and `Ready(Some(_))` if the stream ends.
     fn poll_socket(
         &mut self,
         cx: &mut Context<'_>,
@@ -137,9 +142,10 @@ impl Input {
             shared.metrics.bytes_in.inc_by(bytes.len() as u64);
             self.scan_and_handle(bytes, session, shared)
         }));
-        Poll::Ready(
-            result.unwrap_or_else(|error| Some(framing_error(&error).map_or(StreamEnd::Lost, StreamEnd::failed))),
-        )
+        match result {
+            Ok(end) => Poll::Ready(end),
+            Err(error) => Poll::Ready(Some(framing_error(&error).map_or(StreamEnd::Lost, StreamEnd::failed))),
+        }
     }
 
     /// Submits the stanzas that login throttling has delayed, because a client may close its socket right after its
@@ -152,22 +158,25 @@ impl Input {
         shared: &ManagerState,
     ) -> StreamEnd {
         const READS_MAX: usize = 16;
-        if self.login_throttle.end_login_phase() {
-            if let Some(end) = self.flush_throttled(session, shared) {
-                return end;
-            }
-            for _ in 0..READS_MAX {
-                match self.poll(cx, transport, session, shared) {
-                    Poll::Ready(Some(end)) => return end,
-                    Poll::Ready(None) => {}
-                    Poll::Pending => break,
-                }
+        let has_throttled_requests = self.login_throttle.end_login_phase();
+        if !has_throttled_requests {
+            return StreamEnd::Lost;
+        }
+        if let Some(end) = self.flush_throttled(session, shared) {
+            return end;
+        }
+        for _ in 0..READS_MAX {
+            match self.poll(cx, transport, session, shared) {
+                Poll::Ready(Some(end)) => return end,
+                Poll::Ready(None) => {}
+                Poll::Pending => break,
             }
         }
         StreamEnd::Lost
     }
 
-    /// Handles all input that waits for the login budget.
+    /// Handles all input that waits for the login budget, without waiting any longer. Returns `Some` if that input ends
+    /// the stream.
     fn flush_throttled(&mut self, session: &Arc<Session>, shared: &ManagerState) -> Option<StreamEnd> {
         let mut queue = self.login_throttle.stop_waiting(session);
         while let Some(item) = queue.pop() {
@@ -182,27 +191,31 @@ impl Input {
     /// queue.
     fn handle_while_waiting(&mut self, item: Item, session: &Arc<Session>, shared: &ManagerState) -> Option<StreamEnd> {
         let urgent = self.login_throttle.offer(item)?;
-        self.flush_throttled(session, shared).or_else(|| handle_item(urgent, None, session, shared))
+        if let Some(end) = self.flush_throttled(session, shared) {
+            return Some(end);
+        }
+        handle_item(urgent, None, session, shared)
     }
 
+    /// Parses `bytes` and handles each complete item. If the session can take no more input, the remaining bytes are
+    /// kept in `unscanned_bytes`. Returns `Some` if the stream ends.
     fn scan_and_handle(&mut self, bytes: &[u8], session: &Arc<Session>, shared: &ManagerState) -> Option<StreamEnd> {
         let mut rest = bytes;
         let mut stanzas = 0;
         loop {
-            match self.scanner.next(&mut rest) {
+            let item = match self.scanner.next(&mut rest) {
+                Ok(Some(item)) => item,
                 Ok(None) => break,
-                Ok(Some(item)) => {
-                    stanzas += 1;
-                    let end = if self.login_throttle.is_waiting() {
-                        self.handle_while_waiting(item, session, shared)
-                    } else {
-                        handle_item(item, Some(&mut self.login_throttle), session, shared)
-                    };
-                    if end.is_some() {
-                        return end;
-                    }
-                }
                 Err(error) => return Some(StreamEnd::failed(error)),
+            };
+            stanzas += 1;
+            let end = if self.login_throttle.is_waiting() {
+                self.handle_while_waiting(item, session, shared)
+            } else {
+                handle_item(item, Some(&mut self.login_throttle), session, shared)
+            };
+            if end.is_some() {
+                return end;
             }
             if self.login_throttle.is_queue_full() {
                 self.unscanned_bytes = rest.to_vec();
@@ -230,7 +243,8 @@ impl Input {
     }
 }
 
-/// Handles one item from the client. Returns `Some` if it ends the stream.
+/// Handles one item from the client. Returns `Some` if it ends the stream. If `login_throttle` is `None`, a stanza does
+/// not wait for the login budget.
 fn handle_item(
     item: Item,
     login_throttle: Option<&mut LoginThrottle>,
@@ -238,24 +252,7 @@ fn handle_item(
     shared: &ManagerState,
 ) -> Option<StreamEnd> {
     match item {
-        Item::Stanza(mut stanza) => {
-            shared.metrics.record_stanza_read(stanza.kind);
-            // A client may add a delay stamp in its own name (XEP-0045 §7.9).
-            let is_ours = |entity: &Jid| shared.is_local_entity(entity) && *entity != *session.jid;
-            if let Err(error) = stanza.strip_server_asserted(is_ours) {
-                return Some(StreamEnd::failed(error));
-            }
-            // RFC 6120 §8.1.2.1: overwrite any `from` that the client set (T21).
-            stanza.from = Some(session.jid.clone().into());
-            let trace = begin_trace(&stanza, &session.jid);
-            let event = InboundEvent::Stanza(Arc::new(stanza), trace);
-            if let Some(throttle) = login_throttle {
-                throttle.submit(event, session, shared);
-            } else {
-                session.submit(event);
-            }
-            None
-        }
+        Item::Stanza(stanza) => submit_stanza(stanza, login_throttle, session, shared),
         Item::Rejected(rejected) => {
             session.submit(InboundEvent::Rejected(error_reply(rejected, &session.jid).map(Arc::new)));
             None
@@ -279,6 +276,31 @@ fn handle_item(
         },
         Item::Open(_) => Some(StreamEnd::failed(StreamCondition::UnsupportedStanzaType)),
     }
+}
+
+/// Stamps a stanza with its sender and submits it to the session. Returns `Some` if the stanza ends the stream.
+fn submit_stanza(
+    mut stanza: Envelope,
+    login_throttle: Option<&mut LoginThrottle>,
+    session: &Arc<Session>,
+    shared: &ManagerState,
+) -> Option<StreamEnd> {
+    shared.metrics.record_stanza_read(stanza.kind);
+    // A client may add a delay stamp in its own name (XEP-0045 §7.9).
+    let is_ours = |entity: &Jid| shared.is_local_entity(entity) && *entity != *session.jid;
+    if let Err(error) = stanza.strip_server_asserted(is_ours) {
+        return Some(StreamEnd::failed(error));
+    }
+    // RFC 6120 §8.1.2.1: overwrite any `from` that the client set (T21).
+    stanza.from = Some(session.jid.clone().into());
+    let trace = begin_trace(&stanza, &session.jid);
+    let event = InboundEvent::Stanza(Arc::new(stanza), trace);
+    if let Some(throttle) = login_throttle {
+        throttle.submit(event, session, shared);
+    } else {
+        session.submit(event);
+    }
+    None
 }
 
 /// Starts a trace for a message. Other stanzas and errors are not traced.

@@ -18,8 +18,9 @@ pub(super) struct ReadAheadQueue {
 }
 
 impl ReadAheadQueue {
-    /// Queues an item, or returns it if it must not wait: a user's message, or the end of the stream. A script may send
-    /// both and exit, and its next run would replace the session before the wait is over.
+    /// Queues an item and returns `None`. An item that must not wait is returned instead: a message with a body, or the
+    /// end of the stream. A script may send both and exit at once. If they waited, the script's next run could replace
+    /// the session before they were handled. A stream header and a rejected stanza are returned too.
     pub(super) fn offer(&mut self, item: Item) -> Option<Item> {
         let bytes = match &item {
             Item::Stanza(stanza) if matches!(stanza.kind, StanzaType::Message(_)) && stanza.flags.has(Flags::BODY) => {

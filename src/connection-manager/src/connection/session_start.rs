@@ -36,7 +36,7 @@ const STALL_CHECKS_MAX: u8 = 8;
 /// Throttles one new session's first queries, initial presence and room joins.
 #[derive(Debug)]
 pub(super) struct LoginThrottle {
-    /// When the throttling of this session's login ends, in seconds of the manager's clock.
+    /// When the throttling of this session's login ends, in seconds of the manager's clock. 0 exempts the session.
     login_phase_end_s: u32,
     has_sent_presence: bool,
     throttled_query_count: u8,
@@ -45,9 +45,8 @@ pub(super) struct LoginThrottle {
 }
 
 struct ThrottledRequests {
-    /// The stanza that waits for the login budget, and the future that yields its permit.
-    awaiting_permit: Option<(InboundEvent, StartRequest, BoxFuture<'static, Option<Permit>>)>,
-    /// The input that followed that stanza.
+    awaiting_permit: Option<WaitingRequest>,
+    /// The input that followed the stanza in `awaiting_permit`.
     read_ahead: ReadAheadQueue,
     in_flight: VecDeque<RequestInFlight>,
     /// The last frame that the session had received when the previous request ended. Later frames count as caused by
@@ -60,6 +59,15 @@ struct ThrottledRequests {
     sequence_at_last_stall_check: Sequence,
 }
 
+/// A stanza that waits for the login budget.
+struct WaitingRequest {
+    event: InboundEvent,
+    kind: StartRequest,
+    /// Yields the permit, or `None` if the wait has timed out.
+    permit: BoxFuture<'static, Option<Permit>>,
+}
+
+/// A request that was submitted, and that the router has not finished yet.
 struct RequestInFlight {
     kind: StartRequest,
     /// The request's last stanza.
@@ -77,7 +85,7 @@ impl LoginThrottle {
 
     /// Submits the client's input to its session. A request of the login is held if it must wait for the login budget.
     pub(super) fn submit(&mut self, event: InboundEvent, session: &Arc<Session>, shared: &ManagerState) {
-        let Some(kind) = self.classify(&event, shared) else {
+        let Some(kind) = self.classify_and_count(&event, shared) else {
             session.submit(event);
             return;
         };
@@ -95,7 +103,10 @@ impl LoginThrottle {
         let permit = if requests.may_send(kind, shared) { budget.try_admit_request(kind) } else { None };
         match permit {
             Some(permit) => requests.send(event, kind, Some(permit), session, shared),
-            None => requests.awaiting_permit = Some((event, kind, Box::pin(budget.clone().admit_request(kind)))),
+            None => {
+                let permit = Box::pin(budget.clone().admit_request(kind));
+                requests.awaiting_permit = Some(WaitingRequest { event, kind, permit });
+            }
         }
     }
 
@@ -124,8 +135,8 @@ impl LoginThrottle {
     /// Submits the waiting stanza without a permit. Returns the input behind it, which the caller must handle next.
     pub(super) fn stop_waiting(&mut self, session: &Arc<Session>) -> ReadAheadQueue {
         let Some(requests) = &mut self.requests else { return ReadAheadQueue::default() };
-        if let Some((event, ..)) = requests.awaiting_permit.take() {
-            session.submit(event);
+        if let Some(waiting) = requests.awaiting_permit.take() {
+            session.submit(waiting.event);
         }
         std::mem::take(&mut requests.read_ahead)
     }
@@ -141,17 +152,7 @@ impl LoginThrottle {
     pub(super) fn poll(&mut self, cx: &mut Context<'_>, session: &Arc<Session>, shared: &ManagerState) -> Poll<()> {
         let Some(requests) = &mut self.requests else { return Poll::Ready(()) };
         requests.release_finished(cx, session, shared);
-        let may_send = requests.awaiting_permit.as_ref().is_some_and(|(_, kind, _)| requests.may_send(*kind, shared));
-        if let Some((_, _, permit)) = &mut requests.awaiting_permit {
-            if !may_send {
-                return Poll::Pending;
-            }
-            let permit = ready!(permit.as_mut().poll(cx));
-            if let Some((event, kind, _)) = requests.awaiting_permit.take() {
-                requests.send(event, kind, permit, session, shared);
-                requests.release_finished(cx, session, shared);
-            }
-        }
+        ready!(requests.poll_send_waiting(cx, session, shared));
         if requests.in_flight.is_empty() && requests.read_ahead.is_empty() {
             self.requests = None;
         }
@@ -159,7 +160,7 @@ impl LoginThrottle {
     }
 
     /// Returns the kind of permit that `event` needs, if any, and counts it as sent.
-    fn classify(&mut self, event: &InboundEvent, shared: &ManagerState) -> Option<StartRequest> {
+    fn classify_and_count(&mut self, event: &InboundEvent, shared: &ManagerState) -> Option<StartRequest> {
         let InboundEvent::Stanza(stanza, _) = event else { return None };
         // Other directed presence is cheap, and would lower the estimated cost of logins.
         let is_join = || stanza.content.windows(ns::MUC.len()).any(|text| text == ns::MUC.as_bytes());
@@ -197,6 +198,22 @@ impl ThrottledRequests {
         }
     }
 
+    /// Sends the waiting request once it has its permit. Returns `Ready` when no request waits any longer.
+    fn poll_send_waiting(&mut self, cx: &mut Context<'_>, session: &Arc<Session>, shared: &ManagerState) -> Poll<()> {
+        let must_wait = self.awaiting_permit.as_ref().is_some_and(|waiting| !self.may_send(waiting.kind, shared));
+        if must_wait {
+            return Poll::Pending;
+        }
+        let Some(waiting) = &mut self.awaiting_permit else { return Poll::Ready(()) };
+        let permit = ready!(waiting.permit.as_mut().poll(cx));
+        if let Some(WaitingRequest { event, kind, .. }) = self.awaiting_permit.take() {
+            self.send(event, kind, permit, session, shared);
+            self.release_finished(cx, session, shared);
+        }
+        Poll::Ready(())
+    }
+
+    /// Whether one more request stays within this session's limits on requests in flight and on its part of the budget.
     fn may_send(&self, kind: StartRequest, shared: &ManagerState) -> bool {
         let held_permits = self.in_flight.iter().flat_map(|request| &request.permit).map(Permit::num_permits).sum();
         self.in_flight.len() < REQUESTS_IN_FLIGHT_MAX && shared.login_budget.is_within_session_share(held_permits, kind)
@@ -215,7 +232,8 @@ impl ThrottledRequests {
             self.stall_check_count = 0;
             self.schedule_stall_check(self.cost_counted_up_to, shared);
         }
-        self.in_flight.push_back(RequestInFlight { kind, sequence: session.submit(event), stanza_count: 1, permit });
+        let sequence = session.submit(event);
+        self.in_flight.push_back(RequestInFlight { kind, sequence, stanza_count: 1, permit });
     }
 
     /// Releases the permits of the requests that are processed or stalled, and records their cost.
@@ -230,20 +248,24 @@ impl ThrottledRequests {
             let is_stalled = progress.last_received_sequence == self.sequence_at_last_stall_check
                 || self.stall_check_count >= STALL_CHECKS_MAX;
             if is_processed || is_stalled {
-                // The router acknowledges requests in order. So if the oldest is stalled, release the permits of all
-                // later ones too.
-                let finished_count = if is_processed { 1 } else { self.in_flight.len() };
-                for request in self.in_flight.drain(..finished_count) {
-                    let stanzas = progress.last_received_sequence.0.saturating_sub(self.cost_counted_up_to.0);
-                    match request.kind {
-                        StartRequest::Queries => shared.login_budget.record_query_count(request.stanza_count),
-                        StartRequest::Presence => shared.login_budget.record_cost(stanzas, is_processed),
-                    }
-                    self.cost_counted_up_to = progress.last_received_sequence;
-                    self.stall_check_count = 0;
-                }
+                self.release(is_processed, progress.last_received_sequence, shared);
             }
             self.schedule_stall_check(progress.last_received_sequence, shared);
+        }
+    }
+
+    /// Releases the permit of the oldest request, and records its cost. Unless `is_processed`, that request has
+    /// stalled. The router acknowledges requests in order, so all later ones are then released too.
+    fn release(&mut self, is_processed: bool, last_received: Sequence, shared: &ManagerState) {
+        let finished_count = if is_processed { 1 } else { self.in_flight.len() };
+        for request in self.in_flight.drain(..finished_count) {
+            let caused_stanzas = last_received.0.saturating_sub(self.cost_counted_up_to.0);
+            match request.kind {
+                StartRequest::Queries => shared.login_budget.record_query_count(request.stanza_count),
+                StartRequest::Presence => shared.login_budget.record_cost(caused_stanzas, is_processed),
+            }
+            self.cost_counted_up_to = last_received;
+            self.stall_check_count = 0;
         }
     }
 

@@ -69,8 +69,10 @@ impl Transport {
 
     /// Waits until the peer has closed its side, without reading what it may have sent before.
     pub(super) async fn closed(&self) {
+        // An in-memory pipe cannot be checked without reading, so it never counts as closed.
         let Some(stream) = self.socket() else { return std::future::pending().await };
         while stream.ready(Interest::READABLE).await.is_ok_and(|ready| !ready.is_read_closed()) {
+            // Unread input keeps the socket readable, so this loop would spin without a pause.
             tokio::time::sleep(CLOSE_POLL_INTERVAL).await;
         }
     }

@@ -13,9 +13,11 @@ impl Negotiation {
         self.requested_domain = Some(to[..to.floor_char_boundary(DOMAIN_BYTES_MAX)].to_owned());
     }
 
+    /// Logs the last refused login and the reason why the stream has ended. Logs nothing if there is neither.
     pub(super) fn log_failure(&self, abort: &AbortReason) {
-        let causes = [self.state_machine.last_failure().map(|it| it.description.clone()), self.describe_abort(abort)];
-        let reason = Vec::from_iter(causes.into_iter().flatten()).join("; ");
+        let last_refusal = self.state_machine.last_failure().map(|it| it.description.clone());
+        let causes: Vec<String> = last_refusal.into_iter().chain(self.describe_abort(abort)).collect();
+        let reason = causes.join("; ");
         if reason.is_empty() {
             return;
         }
@@ -31,16 +33,17 @@ impl Negotiation {
         }
     }
 
-    /// `None` if the client has left, or the server is stopping.
+    /// Describes for the log why the stream has ended. `None` if the client has left, or the server is stopping.
     fn describe_abort(&self, abort: &AbortReason) -> Option<String> {
         if let AbortReason::TlsFailed(reason) = abort {
             return Some(reason.clone());
         }
         let error = abort.stream_error()?;
+        let was_silent = !self.has_requested_admission && self.received_bytes == 0;
         match error.condition {
             StreamCondition::SystemShutdown => None,
             // A port scanner or a health check.
-            StreamCondition::ConnectionTimeout if !self.has_requested_admission && self.received_bytes == 0 => None,
+            StreamCondition::ConnectionTimeout if was_silent => None,
             StreamCondition::ConnectionTimeout => Some(
                 "login timed out; the client may have asked its user for a password or about the certificate. \
                  See limits.login_timeout"

@@ -17,8 +17,8 @@ pub(super) struct PendingAttempt {
     pub(super) was_delayed: bool,
 }
 
-/// The outcome to record if a credential is refused with `not-authorized`. A locked account gets that condition too.
-/// The router that stores the attempt detects this case.
+/// The outcome to record if a credential is refused with `not-authorized`. A locked account gets that condition too,
+/// which the router detects when it stores the attempt.
 pub(super) fn outcome_if_rejected(credential: &Credential) -> LoginOutcome {
     match credential {
         Credential::Question(_) => LoginOutcome::WrongPassword,
@@ -41,6 +41,8 @@ fn outcome_of_abort(abort: &AbortReason) -> LoginOutcome {
 }
 
 impl Negotiation {
+    /// Notes the account of the pending attempt. A denial also finishes the attempt, with the outcome `if_rejected` if
+    /// its condition is `not-authorized`. After any other verdict the attempt stays pending.
     pub(super) fn record_verdict(&mut self, account: &BareJid, verdict: &Verdict, if_rejected: LoginOutcome) {
         let account = if let Verdict::Granted(grant) = verdict { &grant.account } else { account };
         self.pending_attempt.account = Some(account.clone());
@@ -56,15 +58,19 @@ impl Negotiation {
     }
 
     pub(super) fn record_bind_error(&mut self, error: &StanzaError) {
-        self.finish_attempt(match error.condition {
-            _ if error.text.as_deref() == Some(SESSION_LIMIT_TEXT) => LoginOutcome::SessionLimit,
-            Condition::ResourceConstraint => LoginOutcome::Unavailable,
-            _ => LoginOutcome::Refused,
-        });
+        let outcome = if error.text.as_deref() == Some(SESSION_LIMIT_TEXT) {
+            LoginOutcome::SessionLimit
+        } else if error.condition == Condition::ResourceConstraint {
+            LoginOutcome::Unavailable
+        } else {
+            LoginOutcome::Refused
+        };
+        self.finish_attempt(outcome);
     }
 
+    /// Finishes the pending attempt with the outcome of the whole negotiation.
     pub(super) fn record_end_of_negotiation(&mut self, outcome: &Result<(), AbortReason>) {
-        // A bind can succeed after a failed one has finished the attempt.
+        // A failed bind finishes the attempt and clears its account. If a second bind succeeds, restore the account.
         if let Some(bound) = &self.bound_session {
             self.pending_attempt.account.get_or_insert_with(|| bound.session().jid.to_bare());
         }
@@ -95,11 +101,14 @@ impl Negotiation {
         }
     }
 
+    /// Writes the pending attempt to the login history, and clears it. Nothing is written if no history is kept, if the
+    /// attempt has no account, or if the login is anonymous.
     fn finish_attempt(&mut self, outcome: LoginOutcome) {
         let PendingAttempt { account, was_delayed } = std::mem::take(&mut self.pending_attempt);
         let address = self.admission_guard.address;
         let method = self.state_machine.mechanism();
-        if let Some((buffer, account)) = self.shared.login_buffer.get().zip(account)
+        if let Some(buffer) = self.shared.login_buffer.get()
+            && let Some(account) = account
             && method != "ANONYMOUS"
         {
             let account = account.as_str().into();

@@ -20,6 +20,8 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 const REASON_BYTES_MAX: usize = 1_000;
 
 impl Negotiation {
+    /// Passes one of the client's messages to the library, and returns the next step of the exchange. A first message
+    /// discards any unfinished exchange.
     pub(super) async fn answer_gssapi(&mut self, message: Message) -> Result<Step, AbortReason> {
         let host = self.state_machine.host().cloned().ok_or(AbortReason::ConnectionLost)?;
         // The provider may have been removed since the stream's features were sent.
@@ -43,7 +45,8 @@ impl Negotiation {
     }
 
     /// Logs, delays and counts a failure. An invalid ticket names no account, and counts only in the metrics.
-    async fn refuse_gssapi(&mut self, host: BareJid, Refusal { condition, account, reason }: Refusal) -> Step {
+    async fn refuse_gssapi(&mut self, host: BareJid, refusal: Refusal) -> Step {
+        let Refusal { condition, account, reason } = refusal;
         let reason = &reason[..reason.floor_char_boundary(REASON_BYTES_MAX)];
         tracing::warn!(domain = %host, address = %self.admission_guard.address, reason, "Kerberos login failed");
         let account = account.unwrap_or(host);
@@ -55,6 +58,7 @@ impl Negotiation {
     }
 }
 
+/// Runs a call into the library on a blocking thread, within `LIBRARY_CALLS` and `CALL_TIMEOUT`.
 async fn run_blocking(call: impl FnOnce() -> Result<Progress, Refusal> + Send + 'static) -> Result<Progress, Refusal> {
     let result = async {
         let permit = LIBRARY_CALLS.acquire().await.map_err(Refusal::unavailable)?;

@@ -64,8 +64,11 @@ impl Negotiation {
     /// address and transport, separated by spaces.
     fn describe_login(&self) -> Bytes {
         let tls = self.transport.as_ref().and_then(Transport::tls);
-        let version =
-            tls.map_or("", |tls| if tls.protocol_version() == Some(ProtocolVersion::TLSv1_3) { "1.3" } else { "1.2" });
+        let version = match tls {
+            Some(tls) if tls.protocol_version() == Some(ProtocolVersion::TLSv1_3) => "1.3",
+            Some(_) => "1.2",
+            None => "",
+        };
         let group = tls.and_then(|tls| tls.negotiated_key_exchange_group()?.name().as_str()).unwrap_or_default();
         let address = self.admission_guard.address.to_string();
         let transport = match (self.encryption, &self.transport) {
@@ -96,12 +99,14 @@ impl Negotiation {
         missing
     }
 
+    /// Has a router check one SASL step, and records the verdict. An overload becomes a temporary failure.
     pub(super) async fn verify_credentials(&mut self, attempt: Box<Attempt>) -> Result<Verdict, AbortReason> {
         self.flush().await?;
         let account = attempt.account.clone();
         let is_upgrade = matches!(attempt.credential, Credential::Upgrade { .. });
         let if_rejected = outcome_if_rejected(&attempt.credential);
-        if !matches!(attempt.credential, Credential::Question(CredentialQuery::Salt { .. })) {
+        let asks_only_for_salt = matches!(attempt.credential, Credential::Question(CredentialQuery::Salt { .. }));
+        if !asks_only_for_salt {
             // Delay before the request, so that right and wrong passwords wait equally long (T11).
             self.delay_after_failures(&account).await;
         }
@@ -130,6 +135,8 @@ impl Negotiation {
         Ok(verdict)
     }
 
+    /// Sleeps for as long as the address's earlier failed logins require. `account` is only a domain if the client has
+    /// not named a user.
     pub(super) async fn delay_after_failures(&mut self, account: &BareJid) {
         let delay = match account.local() {
             Some(_) => self.admission_guard.login_delay(account).await,
@@ -205,34 +212,45 @@ impl Negotiation {
         resource: String,
         requests: &[Element],
     ) -> Result<Input, AbortReason> {
-        let enabled = requests.iter().filter(|it| {
-            it.name() == "enable" && self.state_machine.policy().bind_features.iter().any(|name| name == it.namespace())
-        });
-        let mut flags: Vec<_> = enabled
-            .filter_map(|request| self.shared.bind2_feature_flags.load().get(request.namespace()).copied())
-            .collect();
-        flags.sort_unstable();
-        flags.dedup();
+        let flags = self.requested_feature_flags(requests);
         let jid = match self.bind(account, Some(resource), flags).await? {
             Ok(jid) => jid,
             Err(error) => return Ok(Input::Bound(Err(error))),
         };
         let session = self.bound_session.as_ref().ok_or(AbortReason::ConnectionLost)?.session();
         let mut responses = Vec::new();
-        if let Some(Command::Enable { resume, max }) =
-            requests.iter().find_map(|request| Command::read(request).ok().flatten())
-        {
-            responses
-                .push(self.abort_on_disconnect(session.enable_inline(resume, max, &self.shared.resumption)).await?);
+        let management_command = requests.iter().find_map(|request| Command::read(request).ok().flatten());
+        if let Some(Command::Enable { resume, max }) = management_command {
+            let enabling = session.enable_inline(resume, max, &self.shared.resumption);
+            responses.push(self.abort_on_disconnect(enabling).await?);
         }
-        if let Some(state) =
-            requests.iter().filter(|request| request.namespace() == ns::CLIENT_STATE).find_map(ClientState::read)
-        {
+        let client_state =
+            requests.iter().filter(|request| request.namespace() == ns::CLIENT_STATE).find_map(ClientState::read);
+        if let Some(state) = client_state {
             session.set_client_state(state);
         }
         Ok(Input::Bound(Ok((jid, responses))))
     }
 
+    /// The session flags of the offered Bind 2 features that `requests` enable, sorted and without duplicates.
+    fn requested_feature_flags(&self, requests: &[Element]) -> Vec<u16> {
+        let mut flags = Vec::new();
+        for request in requests {
+            let enables_offered_feature = request.name() == "enable"
+                && self.state_machine.policy().bind_features.iter().any(|name| name == request.namespace());
+            if enables_offered_feature
+                && let Some(flag) = self.shared.bind2_feature_flags.load().get(request.namespace())
+            {
+                flags.push(*flag);
+            }
+        }
+        flags.sort_unstable();
+        flags.dedup();
+        flags
+    }
+
+    /// Asks a router to resume the session with the id `previous` (XEP-0198 §5). `handled` is the number of stanzas
+    /// that the client has received. An overload ends the stream, and any other refusal is part of the returned event.
     pub(super) async fn resume(
         &mut self,
         account: BareJid,
@@ -263,15 +281,18 @@ impl Negotiation {
             }
             Ok(resumed) => resumed,
         };
-        Ok(Event::Resumed(resumed.map(|(handle, handled)| {
-            let jid = handle.session().jid.clone();
-            self.bound_session = Some(handle);
-            Resumed { jid, handled }
-        })))
+        match resumed {
+            Ok((handle, handled)) => {
+                let jid = handle.session().jid.clone();
+                self.bound_session = Some(handle);
+                Ok(Event::Resumed(Ok(Resumed { jid, handled })))
+            }
+            Err(refusal) => Ok(Event::Resumed(Err(refusal))),
+        }
     }
 
-    /// Waits for a session, and aborts if the client disconnects first. The client may already have a session on
-    /// another stream, which this one would replace.
+    /// Awaits a request for a session, but gives up if the client disconnects first. That client may since have logged
+    /// in on another stream, and finishing this request would replace its new session.
     async fn abort_on_disconnect<T>(&self, session: impl Future<Output = T>) -> Result<T, AbortReason> {
         let transport = self.transport.as_ref().ok_or(AbortReason::ConnectionLost)?;
         tokio::select! {
@@ -289,6 +310,8 @@ impl Negotiation {
         }
     }
 
+    /// Records the login's outcome in the metrics. A stream that has sent no SASL element has no trace, and is not
+    /// counted.
     pub(super) fn trace_outcome(&self, outcome: &Result<(), AbortReason>) {
         let Login { trace, denial_condition, is_resumed, .. } = self.login;
         let outcome = match (outcome, denial_condition) {

@@ -151,10 +151,7 @@ impl Negotiation {
 
     /// Negotiates until a session is bound or the connection ends.
     pub(super) async fn run(mut self, encryption: Encryption) -> Option<EstablishedConnection> {
-        let mut total_timeout = self.shared.limits.authentication_timeout * NEGOTIATION_TIMEOUT_MULTIPLIER;
-        if self.shared.feature_offer().registration {
-            total_timeout += registration::FORM_TIME;
-        }
+        let total_timeout = self.total_timeout();
         let stop = self.shared.stop.clone();
         let outcome = tokio::select! {
             outcome = tokio::time::timeout(total_timeout, self.negotiate(encryption)) => {
@@ -177,17 +174,16 @@ impl Negotiation {
         None
     }
 
+    /// The time limit on the whole negotiation, including waits for the server.
+    fn total_timeout(&self) -> Duration {
+        let timeout = self.shared.limits.authentication_timeout * NEGOTIATION_TIMEOUT_MULTIPLIER;
+        if self.shared.feature_offer().registration { timeout + registration::FORM_TIME } else { timeout }
+    }
+
+    /// Passes the client's items to the state machine until a session is bound.
     async fn negotiate(&mut self, encryption: Encryption) -> Result<(), AbortReason> {
         self.encryption = encryption;
-        let bindings = match encryption {
-            Encryption::Starttls => None,
-            Encryption::Direct => Some(self.accept_direct_tls().await?),
-            Encryption::External => {
-                self.set_tls_properties(Vec::new());
-                Some(ChannelBindings::default())
-            }
-        };
-        if let Some(bindings) = bindings {
+        if let Some(bindings) = self.establish_initial_tls().await? {
             self.step(Event::TlsEstablished(bindings)).await?;
         }
         loop {
@@ -197,16 +193,7 @@ impl Negotiation {
             let item = self.next_item().await?;
             let start = Instant::now();
             self.login.step_started_at = Some(start);
-            if let Item::Open(header) = &item {
-                let unusable_hashes = match self.state_machine.claimed_account(header) {
-                    Some(account) => Box::pin(self.missing_verifiers(account)).await,
-                    None => Vec::new(),
-                };
-                self.state_machine.exclude_scram_hashes(unusable_hashes);
-                if let (None, Some(to)) = (self.state_machine.host(), &header.to) {
-                    self.remember_requested_domain(to);
-                }
-            }
+            self.prepare_for_stream_header(&item).await;
             if let Progress::Established = self.step(Event::Item(item)).await? {
                 return Ok(());
             }
@@ -214,6 +201,36 @@ impl Negotiation {
             self.login.server_time += start.elapsed();
             // The time that the server has taken does not count against the client.
             self.extend_deadline(start.elapsed());
+        }
+    }
+
+    /// Sets up the encryption with which the connection begins, and returns its channel bindings. Returns `None` for a
+    /// connection that begins in plaintext.
+    async fn establish_initial_tls(&mut self) -> Result<Option<ChannelBindings>, AbortReason> {
+        match self.encryption {
+            Encryption::Starttls => Ok(None),
+            Encryption::Direct => Ok(Some(self.accept_direct_tls().await?)),
+            Encryption::External => {
+                let certificate_accounts = Vec::new();
+                self.set_tls_properties(certificate_accounts);
+                Ok(Some(ChannelBindings::default()))
+            }
+        }
+    }
+
+    /// If `item` is a stream header, withdraws the SCRAM mechanisms that the account named in it cannot use, and keeps
+    /// the requested domain for the log.
+    async fn prepare_for_stream_header(&mut self, item: &Item) {
+        let Item::Open(header) = item else { return };
+        let unusable_hashes = match self.state_machine.claimed_account(header) {
+            Some(account) => Box::pin(self.missing_verifiers(account)).await,
+            None => Vec::new(),
+        };
+        self.state_machine.exclude_scram_hashes(unusable_hashes);
+        if self.state_machine.host().is_none()
+            && let Some(to) = &header.to
+        {
+            self.remember_requested_domain(to);
         }
     }
 
@@ -236,6 +253,7 @@ impl Negotiation {
         (!offers.contains(&true)).then_some("This domain has no login method. Ask its administrator.")
     }
 
+    /// Hands the socket, the session and the unscanned input over to the connection of a bound session.
     fn into_established(self) -> Option<EstablishedConnection> {
         let mut transport = self.transport?;
         let bound = self.bound_session?;
@@ -260,6 +278,7 @@ impl Negotiation {
         }
     }
 
+    /// Reads until the scanner has a complete item. Whitespace before a stream header is skipped.
     async fn next_item(&mut self) -> Result<Item, AbortReason> {
         loop {
             if self.at_stream_start {
@@ -276,6 +295,8 @@ impl Negotiation {
         }
     }
 
+    /// Replaces the scanned input with the next bytes from the socket. Fails at the client's deadline, and if the
+    /// client has sent too much before authentication.
     async fn read(&mut self) -> Result<(), AbortReason> {
         self.input.clear();
         self.consumed_bytes = 0;
@@ -316,44 +337,20 @@ impl Negotiation {
         let mut next = Some(Input::Event(event));
         while let Some(input) = next.take() {
             for output in self.state_machine.step(input, &mut crate::random::fill) {
-                let action = match output {
-                    Output::Action(action) => action,
-                    Output::Verify(attempt) => {
-                        next = Some(Input::Verdict(self.verify_credentials(attempt).await?));
-                        continue;
-                    }
+                match output {
+                    Output::Verify(attempt) => next = Some(Input::Verdict(self.verify_credentials(attempt).await?)),
                     Output::Bind { account, resource, requests } => {
                         next = Some(self.bind_inline(account, resource, &requests).await?);
-                        continue;
                     }
-                };
-                match action {
-                    Action::Send(bytes) => self.output.extend_from_slice(&bytes),
-                    Action::StartTls => next = Some(Input::Event(Event::TlsEstablished(self.start_tls().await?))),
-                    Action::Restart => self.restart(),
-                    // Unreachable: `Receiving::step` yields `Output::Verify` instead of `Action::Ask`.
-                    Action::Ask(_) => return Err(AbortReason::Failed(StreamCondition::InternalServerError.into())),
-                    Action::Bind { account, resource } => {
-                        next = Some(Input::Event(Event::Bound(self.bind(account, resource, Vec::new()).await?)))
-                    }
-                    Action::Resume { account, previous, handled } => {
-                        next = Some(Input::Event(self.resume(account, &previous, handled).await?));
-                    }
-                    Action::Register(stanza) => {
-                        next = Some(Input::Event(Event::Registered(self.register(stanza).await?)))
-                    }
-                    Action::Established(jid) => {
+                    Output::Action(Action::Established(jid)) => {
                         self.admission_guard.mark_logged_in(&jid.to_bare());
                         self.flush().await?;
                         return Ok(Progress::Established);
                     }
-                    Action::Fail(error) => {
-                        close::write_error(&mut self.output, &error);
-                        return Err(AbortReason::Refused(error));
-                    }
-                    Action::Close => {
-                        self.output.extend_from_slice(END_TAG);
-                        return Err(AbortReason::Closed);
+                    Output::Action(action) => {
+                        if let Some(result) = self.perform(action).await? {
+                            next = Some(Input::Event(result));
+                        }
                     }
                 }
             }
@@ -363,6 +360,40 @@ impl Negotiation {
         }
         self.flush().await?;
         Ok(Progress::NeedsInput)
+    }
+
+    /// Performs one action of the state machine. Returns the event that reports the action's result, if it has one.
+    async fn perform(&mut self, action: Action) -> Result<Option<Event>, AbortReason> {
+        match action {
+            Action::Send(bytes) => {
+                self.output.extend_from_slice(&bytes);
+                Ok(None)
+            }
+            Action::Restart => {
+                self.restart();
+                Ok(None)
+            }
+            Action::StartTls => Ok(Some(Event::TlsEstablished(self.start_tls().await?))),
+            Action::Bind { account, resource } => {
+                let no_feature_flags = Vec::new();
+                Ok(Some(Event::Bound(self.bind(account, resource, no_feature_flags).await?)))
+            }
+            Action::Resume { account, previous, handled } => Ok(Some(self.resume(account, &previous, handled).await?)),
+            Action::Register(stanza) => Ok(Some(Event::Registered(self.register(stanza).await?))),
+            Action::Fail(error) => {
+                close::write_error(&mut self.output, &error);
+                Err(AbortReason::Refused(error))
+            }
+            Action::Close => {
+                self.output.extend_from_slice(END_TAG);
+                Err(AbortReason::Closed)
+            }
+            // Unreachable: `Receiving::step` yields `Output::Verify` instead of `Action::Ask`, and `Negotiation::step`
+            // handles `Action::Established` itself.
+            Action::Ask(_) | Action::Established(_) => {
+                Err(AbortReason::Failed(StreamCondition::InternalServerError.into()))
+            }
+        }
     }
 
     /// Begins a new stream on the connection, after TLS or SASL.
@@ -390,8 +421,9 @@ impl Negotiation {
         Ok(bindings)
     }
 
-    /// T6: bytes after `<starttls/>` were sent in plaintext, possibly by an attacker, so only whitespace is tolerated.
-    /// The check comes before `<proceed/>` is sent, because the client's handshake may follow that.
+    /// Sends `<proceed/>` and runs the handshake. Any bytes after `<starttls/>` were sent in plaintext, possibly by an
+    /// attacker, so only whitespace is tolerated (T6). This is checked before `<proceed/>` is sent, because afterwards
+    /// the client's handshake may arrive.
     async fn proceed_with_tls(&mut self) -> Result<ChannelBindings, AbortReason> {
         let limit = self.shared.stanza_bytes_before_auth();
         self.consumed_bytes += whitespace::count_leading(&self.input[self.consumed_bytes..]);
@@ -457,12 +489,14 @@ impl Negotiation {
         }
     }
 
+    /// Completes the handshake after the ClientHello, and makes the TLS stream the connection's transport.
     async fn accept_tls(&mut self, hello: Box<StartHandshake<TcpStream>>) -> Result<ChannelBindings, AbortReason> {
         let client_ca = self.client_ca(hello.client_hello().server_name());
         let accepted = tls::accept(&self.shared.certificates, hello, client_ca.is_some());
         let (stream, bindings) = with_handshake_timeout(&self.shared, accepted).await.map_err(handshake_failure)?;
         self.shared.metrics.record_handshake(ResultLabel::Success);
-        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
+        let (_, tls_session) = stream.get_ref();
+        let chain = tls_session.peer_certificates().unwrap_or_default();
         let certificate_accounts =
             client_ca.map(|(host, ca)| ca.authenticated_accounts(chain, &host)).unwrap_or_default();
         self.transport = Some(Transport::Tls(stream));
@@ -516,14 +550,17 @@ fn hello_failure(error: io::Error) -> AbortReason {
     }
 }
 
+/// Explains an error after the ClientHello, for the log.
 fn handshake_failure(error: io::Error) -> AbortReason {
+    let is_incompatible =
+        matches!(error.get_ref().and_then(|it| it.downcast_ref()), Some(rustls::Error::PeerIncompatible(_)));
     AbortReason::TlsFailed(match error.kind() {
         io::ErrorKind::TimedOut => {
             "TLS handshake timed out after the certificate was sent; the client may have asked its \
                                     user about it. See limits.handshake_timeout"
                 .into()
         }
-        _ if matches!(error.get_ref().and_then(|it| it.downcast_ref()), Some(rustls::Error::PeerIncompatible(_))) => {
+        _ if is_incompatible => {
             format!("the client lacks TLS 1.2 or later, or an algorithm for this certificate: {error}")
         }
         _ => format!("TLS handshake failed: {error}"),

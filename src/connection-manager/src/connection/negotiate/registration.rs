@@ -33,18 +33,14 @@ impl Negotiation {
         let account = requested_account(&host, &stanza).unwrap_or(host);
         self.admit_login(LoginStep::Authenticate).await.map_err(|Overloaded| AbortReason::Failed(overload_error()))?;
         let preauth = stanza.payload_element().ok().flatten().filter(|payload| payload.is(ns::PREAUTH, "preauth"));
-        let is_set = stanza.kind == StanzaType::Iq(IqType::Set) && preauth.is_none();
+        let creates_account = stanza.kind == StanzaType::Iq(IqType::Set) && preauth.is_none();
         let asks_for_form = stanza.kind == StanzaType::Iq(IqType::Get) && preauth.is_none();
-        if is_set
-            && let Some(invitation) = &self.registration.invitation
-            && let Ok(Some(query)) = stanza.payload_element()
-        {
-            stanza.content = query.with_child(Element::clone(invitation)).to_bytes(ns::CLIENT);
-        }
-        if is_set && !self.admission_guard.try_take_registration_quota(Instant::now()) {
-            let text = "Too many accounts were registered from your address. Try again later.";
-            let error = StanzaError::new(Condition::ResourceConstraint).with_text(text);
-            return stanza.error(&error).ok_or(AbortReason::ConnectionLost);
+        if creates_account {
+            self.attach_invitation(&mut stanza);
+            let is_within_quota = self.admission_guard.try_take_registration_quota(Instant::now());
+            if !is_within_quota {
+                return stanza.error(&quota_error()).ok_or(AbortReason::ConnectionLost);
+            }
         }
         let registered =
             self.shared.login_queue.run(LoginStep::Authenticate, self.shared.uplink.register(account, stanza)).await;
@@ -52,7 +48,7 @@ impl Negotiation {
             .map_err(|Overloaded| AbortReason::Failed(overload_error()))?
             .ok_or(AbortReason::ConnectionLost)?;
         if answer.kind.is_error() {
-            if is_set {
+            if creates_account {
                 self.admission_guard.refund_registration_quota(Instant::now());
             }
             return Ok(answer);
@@ -67,6 +63,15 @@ impl Negotiation {
         Ok(answer)
     }
 
+    /// Adds the invitation that the client has presented earlier, if any, to the payload of a registration request.
+    fn attach_invitation(&self, stanza: &mut Envelope) {
+        if let Some(invitation) = &self.registration.invitation
+            && let Ok(Some(query)) = stanza.payload_element()
+        {
+            stanza.content = query.with_child(Element::clone(invitation)).to_bytes(ns::CLIENT);
+        }
+    }
+
     /// Extends the deadline only once, so that further requests cannot keep the connection open (T10).
     fn allow_time_for_form(&mut self) {
         if !self.registration.has_form {
@@ -74,6 +79,11 @@ impl Negotiation {
             self.extend_deadline(FORM_TIME);
         }
     }
+}
+
+fn quota_error() -> StanzaError {
+    let text = "Too many accounts were registered from your address. Try again later.";
+    StanzaError::new(Condition::ResourceConstraint).with_text(text)
 }
 
 /// The account that a registration request names. The request goes to that account's shard.

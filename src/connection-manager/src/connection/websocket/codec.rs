@@ -36,6 +36,7 @@ pub(super) struct Codec {
     has_sent_close: bool,
 }
 
+/// A client's error: the code for our close frame, and the stream error that the reader gets.
 type Violation = (CloseCode, StreamError);
 
 fn violation(code: CloseCode, condition: StreamCondition, text: &str) -> Violation {
@@ -93,30 +94,42 @@ impl Codec {
         let Some(payload) = bytes.get_mut(start..start + length as usize) else { return Ok(None) };
         unmask(payload, mask);
         let end = start + payload.len();
-        match (header.opcode, self.fragments.take()) {
-            (OpCode::Data(_), None) if header.is_final => return self.decode_message(payload).map(|()| Some(end)),
-            (OpCode::Data(_), fragments) => {
-                let mut message = fragments.unwrap_or_default();
-                message.extend_from_slice(payload);
-                if header.is_final { self.decode_message(&message)? } else { self.fragments = Some(message) }
+        match header.opcode {
+            OpCode::Data(_) if header.is_final && self.fragments.is_none() => self.decode_message(payload)?,
+            OpCode::Data(_) => {
+                self.add_fragment(payload, header.is_final)?;
+                self.add_whitespace(start);
             }
-            (OpCode::Control(Control::Close), _) => {
+            OpCode::Control(Control::Close) => {
+                self.fragments = None;
                 self.close_code = Some(CloseCode::Normal);
                 self.close();
-                return Ok(Some(end));
             }
-            (OpCode::Control(control), fragments) => {
-                self.fragments = fragments;
+            OpCode::Control(control) => {
                 if control == Control::Ping && self.encoded_output.len() < PONG_BACKLOG_BYTES_MAX {
                     self.send(OpCode::Control(Control::Pong), payload);
                 }
+                self.add_whitespace(end);
             }
         }
-        // Frames without XML become whitespace, so that they reset the idle timer and count against the byte rate
-        // limit.
-        let overhead = if matches!(header.opcode, OpCode::Control(_)) { end } else { start };
-        self.decoded_input.resize(self.decoded_input.len() + overhead, b' ');
         Ok(Some(end))
+    }
+
+    /// Appends a fragment to the incomplete message, and decodes the message after its final fragment.
+    fn add_fragment(&mut self, payload: &[u8], is_final: bool) -> Result<(), Violation> {
+        let mut message = self.fragments.take().unwrap_or_default();
+        message.extend_from_slice(payload);
+        if is_final {
+            return self.decode_message(&message);
+        }
+        self.fragments = Some(message);
+        Ok(())
+    }
+
+    /// Passes spaces to the reader in place of bytes that carry no XML: a control frame, or the header of a fragment.
+    /// Those bytes thus reset the idle timer and count against the byte rate limit.
+    fn add_whitespace(&mut self, byte_count: usize) {
+        self.decoded_input.resize(self.decoded_input.len() + byte_count, b' ');
     }
 
     /// Checks a header before its payload is buffered, and returns the mask.
@@ -130,13 +143,16 @@ impl Codec {
             OpCode::Control(_) => header.is_final && length <= CONTROL_PAYLOAD_BYTES_MAX,
         };
         let has_reserved_bits = header.rsv1 || header.rsv2 || header.rsv3;
-        let mask = if is_valid && !has_reserved_bits { header.mask } else { None };
         let buffered = self.fragments.as_ref().map_or(0, Vec::len);
         if matches!(header.opcode, OpCode::Data(_)) && length > self.message_bytes_max.saturating_sub(buffered) as u64 {
             let text = format!("the message is larger than {} bytes", self.message_bytes_max);
             return Err(violation(CloseCode::Size, StreamCondition::PolicyViolation, &text));
         }
-        mask.ok_or_else(protocol_error)
+        if !is_valid || has_reserved_bits {
+            return Err(protocol_error());
+        }
+        // A client must mask every frame (RFC 6455 §5.1).
+        header.mask.ok_or_else(protocol_error)
     }
 
     fn decode_message(&mut self, message: &[u8]) -> Result<(), Violation> {
@@ -148,6 +164,7 @@ impl Codec {
     pub(super) fn encode(&mut self, bytes: &[u8]) -> usize {
         let mut rest = bytes;
         let mut document = Vec::new();
+        // An estimate that leaves room for frame headers and namespace declarations.
         self.encoded_output.reserve(bytes.len() + bytes.len() / 4 + 32);
         while let Some(part) = framing::next_part(&mut rest) {
             // RFC 7395 §3.8: pings replace whitespace keepalives.
@@ -160,6 +177,7 @@ impl Codec {
         bytes.len() - rest.len()
     }
 
+    /// Queues a frame, unless our close frame has been queued, which must be the last one.
     fn send(&mut self, opcode: OpCode, payload: &[u8]) {
         if !self.has_sent_close {
             let header = FrameHeader { opcode, ..FrameHeader::default() };
@@ -175,12 +193,15 @@ impl Codec {
     }
 }
 
+/// XORs the payload with the repeated mask (RFC 6455 §5.3), four bytes at a time.
 fn unmask(payload: &mut [u8], mask: [u8; 4]) {
     let (words, rest) = payload.as_chunks_mut::<4>();
     for word in words {
         *word = (u32::from_ne_bytes(*word) ^ u32::from_ne_bytes(mask)).to_ne_bytes();
     }
-    rest.iter_mut().zip(mask).for_each(|(byte, mask)| *byte ^= mask);
+    for (byte, mask_byte) in rest.iter_mut().zip(mask) {
+        *byte ^= mask_byte;
+    }
 }
 
 #[cfg(test)]

@@ -34,6 +34,7 @@ impl<T: AsyncWrite + Unpin> WebSocket<T> {
         self.codec.message_bytes_max = bytes;
     }
 
+    /// Writes all encoded frames, and then frees their buffer.
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let Codec { encoded_output: encoded, sent_bytes, .. } = &mut self.codec;
         while *sent_bytes < encoded.len() {
@@ -49,6 +50,8 @@ impl<T: AsyncWrite + Unpin> WebSocket<T> {
 }
 
 impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for WebSocket<T> {
+    /// Returns decoded bytes first, then any framing error, then the end of the input. It reads from the connection
+    /// only if none of these is pending.
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         loop {
@@ -72,9 +75,11 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for WebSocket<T> {
                 // After a framing error, pass the raw input on for the caller to discard. Unread input would make the
                 // kernel reset the connection before the client has read our error.
                 Some(code) if code != CloseCode::Normal => return Pin::new(&mut this.inner).poll_read(cx, buffer),
+                // The input has ended. Filling no bytes reports the end of the stream.
                 Some(_) => return Poll::Ready(Ok(())),
                 None => {}
             }
+            // The caller's buffer serves as scratch space for the raw frames.
             let mut raw = ReadBuf::new(buffer.initialize_unfilled());
             ready!(Pin::new(&mut this.inner).poll_read(cx, &mut raw))?;
             if raw.filled().is_empty() {
