@@ -30,6 +30,7 @@ pub(crate) struct Exchange {
     context: Context,
     principal: String,
     account: BareJid,
+    /// Whether the offer of security layers has been sent, which is the last challenge (RFC 4752 §3.2).
     has_sent_offer: bool,
 }
 
@@ -89,6 +90,7 @@ impl Acceptor {
         })
     }
 
+    /// The configured realms, or else the only realm of the keytab's XMPP principals.
     fn admitted_realms<'a>(&'a self, keytab: &'a Keytab) -> Result<Vec<&'a str>, String> {
         if !self.realms.is_empty() {
             return Ok(self.realms.iter().map(String::as_str).collect());
@@ -109,6 +111,7 @@ impl Acceptor {
         }
     }
 
+    /// Verifies a ticket with each credential in turn, until one accepts it.
     fn accept(&self, keytab: &Keytab, token: &[u8]) -> Result<Accepted, Refusal> {
         let mut errors = Vec::new();
         for credential in self.credentials(keytab).map_err(Refusal::unavailable)? {
@@ -130,6 +133,7 @@ impl Acceptor {
         let account = names::account_of(&principal, &realms, &self.domain)
             .map_err(|reason| Refusal::not_authorized(format!("{principal} {reason}")))?;
         let exchange = Box::new(Exchange { context, principal, account, has_sent_offer: false });
+        // A client that has asked for mutual authentication gets the server's proof first, and the offer afterwards.
         if reply.is_empty() { exchange.send_offer() } else { Ok(Progress::Challenge(exchange, reply)) }
     }
 }

@@ -13,7 +13,9 @@ const FORMAT_VERSION: [u8; 2] = [5, 2];
 
 /// The key versions of each principal.
 #[derive(Debug, Default)]
-pub(super) struct Keytab(BTreeMap<String, BTreeSet<u32>>);
+pub(super) struct Keytab {
+    versions_by_principal: BTreeMap<String, BTreeSet<u32>>,
+}
 
 impl Keytab {
     /// Reads a keytab that has a key for XMPP.
@@ -24,7 +26,7 @@ impl Keytab {
             .and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut bytes))
             .map_err(|error| format!("cannot read {name}: {error}; the user who runs Vesta needs this file"))?;
         let keytab = Self::parse(&bytes)
-            .filter(|keytab| !keytab.0.is_empty())
+            .filter(|keytab| !keytab.versions_by_principal.is_empty())
             .ok_or_else(|| format!("{name} is empty or not a keytab; export it again"))?;
         if keytab.xmpp_principals().next().is_none() {
             return Err(format!("{name} has only {}; export the key of xmpp/HOSTNAME", keytab.summary()));
@@ -40,36 +42,40 @@ impl Keytab {
             let entry = rest.split_off(..length.unsigned_abs() as usize)?;
             if length > 0 {
                 let (principal, version) = parse_entry(entry)?;
-                keytab.0.entry(principal).or_default().insert(version);
+                keytab.versions_by_principal.entry(principal).or_default().insert(version);
             }
         }
         Some(keytab)
     }
 
     pub(super) fn xmpp_principals(&self) -> impl Iterator<Item = &str> {
-        self.0
-            .keys()
-            .map(String::as_str)
-            .filter(|name| name.get(..5).is_some_and(|it| it.eq_ignore_ascii_case("xmpp/")))
+        self.versions_by_principal.keys().map(String::as_str).filter(|principal| is_xmpp_principal(principal))
     }
 
     pub(super) fn has_other_services(&self) -> bool {
-        self.xmpp_principals().count() < self.0.len()
+        self.xmpp_principals().count() < self.versions_by_principal.len()
     }
 
     /// The realm of the XMPP principals, unless they have several.
     pub(super) fn sole_realm(&self) -> Option<&str> {
         let mut realms = self.xmpp_principals().filter_map(|name| name.rsplit('@').next());
-        realms.next().filter(|first| realms.all(|realm| realm == *first))
+        let first = realms.next()?;
+        let is_sole = realms.all(|realm| realm == first);
+        is_sole.then_some(first)
     }
 
     /// A text such as `xmpp/example.com@EXAMPLE.COM (kvno 2, 3)`.
     pub(super) fn summary(&self) -> String {
-        let entries = self.0.iter().map(|(principal, versions)| {
+        let entries = self.versions_by_principal.iter().map(|(principal, versions)| {
             format!("{principal} (kvno {})", Vec::from_iter(versions.iter().map(u32::to_string)).join(", "))
         });
         Vec::from_iter(entries).join(", ")
     }
+}
+
+fn is_xmpp_principal(principal: &str) -> bool {
+    const PREFIX: &str = "xmpp/";
+    principal.get(..PREFIX.len()).is_some_and(|start| start.eq_ignore_ascii_case(PREFIX))
 }
 
 /// Returns the principal and the key version of one entry.

@@ -110,7 +110,8 @@ impl Api {
         })
     }
 
-    /// Runs a function. Its error is described at once, because the library keeps the details per thread.
+    /// Runs a library function, which returns a major status (generic GSS-API) and sets a minor one (specific to
+    /// Kerberos). An error is described at once, because the library keeps the details per thread.
     fn call(&self, function: impl FnOnce(&mut u32) -> u32) -> Result<(), String> {
         let mut minor = 0;
         match function(&mut minor) {
@@ -127,9 +128,13 @@ impl Api {
     fn call_for_bytes(&self, function: impl FnOnce(&mut u32, &mut Output) -> u32) -> Result<Vec<u8>, String> {
         let mut output = Output::EMPTY;
         let result = self.call(|minor| function(minor, &mut output));
-        result.and(Ok(output.into_vec(self)))
+        // The buffer must be released even if the call has failed.
+        let bytes = output.into_vec(self);
+        result?;
+        Ok(bytes)
     }
 
+    /// The library's text for a status. `kind` says whether the status is a major or a minor one.
     fn describe(&self, status: u32, kind: c_int) -> String {
         let mut text = Output::EMPTY;
         // SAFETY: the function accepts any status.
@@ -140,6 +145,7 @@ impl Api {
     }
 }
 
+/// A principal's name in the library's internal form.
 struct Name {
     api: &'static Api,
     handle: Handle,
@@ -241,6 +247,7 @@ impl Drop for Credential {
     }
 }
 
+/// A path with the prefix by which the library selects the file's format.
 fn typed_path(prefix: &str, path: &Path) -> Result<CString, String> {
     CString::new([prefix.as_bytes(), path.as_os_str().as_bytes()].concat())
         .map_err(|error| format!("{}: {error}", path.display()))
@@ -261,9 +268,11 @@ unsafe impl Sync for Context {}
 impl Context {
     /// Signs a message, without encrypting it.
     pub(super) fn wrap(&mut self, message: &[u8]) -> Result<Vec<u8>, String> {
+        let no_encryption = 0;
+        let default_quality = 0;
         // SAFETY: the context is established.
         self.api.call_for_bytes(|minor, token| unsafe {
-            (self.api.gss_wrap)(minor, self.handle, 0, 0, &array(message), null(), token)
+            (self.api.gss_wrap)(minor, self.handle, no_encryption, default_quality, &array(message), null(), token)
         })
     }
 

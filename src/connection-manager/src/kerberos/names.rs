@@ -15,14 +15,20 @@ pub(super) fn account_of(principal: &str, realms: &[&str], domain: &str) -> Resu
     }
     let escaped = escape_local(name);
     let account = Jid::from_parts(Some(&escaped), domain, None).map_err(|_| "is not a valid user name")?.to_bare();
-    // Active Directory ignores letter case. Any other normalization would give two principals one account.
-    // The Turkish İ becomes two characters in lower case.
-    let uppercase = escaped.replace('İ', "I\u{307}").to_uppercase();
-    if account.local().is_some_and(|local| local.to_uppercase() == uppercase) {
+    // Active Directory ignores letter case, so the account's name may differ from the principal's in case. If JID
+    // normalization has changed anything else, two principals could share one account.
+    if account.local().is_some_and(|local| differs_only_in_case(&escaped, local)) {
         Ok(account)
     } else {
         Err("is not a normalized user name".into())
     }
+}
+
+/// Whether normalizing `name` to `normalized` has changed nothing but the letter case.
+fn differs_only_in_case(name: &str, normalized: &str) -> bool {
+    // In lower case, the Turkish İ becomes two characters: an i and a combining dot. It is split the same way here.
+    let uppercase = name.replace('İ', "I\u{307}").to_uppercase();
+    normalized.to_uppercase() == uppercase
 }
 
 /// Whether the client asks to act as itself. Clients send nothing, the user name, the JID or the principal.
