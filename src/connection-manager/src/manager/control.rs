@@ -45,7 +45,8 @@ impl ManagerControl {
         loop {
             let batch = buffer.next_batch().await;
             let payload = serde_json::to_vec(&batch).expect("a batch has only lists, texts and numbers");
-            if !self.shared.uplink.send_logins(payload.into()).await {
+            let was_sent = self.shared.uplink.send_logins(payload.into()).await;
+            if !was_sent {
                 buffer.add_batch(batch);
                 tokio::time::sleep(LOGIN_BATCH_RETRY_DELAY).await;
             }
@@ -59,8 +60,10 @@ impl ManagerControl {
     pub fn set_hosts(&self, config: &Config) -> Result<(), TlsError> {
         self.shared.certificates.set_hosts(&config.tls, &certificate_names(config))?;
         self.shared.set_hosts(config);
-        if let Some((acme, config)) = self.acme.as_ref().zip(config.acme.as_ref()) {
-            acme.set_domain_names(config.domain_names.clone());
+        if let Some(acme) = &self.acme
+            && let Some(acme_config) = &config.acme
+        {
+            acme.set_domain_names(acme_config.domain_names.clone());
         }
         Ok(())
     }

@@ -61,7 +61,7 @@ struct Schedule {
     wave_interval: Duration,
     /// The deadline for sessions to resume elsewhere.
     resume_deadline: Instant,
-    /// The latest time to begin closing the streams with peers. A slow one must first take what was written to it.
+    /// The latest time to begin closing the streams with peers. A slow peer needs time to read what was written to it.
     close_peers_at: Instant,
 }
 
@@ -86,32 +86,10 @@ pub(crate) async fn drain(shared: &Arc<ManagerState>, accepting: &CancellationTo
     tracing::info!(sessions = live_sessions(shared).len(), within = ?timing.timeout, "draining: moving clients to other connection managers");
     sleep_until(schedule.accept_until).await;
     accepting.cancel();
-    let mut disconnected = Vec::new();
-    for wave in 0..DISCONNECT_WAVES {
-        let now_s = shared.clock.now_seconds();
-        let idlest =
-            select_idlest(live_sessions(shared), DISCONNECT_WAVES - wave, |session| session.idle_seconds(now_s));
-        if idlest.is_empty() {
-            break;
-        }
-        idlest.iter().for_each(|session| end_stream(session));
-        disconnected.extend(idlest);
-        sleep_until(schedule.accept_until + schedule.wave_interval * (wave + 1)).await;
-    }
+    let mut disconnected = disconnect_in_waves(shared, &schedule).await;
     // End the unbound connections.
     shared.stop.cancel();
-    // The manager holds a session's unacked queue until the session resumes elsewhere.
-    let all_moved = async {
-        loop {
-            let late = live_sessions(shared);
-            late.iter().for_each(|session| end_stream(session));
-            disconnected.extend(late);
-            if disconnected.iter().all(|session| session.is_finished()) {
-                return;
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-    };
+    let all_moved = wait_until_moved(shared, &mut disconnected);
     let close_peers = async {
         sleep_until(schedule.close_peers_at).await;
         shared.peers.stop.cancel();
@@ -126,6 +104,37 @@ pub(crate) async fn drain(shared: &Arc<ManagerState>, accepting: &CancellationTo
     tracing::info!(asked = disconnected.len(), not_yet_back = left, "drain finished");
 }
 
+/// Ends the streams of all sessions, one wave per interval and the longest idle first. Returns those sessions.
+async fn disconnect_in_waves(shared: &ManagerState, schedule: &Schedule) -> Vec<Arc<Session>> {
+    let mut disconnected = Vec::new();
+    for wave in 0..DISCONNECT_WAVES {
+        let now_s = shared.clock.now_seconds();
+        let waves_left = DISCONNECT_WAVES - wave;
+        let idlest = select_idlest(live_sessions(shared), waves_left, |session| session.idle_seconds(now_s));
+        if idlest.is_empty() {
+            break;
+        }
+        end_streams(&idlest);
+        disconnected.extend(idlest);
+        sleep_until(schedule.accept_until + schedule.wave_interval * (wave + 1)).await;
+    }
+    disconnected
+}
+
+/// Waits until every session in `disconnected` has resumed elsewhere or ended, because this manager holds a session's
+/// unacked queue until then. Sessions that were bound after the last wave are disconnected too, and added to the list.
+async fn wait_until_moved(shared: &ManagerState, disconnected: &mut Vec<Arc<Session>>) {
+    loop {
+        let late = live_sessions(shared);
+        end_streams(&late);
+        disconnected.extend(late);
+        if disconnected.iter().all(|session| session.is_finished()) {
+            return;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
 /// Disconnects one wave of the longest-idle sessions of `shard`, and returns their number. `waves` is the number of
 /// remaining waves.
 pub(crate) fn disconnect_idlest(shared: &ManagerState, shard: ShardId, waves: u32) -> usize {
@@ -133,7 +142,7 @@ pub(crate) fn disconnect_idlest(shared: &ManagerState, shard: ShardId, waves: u3
     let mut sessions = shared.uplink.sessions_of_shard(shard);
     sessions.retain(|session| session.is_live());
     let idlest = select_idlest(sessions, waves, |session| session.idle_seconds(now_s));
-    idlest.iter().for_each(|session| end_stream(session));
+    end_streams(&idlest);
     idlest.len()
 }
 
@@ -153,7 +162,7 @@ pub(crate) async fn shutdown(shared: &Arc<ManagerState>) {
     let closed = async {
         while !shared.connection_tasks.is_empty() {
             // Repeat, in case a session was bound in the meantime.
-            live_sessions(shared).iter().for_each(|session| end_stream(session));
+            end_streams(&live_sessions(shared));
             let _ = timeout(POLL_INTERVAL, shared.connection_tasks.wait()).await;
         }
         // Wait until every detached session is reported to its router, which then holds all the state needed for
@@ -181,6 +190,12 @@ fn live_sessions(shared: &ManagerState) -> Vec<Arc<Session>> {
     let mut sessions = sessions(shared);
     sessions.retain(|session| session.is_live());
     sessions
+}
+
+fn end_streams(sessions: &[Arc<Session>]) {
+    for session in sessions {
+        end_stream(session);
+    }
 }
 
 /// Ends a stream so that its client reconnects. A resumable session stays detached.

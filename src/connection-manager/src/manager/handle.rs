@@ -96,7 +96,7 @@ impl ConnectionManager {
             acme: config.acme.clone().map(|acme| Arc::new(Acme::new(acme, shared.clone()))),
             shared,
             addresses,
-            listeners: listeners.iter().filter_map(|it| Some((it.protocol.purpose(), it.address().ok()?))).collect(),
+            listeners: listeners.iter().filter_map(purpose_and_address).collect(),
             drain_started: CancellationToken::new(),
             stop_accepting,
             stop: CancellationToken::new(),
@@ -114,7 +114,8 @@ pub(crate) fn certificate_names(config: &Config) -> Vec<String> {
     config.hosts.iter().chain(others.filter(|name| !config.hosts.contains(name))).cloned().collect()
 }
 
-fn bind_listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
+/// Every configured listen address, with the protocol that is served there.
+fn configured_addresses(config: &Config) -> Vec<(Protocol, SocketAddr)> {
     let by_protocol = [
         (Protocol::Starttls, &config.starttls_addresses[..]),
         (Protocol::DirectTls, &config.direct_tls_addresses),
@@ -123,13 +124,20 @@ fn bind_listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
         (Protocol::Web(Scheme::Https), &config.web.https_addresses),
         (Protocol::Web(Scheme::AcmeOnly), config.acme.as_ref().map_or(&[], |acme| &acme.challenge_addresses)),
     ];
-    let others = by_protocol
-        .into_iter()
-        .flat_map(|(protocol, addresses)| addresses.iter().map(move |address| (protocol, *address)));
-    let peers =
-        config.peers.iter().flat_map(|peers| &peers.listeners).map(|(kind, address)| (Protocol::Peer(*kind), *address));
+    let mut all = Vec::new();
+    for (protocol, addresses) in by_protocol {
+        all.extend(addresses.iter().map(|address| (protocol, *address)));
+    }
+    if let Some(peers) = &config.peers {
+        all.extend(peers.listeners.iter().map(|(kind, address)| (Protocol::Peer(*kind), *address)));
+    }
+    all
+}
+
+/// Opens all listeners. An address that cannot be bound is an error, unless it is optional or needs missing IPv6.
+fn bind_listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
     let mut listeners = Vec::new();
-    for (protocol, address) in others.chain(peers) {
+    for (protocol, address) in configured_addresses(config) {
         match Listener::bind(address, protocol, config.listen_backlog, config.liveness.tcp_user_timeout) {
             Ok(listener) => listeners.push(listener),
             // Skip `[::]` on a machine without IPv6, because a wildcard address asks only for the addresses that exist.
@@ -154,6 +162,11 @@ fn is_ipv6_unavailable(error: &io::Error) -> bool {
     /// EAFNOSUPPORT, for which the standard library has no kind.
     const ADDRESS_FAMILY_NOT_SUPPORTED: i32 = 97;
     error.kind() == io::ErrorKind::AddrNotAvailable || error.raw_os_error() == Some(ADDRESS_FAMILY_NOT_SUPPORTED)
+}
+
+fn purpose_and_address(listener: &Listener) -> Option<(&'static str, SocketAddr)> {
+    let address = listener.address().ok()?;
+    Some((listener.protocol.purpose(), address))
 }
 
 fn listen_addresses(listeners: &[Listener]) -> ListenAddresses {
@@ -186,13 +199,14 @@ pub struct Handle {
 }
 
 impl Handle {
+    /// Starts the listeners and all background tasks.
     fn spawn(&self, config: Config, listeners: Vec<Listener>) {
         for listener in listeners {
             self.tasks.spawn(listener.run(self.web.clone(), self.stop_accepting.clone()));
         }
         self.web.start();
-        self.tasks
-            .spawn(self.stop.clone().run_until_cancelled_owned(crate::peers::serve_dial_requests(self.shared.clone())));
+        let dial_requests = crate::peers::serve_dial_requests(self.shared.clone());
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(dial_requests));
         if let Some(acme) = self.acme.clone() {
             self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(acme.run()));
         }
@@ -322,6 +336,7 @@ impl Handle {
         let deadline = Instant::now() + timing.timeout;
         let drained = async {
             drain::drain(&self.shared, &self.stop_accepting, &timing).await;
+            // The last tenth of the time is left for the shutdown.
             self.web.finish_transfers(deadline - timing.timeout / 10).await;
             self.shutdown().await;
         };

@@ -36,22 +36,8 @@ pub(crate) async fn run(shared: Arc<ManagerState>, time_limit: Duration, stop: C
     let mut leaderless: HashMap<ShardId, LeaderlessShard> = HashMap::default();
     while stop.run_until_cancelled(ticks.tick()).await.is_some() {
         let now = Instant::now();
-        let unreachable = BTreeSet::from_iter(shared.uplink.leaderless_shards());
-        leaderless.retain(|shard, _| unreachable.contains(shard));
-        for shard in unreachable {
-            leaderless.entry(shard).or_insert(LeaderlessShard { leaderless_since: now, waves_left: DISCONNECT_WAVES });
-        }
-        let is_overdue = |leaderless: &LeaderlessShard| now.duration_since(leaderless.leaderless_since) >= time_limit;
-        // Mark the shards first, because a disconnected client may reconnect immediately.
-        shared.uplink.set_unreachable_shards(
-            leaderless.iter().filter(|(_, leaderless)| is_overdue(leaderless)).map(|(shard, _)| *shard).collect(),
-        );
-        let mut disconnected = 0;
-        for (shard, leaderless) in leaderless.iter_mut().filter(|(_, leaderless)| is_overdue(leaderless)) {
-            disconnected += drain::disconnect_idlest(&shared, *shard, leaderless.waves_left);
-            // The last wave repeats for as long as the shard has no leader.
-            leaderless.waves_left = leaderless.waves_left.saturating_sub(1).max(1);
-        }
+        update_leaderless_shards(&mut leaderless, &shared, now);
+        let disconnected = disconnect_overdue(&mut leaderless, &shared, time_limit, now);
         if disconnected > 0 {
             tracing::warn!(
                 clients = disconnected,
@@ -59,4 +45,33 @@ pub(crate) async fn run(shared: Arc<ManagerState>, time_limit: Duration, stop: C
             );
         }
     }
+}
+
+/// Forgets the shards that have a leader again, and adds those that have just lost theirs.
+fn update_leaderless_shards(leaderless: &mut HashMap<ShardId, LeaderlessShard>, shared: &ManagerState, now: Instant) {
+    let unreachable = BTreeSet::from_iter(shared.uplink.leaderless_shards());
+    leaderless.retain(|shard, _| unreachable.contains(shard));
+    for shard in unreachable {
+        leaderless.entry(shard).or_insert(LeaderlessShard { leaderless_since: now, waves_left: DISCONNECT_WAVES });
+    }
+}
+
+/// Disconnects one wave of clients from each shard that has had no leader for `time_limit`. Returns their number.
+fn disconnect_overdue(
+    leaderless: &mut HashMap<ShardId, LeaderlessShard>,
+    shared: &ManagerState,
+    time_limit: Duration,
+    now: Instant,
+) -> usize {
+    let is_overdue = |state: &LeaderlessShard| now.duration_since(state.leaderless_since) >= time_limit;
+    // Mark the shards first, because a disconnected client may reconnect immediately.
+    let overdue_shards = leaderless.iter().filter(|(_, state)| is_overdue(state)).map(|(shard, _)| *shard).collect();
+    shared.uplink.set_unreachable_shards(overdue_shards);
+    let mut disconnected = 0;
+    for (shard, state) in leaderless.iter_mut().filter(|(_, state)| is_overdue(state)) {
+        disconnected += drain::disconnect_idlest(shared, *shard, state.waves_left);
+        // The last wave repeats for as long as the shard has no leader.
+        state.waves_left = state.waves_left.saturating_sub(1).max(1);
+    }
+    disconnected
 }

@@ -12,6 +12,7 @@ use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use vesta_common::proxy_protocol;
 
+use crate::admission::limits::ConnectionSlot;
 use crate::config::protocol::Protocol;
 use crate::connection::{Encryption, Transport};
 use crate::metrics::{LimitLabel, TransportLabel};
@@ -80,27 +81,34 @@ impl Listener {
             return serve(web, stream, peer, self.protocol);
         }
         let Some(reservation) = shared.admission.reserve_connection_slot() else { return };
-        let web = web.clone();
-        let protocol = self.protocol;
-        shared.connection_tasks.spawn(shared.stop.clone().run_until_cancelled_owned(async move {
-            let mut stream = stream;
-            let shared_context = &web.shared;
-            let header = timeout(shared_context.limits.handshake_timeout, proxy_protocol::read_client_address(&mut stream)).await;
-            drop(reservation);
-            match header {
-                Ok(Ok(client)) => serve(&web, stream, client.unwrap_or(peer), protocol),
-                Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => {
-                    tracing::warn!(proxy = %peer, listener = protocol.purpose(), %error, "invalid PROXY protocol header; enable the protocol on the proxy, or remove it from this listener's trusted_proxies");
-                }
-                Ok(Err(error)) => {
-                    tracing::debug!(proxy = %peer, %error, "connection closed before its PROXY protocol header")
-                }
-                Err(_) => shared_context.metrics.record_limit(LimitLabel::Handshake),
-            }
-        }));
+        let serving = serve_behind_proxy(web.clone(), stream, peer, self.protocol, reservation);
+        shared.connection_tasks.spawn(shared.stop.clone().run_until_cancelled_owned(serving));
     }
 }
 
+/// Reads the client's address from the PROXY protocol header, and then serves the connection. Until the address is
+/// known, `reservation` counts the connection against the process's limit.
+async fn serve_behind_proxy(
+    web: Arc<WebServer>,
+    mut stream: TcpStream,
+    peer: IpAddr,
+    protocol: Protocol,
+    reservation: ConnectionSlot,
+) {
+    let shared = &web.shared;
+    let header = timeout(shared.limits.handshake_timeout, proxy_protocol::read_client_address(&mut stream)).await;
+    drop(reservation);
+    match header {
+        Ok(Ok(client)) => serve(&web, stream, client.unwrap_or(peer), protocol),
+        Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => {
+            tracing::warn!(proxy = %peer, listener = protocol.purpose(), %error, "invalid PROXY protocol header; enable the protocol on the proxy, or remove it from this listener's trusted_proxies");
+        }
+        Ok(Err(error)) => tracing::debug!(proxy = %peer, %error, "connection closed before its PROXY protocol header"),
+        Err(_) => shared.metrics.record_limit(LimitLabel::Handshake),
+    }
+}
+
+/// Hands a connection to the code that serves the listener's protocol.
 fn serve(web: &Arc<WebServer>, stream: TcpStream, client: IpAddr, protocol: Protocol) {
     let (transport, encryption) = match protocol {
         Protocol::Starttls => (TransportLabel::Starttls, Encryption::Starttls),

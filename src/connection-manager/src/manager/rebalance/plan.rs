@@ -29,7 +29,7 @@ const INITIAL_WINDOW: u64 = 4;
 /// Progress is checked once a fair load balancer would have sent this many clients to the managers below the mean. One
 /// of them must arrive.
 const ARRIVALS_PER_CHECK: u64 = 4;
-/// Fewer clients that have not resumed never end an attempt.
+/// Clients that have not resumed can end an attempt only once there are this many of them.
 const NOT_RESUMED_MIN: u64 = 3;
 /// An attempt is ineffective once this many clients have returned for each one that has moved.
 const RETURNS_PER_MOVE_MAX: u64 = 8;
@@ -82,9 +82,12 @@ impl Cluster {
         self.others.iter().filter(|it| !it.is_full)
     }
 
+    /// The mean number of sessions, rounded up, of this manager and the others that are not full. A reconnecting client
+    /// counts for the manager that it has left.
     fn mean(&self) -> u64 {
         let counted = || self.others_with_room().chain([&self.own]);
-        counted().map(|it| it.sessions + it.reconnecting).sum::<u64>().div_ceil(counted().count() as u64)
+        let total_sessions: u64 = counted().map(|it| it.sessions + it.reconnecting).sum();
+        total_sessions.div_ceil(counted().count() as u64)
     }
 
     /// This manager's sessions beyond the tolerance, which is at least one session.
@@ -158,6 +161,7 @@ impl Planner {
         self.pause = Some(Pause { reason: State::NoMovableSessions, until: now + SEARCH_INTERVAL_SECONDS });
     }
 
+    /// Decides how many clients to move in this step. A pause or a disturbance ends the current attempt.
     pub(super) fn step(&mut self, now: u32, cluster: &Cluster) -> Decision {
         self.track_membership(now, cluster);
         let excess = cluster.excess(self.config.tolerance_percent);
@@ -179,6 +183,8 @@ impl Planner {
         }
     }
 
+    /// Restarts the delay if a manager has joined or left. A new manager also ends any pause, and clears the earlier
+    /// failures.
     fn track_membership(&mut self, now: u32, cluster: &Cluster) {
         let seconds = cluster.seconds_since_scale_up();
         let is_scale_up = seconds.saturating_add(REPORT_LAG_SECONDS) < self.seconds_since_scale_up;
@@ -197,12 +203,17 @@ impl Planner {
     fn obstacle(&self, now: u32) -> Option<State> {
         // Without this minimum, clients that were just moved could seem older than the new manager.
         let delay = self.config.delay_seconds.max(2 * STEP_SECONDS);
-        match self.pause {
-            Some(pause) if now < pause.until => Some(pause.reason),
-            _ => (now - self.disturbed_at < delay).then_some(State::Waiting),
+        if let Some(pause) = self.pause
+            && now < pause.until
+        {
+            return Some(pause.reason);
         }
+        let was_recently_disturbed = now - self.disturbed_at < delay;
+        was_recently_disturbed.then_some(State::Waiting)
     }
 
+    /// The most clients that one step may move: within the configured rate, a share of the sessions, and the window of
+    /// clients that may be reconnecting at once.
     fn moves_max(&self, own: Load) -> u64 {
         let by_rate = u64::from(self.config.sessions_per_second) * u64::from(STEP_SECONDS);
         let by_share = (own.sessions * STEP_PERCENT_MAX).div_ceil(100);
@@ -231,6 +242,7 @@ struct Attempt {
 
 enum Verdict {
     Continue,
+    /// Too few clients have arrived at the emptier managers, but their load reports may be late.
     AwaitReports,
     Ineffective,
     NotResuming,
@@ -245,10 +257,16 @@ impl Attempt {
             return Verdict::NotResuming;
         }
         // A fair load balancer returns at most half of the clients to this manager. A sticky one needs this check of
-        // its own, because new logins at the other managers would pass the progress check below.
+        // its own, because new logins at the other managers would pass the progress check.
         if self.returned >= RETURNS_PER_MOVE_MAX * (self.moved + 1) {
             return Verdict::Ineffective;
         }
+        self.check_progress(now, cluster, resumed)
+    }
+
+    /// Checks that enough of the `resumed` clients have arrived at the managers below the mean. Each passed check
+    /// starts a new one.
+    fn check_progress(&mut self, now: u32, cluster: &Cluster, resumed: u64) -> Verdict {
         let check = self.check.get_or_insert_with(|| ProgressCheck::new(cluster, resumed));
         let required = check.fair_arrivals(cluster, resumed) / ARRIVALS_PER_CHECK;
         if required == 0 {
@@ -285,6 +303,7 @@ impl ProgressCheck {
         (resumed - self.resumed_before) * self.targets.len() as u64 / (cluster.others.len() as u64 + 1)
     }
 
+    /// How many sessions the targets have gained since the check began.
     fn arrivals(&self, cluster: &Cluster) -> u64 {
         let gain = |before: &Load| {
             let current = cluster.others.iter().find(|it| it.id == before.id)?;
@@ -302,13 +321,16 @@ pub(super) struct Rank {
     oldest_first: std::cmp::Reverse<u32>,
 }
 
-/// Ranks a session, or returns `None` if it must stay. A stream that is younger than every manager was placed by a load
-/// balancer that had the same choice as now. So no manager needs to know which sessions the others have moved.
+/// Ranks a session, or returns `None` if it must stay.
+///
+/// A stream that began after the last scale-up normally stays, because the load balancer could already have sent it to
+/// the new manager. That covers the sessions that were moved, so no manager needs to know what the others have done.
+/// The exception is a resumed stream that began before the second pass, which may be moved once more.
 pub(super) fn rank(candidate: Candidate, seconds_since_scale_up: u32) -> Option<Rank> {
     let Candidate { stream_seconds, was_resumed, disruption } = candidate;
     let is_second_move = stream_seconds < seconds_since_scale_up;
-    let is_in_second_pass = seconds_since_scale_up
-        .checked_sub(SECOND_PASS_SECONDS)
+    let seconds_since_second_pass = seconds_since_scale_up.checked_sub(SECOND_PASS_SECONDS);
+    let is_in_second_pass = seconds_since_second_pass
         .is_some_and(|pass_seconds| was_resumed && stream_seconds > pass_seconds + REPORT_LAG_SECONDS);
     let rank = Rank { is_second_move, disruption, oldest_first: std::cmp::Reverse(stream_seconds) };
     (!is_second_move || is_in_second_pass).then_some(rank)

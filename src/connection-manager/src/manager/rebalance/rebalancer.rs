@@ -34,6 +34,7 @@ struct Reconnection {
 }
 
 impl Reconnection {
+    /// What became of the client. `None` while it may still resume.
     fn outcome(&self, shared: &ManagerState) -> Option<Outcome> {
         if shared.uplink.has_newer_stream(&self.session) {
             Some(Outcome::Returned)
@@ -58,7 +59,11 @@ impl Rebalancer {
 
     /// Builds this manager's next report. `is_ready` is what its load balancer is told.
     pub fn report(&mut self, is_ready: bool) -> LoadReport {
-        self.ready_since_s = is_ready.then(|| self.ready_since_s.unwrap_or(self.shared.clock.now_seconds()));
+        if !is_ready {
+            self.ready_since_s = None;
+        } else if self.ready_since_s.is_none() {
+            self.ready_since_s = Some(self.shared.clock.now_seconds());
+        }
         self.collect_outcomes();
         LoadReport { version: VERSION.into(), is_draining: self.shared.metrics.draining.get() != 0, load: self.load() }
     }
@@ -76,7 +81,8 @@ impl Rebalancer {
         }
         // A late answer skips this step, but does not restart the delay: a cluster that needs relief is often slow.
         let answer = if answers.len() >= routers.count { answers.first() } else { None };
-        let Some((own, answer)) = own.zip(answer) else { return self.set_state(State::Waiting) };
+        let Some(own) = own else { return self.set_state(State::Waiting) };
+        let Some(answer) = answer else { return self.set_state(State::Waiting) };
         let cluster = Cluster { own, others: answer.ready_managers() };
         let Decision { state, moves } = planner.step(now_s, &cluster);
         if moves == 0 {
@@ -91,6 +97,7 @@ impl Rebalancer {
         self.ask_to_reconnect(sessions).await;
     }
 
+    /// This manager's load. `None` while it is not ready.
     fn load(&self) -> Option<Load> {
         let shared = &self.shared;
         self.ready_since_s.map(|ready_since_s| Load {
@@ -114,6 +121,8 @@ impl Rebalancer {
         });
     }
 
+    /// Ends the sessions' streams, spread evenly over one step. A session that can no longer be moved when its turn
+    /// comes is skipped.
     async fn ask_to_reconnect(&mut self, sessions: Vec<Arc<Session>>) {
         let spacing = Duration::from_secs(plan::STEP_SECONDS.into()) / sessions.len() as u32;
         let start = Instant::now();
@@ -128,6 +137,7 @@ impl Rebalancer {
         }
     }
 
+    /// Publishes the state in the metrics, and logs it if it has changed.
     fn set_state(&mut self, state: State) {
         self.shared.metrics.rebalance.set_state(state);
         if self.state == state {
