@@ -129,8 +129,8 @@ fn login_mechanisms() -> impl Iterator<Item = &'static str> {
     Mechanism::ALL.iter().map(|it| it.name()).chain(HashedToken::ALL.map(HashedToken::name)).chain(others)
 }
 
-/// Omits the stream errors for malformed input, which would double the number of series. Those get a baseline when they
-/// occur.
+/// The login outcomes whose series exist from start-up. The stream errors for malformed input are left out, because
+/// they would double the number of series. Their series are created when they first occur.
 fn login_outcomes() -> impl Iterator<Item = &'static str> {
     let stream_errors = [
         StreamCondition::ConnectionTimeout,

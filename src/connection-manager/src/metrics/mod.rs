@@ -45,10 +45,13 @@ impl Default for StanzaMetrics {
     fn default() -> Self {
         let stanzas = Family::<StanzaLabels, Counter>::default();
         let delivery_latency = Family::<DeliveryLabel, Histogram>::default();
-        let [read_by_kind, written_by_kind] = ["in", "out"]
-            .map(|direction| STANZA_KINDS.map(|kind| stanzas.get_or_create_owned(&StanzaLabels { direction, kind })));
-        let [direct_delivery_latency, room_delivery_latency] =
-            ["direct", "room"].map(|kind| delivery_latency.get_or_create_owned(&DeliveryLabel { kind }));
+        let counters_by_kind = |direction: &'static str| {
+            STANZA_KINDS.map(|kind| stanzas.get_or_create_owned(&StanzaLabels { direction, kind }))
+        };
+        let read_by_kind = counters_by_kind("in");
+        let written_by_kind = counters_by_kind("out");
+        let direct_delivery_latency = delivery_latency.get_or_create_owned(&DeliveryLabel { kind: "direct" });
+        let room_delivery_latency = delivery_latency.get_or_create_owned(&DeliveryLabel { kind: "room" });
         Self {
             stanzas,
             read_by_kind,
@@ -160,8 +163,11 @@ impl Metrics {
     pub(crate) fn record_stanza_delivered(&self, stanza: &Envelope, recipients: u64, trace: Trace) {
         self.stanzas_out.inc_by(recipients);
         self.stanza_metrics.written_by_kind[stanza_kind_index(stanza.kind)].inc_by(recipients);
+        if stanza.kind.is_error() {
+            return self.record_stanza_error(stanza, recipients);
+        }
+        // The latency is measured only for messages, whose trace holds the time at which they were read.
         let histogram = match stanza.kind {
-            kind if kind.is_error() => return self.record_stanza_error(stanza, recipients),
             StanzaType::Message(MessageType::Groupchat) => &self.stanza_metrics.room_delivery_latency,
             StanzaType::Message(_) => &self.stanza_metrics.direct_delivery_latency,
             _ => return,
@@ -180,9 +186,8 @@ impl Metrics {
     fn record_stanza_error(&self, stanza: &Envelope, recipients: u64) {
         let condition = stanza.error_condition().unwrap_or(Condition::UndefinedCondition);
         self.stanza_errors.get_or_create(&StanzaErrorLabel { condition: condition.name() }).inc_by(recipients);
-        if matches!(stanza.kind, StanzaType::Message(_))
-            && matches!(condition, Condition::ResourceConstraint | Condition::InternalServerError)
-        {
+        let is_server_fault = matches!(condition, Condition::ResourceConstraint | Condition::InternalServerError);
+        if is_server_fault && matches!(stanza.kind, StanzaType::Message(_)) {
             self.failed_messages.inc_by(recipients);
         }
     }
@@ -233,85 +238,128 @@ impl Metrics {
 /// Adds all metrics to a registry.
 pub fn register(metrics: &Metrics, registry: &mut Registry) {
     metrics.rebalance.register(registry);
-    let m = metrics.clone();
+    register_gauges(metrics.clone(), registry);
+    register_counters(metrics.clone(), registry);
+    register_resumption_and_web_metrics(metrics.clone(), registry);
+    register_client_metrics(metrics.clone(), registry);
+}
+
+fn register_gauges(metrics: Metrics, registry: &mut Registry) {
     let gauges = [
-        ("xmpp_session_active", "Sessions bound at this connection manager", m.sessions),
-        ("xmpp_server_logins_waiting", "Logins waiting for admission", m.logins_waiting),
+        ("xmpp_session_active", "Sessions bound at this connection manager", metrics.sessions),
+        ("xmpp_server_logins_waiting", "Logins waiting for admission", metrics.logins_waiting),
         (
             "xmpp_server_logins_waiting_peak",
             "Most logins waiting for admission in the last 10 to 20 seconds",
-            m.logins_waiting_peak,
+            metrics.logins_waiting_peak,
         ),
         (
             "xmpp_server_session_starts_waiting",
             "New sessions whose first query, initial presence or room join waits because the login window is full",
-            m.session_starts_waiting,
+            metrics.session_starts_waiting,
         ),
         (
             "xmpp_server_login_window_stanzas",
             "Stanzas that logins may have in flight. Grows while routers answer quickly, up to limits.login_stanzas per thread",
-            m.login_window,
+            metrics.login_window,
         ),
         (
             "xmpp_server_limits_shared",
             "1 while limits are shared with other connection managers through Redis, 0 if not",
-            m.shared_limits_available,
+            metrics.shared_limits_available,
         ),
-        ("xmpp_session_unaccepted", "Stanzas from clients that no router has accepted yet", m.stanzas_unaccepted),
-        ("xmpp_session_outgoing_bytes", "Bytes waiting to be written to clients", m.outgoing_bytes),
-        ("xmpp_session_detached", "Sessions that have lost their connection and await resumption", m.sessions_detached),
-        ("xmpp_server_draining", "1 while this connection manager moves its clients away before it exits", m.draining),
-        ("vesta_uplink_links", "Routers that this connection manager is linked to", m.router_links),
-        ("vesta_uplink_unreachable_shards", "Shards whose leader is unknown or not linked", m.unreachable_shards),
+        ("xmpp_session_unaccepted", "Stanzas from clients that no router has accepted yet", metrics.stanzas_unaccepted),
+        ("xmpp_session_outgoing_bytes", "Bytes waiting to be written to clients", metrics.outgoing_bytes),
+        (
+            "xmpp_session_detached",
+            "Sessions that have lost their connection and await resumption",
+            metrics.sessions_detached,
+        ),
+        (
+            "xmpp_server_draining",
+            "1 while this connection manager moves its clients away before it exits",
+            metrics.draining,
+        ),
+        ("vesta_uplink_links", "Routers that this connection manager is linked to", metrics.router_links),
+        ("vesta_uplink_unreachable_shards", "Shards whose leader is unknown or not linked", metrics.unreachable_shards),
     ];
-    gauges.into_iter().for_each(|(name, help, gauge)| registry.register(name, help, gauge));
+    for (name, help, gauge) in gauges {
+        registry.register(name, help, gauge);
+    }
+}
+
+fn register_counters(metrics: Metrics, registry: &mut Registry) {
     let counters = [
-        ("xmpp_server_stanzas_in", "Stanzas read from clients", m.stanzas_in),
-        ("xmpp_server_stanzas_out", "Stanzas queued for clients", m.stanzas_out),
+        ("xmpp_server_stanzas_in", "Stanzas read from clients", metrics.stanzas_in),
+        ("xmpp_server_stanzas_out", "Stanzas queued for clients", metrics.stanzas_out),
         (
             "xmpp_server_failed_messages",
             "Messages returned to clients with resource-constraint or internal-server-error",
-            m.failed_messages,
+            metrics.failed_messages,
         ),
-        ("xmpp_server_io_in_bytes", "Bytes read from clients, after decryption", m.bytes_in),
-        ("xmpp_server_io_out_bytes", "Bytes written to clients, before encryption", m.bytes_out),
+        ("xmpp_server_io_in_bytes", "Bytes read from clients, after decryption", metrics.bytes_in),
+        ("xmpp_server_io_out_bytes", "Bytes written to clients, before encryption", metrics.bytes_out),
         (
             "vesta_uplink_frames_refused",
             "Frames from routers refused as outdated, duplicate or out of order",
-            m.frames_refused,
+            metrics.frames_refused,
         ),
         (
             "vesta_uplink_clock_skew",
             "Messages that arrived over 50 ms before they were sent, by the nodes' clocks",
-            m.clock_skew_events,
+            metrics.clock_skew_events,
         ),
     ];
-    counters.into_iter().for_each(|(name, help, counter)| registry.register(name, help, counter));
+    for (name, help, counter) in counters {
+        registry.register(name, help, counter);
+    }
+}
+
+fn register_resumption_and_web_metrics(metrics: Metrics, registry: &mut Registry) {
     let help = "Resumptions refused without asking a router, by reason";
-    registry.register("xmpp_session_resumptions_refused", help, m.resumptions_refused);
-    registry.register("vesta_web_requests", "Requests to the web listener, by route and status class", m.web_requests);
-    registry.register("vesta_web_file_bytes", "Bytes of files uploaded (in) and downloaded (out)", m.file_bytes);
-    registry.register("vesta_web_file_store_failing", "1 while the file store fails its check", m.file_store_failing);
+    registry.register("xmpp_session_resumptions_refused", help, metrics.resumptions_refused);
+    registry.register(
+        "vesta_web_requests",
+        "Requests to the web listener, by route and status class",
+        metrics.web_requests,
+    );
+    registry.register("vesta_web_file_bytes", "Bytes of files uploaded (in) and downloaded (out)", metrics.file_bytes);
+    registry.register(
+        "vesta_web_file_store_failing",
+        "1 while the file store fails its check",
+        metrics.file_store_failing,
+    );
     let help = "Objects and folders that the deletion of expired files had to skip";
-    registry.register("vesta_web_file_sweep_failures", help, m.file_sweep_failures);
-    registry.register("vesta_acme_orders", "Certificate orders by ACME, by result", m.acme_orders);
+    registry.register("vesta_web_file_sweep_failures", help, metrics.file_sweep_failures);
+    registry.register("vesta_acme_orders", "Certificate orders by ACME, by result", metrics.acme_orders);
+}
+
+fn register_client_metrics(metrics: Metrics, registry: &mut Registry) {
     let registry = registry.sub_registry_with_prefix("xmpp_server");
-    registry.register("active_connections", "Open client connections, by transport", m.connections);
-    registry.register("accepted_connections", "Client connections accepted, by transport", m.connections_accepted);
+    registry.register("active_connections", "Open client connections, by transport", metrics.connections);
+    registry.register(
+        "accepted_connections",
+        "Client connections accepted, by transport",
+        metrics.connections_accepted,
+    );
     let help = "Bound streams that ended: closed by the client, lost, or with a stream error";
-    registry.register("closed_streams", help, m.closed_streams);
-    registry.register("tls_handshakes", "TLS handshakes with clients, by result", m.tls_handshakes);
-    registry.register("authentications", "SASL authentications, by result", m.authentications);
+    registry.register("closed_streams", help, metrics.closed_streams);
+    registry.register("tls_handshakes", "TLS handshakes with clients, by result", metrics.tls_handshakes);
+    registry.register("authentications", "SASL authentications, by result", metrics.authentications);
     let help = "Logins by SASL mechanism and outcome: bound, resumed, or the cause of the failure";
-    registry.register("logins", help, m.logins);
-    registry.register("limits", "Times that a limit refused, slowed or disconnected a client, by limit", m.limit_hits);
-    registry.register("stanzas", "Stanzas from and to clients, by direction and kind", m.stanza_metrics.stanzas);
-    registry.register("stanza_errors", "Error stanzas sent to clients, by condition", m.stanza_errors);
+    registry.register("logins", help, metrics.logins);
+    registry.register(
+        "limits",
+        "Times that a limit refused, slowed or disconnected a client, by limit",
+        metrics.limit_hits,
+    );
+    registry.register("stanzas", "Stanzas from and to clients, by direction and kind", metrics.stanza_metrics.stanzas);
+    registry.register("stanza_errors", "Error stanzas sent to clients, by condition", metrics.stanza_errors);
     let help =
         "Time from a client's first SASL element to its bound or resumed session, or that it waited before giving up";
-    registry.register("login_duration_seconds", help, m.login_duration);
+    registry.register("login_duration_seconds", help, metrics.login_duration);
     let help = "Time from reading a message to queuing it for a connected recipient, by kind (direct, room)";
-    registry.register("delivery_duration_seconds", help, m.stanza_metrics.delivery_latency);
+    registry.register("delivery_duration_seconds", help, metrics.stanza_metrics.delivery_latency);
     let help = "Time from reading a message until it is stored or delivered and can be acknowledged";
-    registry.register("ack_duration_seconds", help, m.ack_duration);
+    registry.register("ack_duration_seconds", help, metrics.ack_duration);
 }
