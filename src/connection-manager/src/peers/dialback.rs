@@ -69,7 +69,7 @@ fn read_error(answer: &Element) -> CloseCause {
     if error.condition == Condition::ItemNotFound { CloseCause::NoServer(cause) } else { CloseCause::Lost(cause) }
 }
 
-/// Sends a request, and returns whether the peer's answer says "valid".
+/// Sends a request, and returns whether the peer's answer says "valid". Any other elements are skipped.
 async fn send_request(
     xml: &mut XmlStream,
     name: &str,
@@ -82,11 +82,12 @@ async fn send_request(
         let answer = xml.read_element().await?;
         let has_expected_domains = parse_domain(answer.attribute("from")).as_deref() == Some(remote)
             && parse_domain(answer.attribute("to")).as_deref() == Some(local);
-        if answer.is(NAMESPACE, name) && has_expected_domains && id.is_none_or(|id| answer.attribute("id") == Some(id))
-        {
+        let has_expected_id = id.is_none_or(|id| answer.attribute("id") == Some(id));
+        if answer.is(NAMESPACE, name) && has_expected_domains && has_expected_id {
             match answer.attribute("type") {
                 Some("error") => return Err(read_error(&answer)),
                 Some(kind) => return Ok(kind == "valid"),
+                // An element without a type is a request of the peer's own.
                 None => {}
             }
         }
@@ -117,6 +118,8 @@ pub(super) struct Request {
 }
 
 impl Request {
+    /// Reads a request and checks it against the federation policy. `chain` is the peer's certificate chain. The error
+    /// is the dialback error to answer with.
     pub(super) fn parse(
         context: &PeerContext,
         element: &Element,
@@ -133,8 +136,9 @@ impl Request {
         let stream_id_to_verify =
             (element.name() == "verify").then(|| element.attribute("id").unwrap_or_default().to_owned());
         let verification = context.config.trust_store.verify(chain, &remote);
-        if let Some(cause) = verification.as_ref().err()
-            && stream_id_to_verify.is_none()
+        let is_authentication = stream_id_to_verify.is_none();
+        if let Err(cause) = &verification
+            && is_authentication
             && !domains.allows_dialback(&remote)
         {
             tracing::info!(
@@ -168,36 +172,9 @@ impl Request {
     ) -> (Self, Verdict) {
         let check = async {
             match &self.stream_id_to_verify {
-                // A `verify`: compare the key with the one that this server derives for that stream.
-                Some(id) => {
-                    let expected = context
-                        .fetch_expected_auth_key(&queue_address(&self.local_domain, &self.remote_domain)?, id)
-                        .await?;
-                    Ok(!expected.is_empty() && Secret::from(expected.as_str()).matches(self.key.as_bytes()))
-                }
+                Some(id) => self.is_own_key(&context, id).await,
                 None if self.has_valid_certificate => Ok(true),
-                // A `result`: ask the domain's own server, on a new connection, whether it has issued the key.
-                None => {
-                    let _permit = context.shared.admission.budgets.dialbacks.take(quota_key, 1).await;
-                    let mut xml = outgoing::open_encrypted_stream(
-                        &context,
-                        &self.local_domain,
-                        &self.remote_domain,
-                        &mut Vec::new(),
-                    )
-                    .await?
-                    .xml;
-                    let is_valid = send_request(
-                        &mut xml,
-                        "verify",
-                        (&self.local_domain, &self.remote_domain),
-                        Some(&stream_id),
-                        &self.key,
-                    )
-                    .await?;
-                    xml.close(&CloseCause::Closed).await;
-                    Ok(is_valid)
-                }
+                None => self.ask_authoritative_server(&context, &stream_id, quota_key).await,
             }
         };
         let verdict = context.negotiate(check).await.map_err(|error| {
@@ -209,6 +186,30 @@ impl Request {
             StanzaError::new(Condition::RemoteServerNotFound).with_text(text)
         });
         (self, verdict)
+    }
+
+    /// Checks a `verify`: whether the key is the one that this server derives for the stream `stream_id`.
+    async fn is_own_key(&self, context: &PeerContext, stream_id: &str) -> Result<bool, CloseCause> {
+        let queue_jid = queue_address(&self.local_domain, &self.remote_domain)?;
+        let expected = context.fetch_expected_auth_key(&queue_jid, stream_id).await?;
+        Ok(!expected.is_empty() && Secret::from(expected.as_str()).matches(self.key.as_bytes()))
+    }
+
+    /// Checks a `result`: asks the remote domain's own server, on a new connection, whether it has issued the key.
+    async fn ask_authoritative_server(
+        &self,
+        context: &PeerContext,
+        stream_id: &str,
+        quota_key: Option<std::net::IpAddr>,
+    ) -> Result<bool, CloseCause> {
+        let _permit = context.shared.admission.budgets.dialbacks.take(quota_key, 1).await;
+        let local = self.local_domain.as_str();
+        let remote = self.remote_domain.as_str();
+        let mut unused_steps = Vec::new();
+        let mut xml = outgoing::open_encrypted_stream(context, local, remote, &mut unused_steps).await?.xml;
+        let is_valid = send_request(&mut xml, "verify", (local, remote), Some(stream_id), &self.key).await?;
+        xml.close(&CloseCause::Closed).await;
+        Ok(is_valid)
     }
 
     pub(super) fn write_answer(&self, xml: &mut XmlStream, verdict: &Verdict) {

@@ -19,6 +19,8 @@ pub use crate::tls::names::domain_to_ascii;
 const DNS_RECORDS_MAX: usize = 8;
 const DEFAULT_SERVER_PORT: u16 = 5269;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long sent bytes may stay unacknowledged by the peer's TCP.
+const TCP_USER_TIMEOUT: Duration = Duration::from_secs(60);
 /// The delay between attempts at one host's addresses.
 const CONNECT_ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(6);
@@ -43,13 +45,20 @@ pub(super) async fn resolve_routes(
     if uses_fallback {
         return (fallback, error);
     }
-    // Weighted shuffle: with exponentially distributed keys, a record comes first with a probability proportional to
-    // its weight.
-    targets.sort_by_cached_key(|Target { record, .. }| {
-        (record.priority, (-crate::random::next_fraction().ln() * 1e9 / (f64::from(record.weight) + 0.01)) as u64)
-    });
+    sort_by_priority_and_weight(&mut targets);
     let route = |Target { record, is_direct_tls }| Route { host: record.host + ".", port: record.port, is_direct_tls };
     (targets.into_iter().take(DNS_RECORDS_MAX).map(route).collect(), error)
+}
+
+/// Sorts by priority, and shuffles the records of each priority by their weights (RFC 2782).
+fn sort_by_priority_and_weight(targets: &mut [Target]) {
+    targets.sort_by_cached_key(|Target { record, .. }| {
+        // With an exponentially distributed key, a record comes first with a probability proportional to its weight.
+        // The factor keeps the key's precision as an integer, and the small addend allows a weight of zero.
+        let exponential = -crate::random::next_fraction().ln();
+        let random_key = (exponential * 1e9 / (f64::from(record.weight) + 0.01)) as u64;
+        (record.priority, random_key)
+    });
 }
 
 /// Connects to the first of these addresses that answers. `allowed` are the private ranges that may be used; `None`
@@ -63,38 +72,47 @@ pub(super) async fn connect(
     if addresses.is_empty() {
         return Err(CloseCause::NoServer(notice!("peer-without-address", "{host} has no address in DNS", host)));
     }
-    addresses.retain(|it| {
-        is_public(*it) || allowed.is_none_or(|ranges| ranges.iter().any(|range| range.contains(&it.to_canonical())))
-    });
+    addresses.retain(|address| is_allowed(*address, allowed));
     // This error remains only if no address is left to try.
     let mut error = CloseCause::NoServer(
         format!("{host} has only private addresses; federation.private_ranges or a route can allow them").into(),
     );
     // Happy Eyeballs (RFC 8305): alternate between the address families, and start the attempts one delay apart.
-    let (v6, v4): (Vec<_>, Vec<_>) = addresses.into_iter().partition(IpAddr::is_ipv6);
-    let alternating = (0..DNS_RECORDS_MAX / 2).flat_map(|at| [v6.get(at), v4.get(at)]).flatten();
-    let attempt = async |(index, address): (u32, SocketAddr)| {
-        tokio::time::sleep(CONNECT_ATTEMPT_DELAY * index).await;
-        let socket = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
-        (socket.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into())), address)
-    };
-    let candidates: Vec<_> = (0..).zip(alternating.map(|address| SocketAddr::new(*address, route.port))).collect();
     let mut attempts = FuturesUnordered::new();
-    for candidate in candidates {
-        attempts.push(attempt(candidate));
+    for (index, address) in (0u32..).zip(alternate_families(addresses)) {
+        attempts.push(connect_after(CONNECT_ATTEMPT_DELAY * index, SocketAddr::new(address, route.port)));
     }
     while let Some((outcome, address)) = attempts.next().await {
         match outcome {
             Ok(socket) => {
                 socket.set_nodelay(true)?;
                 limit_unsent_bytes(&socket)?;
-                socket2::SockRef::from(&socket).set_tcp_user_timeout(Some(Duration::from_secs(60)))?;
+                socket2::SockRef::from(&socket).set_tcp_user_timeout(Some(TCP_USER_TIMEOUT))?;
                 return Ok((socket, address));
             }
             Err(cause) => error = unreachable(host, address, &cause),
         }
     }
     Err(error)
+}
+
+/// Whether an address is public, or in one of the `allowed` private ranges. `None` allows all.
+fn is_allowed(address: IpAddr, allowed: Option<&[IpNet]>) -> bool {
+    let Some(ranges) = allowed else { return true };
+    is_public(address) || ranges.iter().any(|range| range.contains(&address.to_canonical()))
+}
+
+/// Interleaves IPv6 and IPv4 addresses, IPv6 first. Each family contributes at most half of `DNS_RECORDS_MAX`.
+fn alternate_families(addresses: Vec<IpAddr>) -> Vec<IpAddr> {
+    let (v6, v4): (Vec<_>, Vec<_>) = addresses.into_iter().partition(IpAddr::is_ipv6);
+    (0..DNS_RECORDS_MAX / 2).flat_map(|index| [v6.get(index), v4.get(index)]).flatten().copied().collect()
+}
+
+/// Makes one connection attempt after `delay`. Returns its outcome together with the address.
+async fn connect_after(delay: Duration, address: SocketAddr) -> (std::io::Result<TcpStream>, SocketAddr) {
+    tokio::time::sleep(delay).await;
+    let socket = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
+    (socket.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into())), address)
 }
 
 fn unreachable(host: &str, address: SocketAddr, cause: &std::io::Error) -> CloseCause {

@@ -11,11 +11,16 @@ use super::xml::{CloseCause, XmlStream};
 use super::{PeerContext, parse_domain, queue_address, tls};
 use crate::random;
 
-/// Answers the peer's header. Returns the local domain, the peer's claimed domain and the stream's id.
-async fn answer_header(
-    context: &PeerContext,
-    xml: &mut XmlStream,
-) -> Result<(String, Option<String>, String), CloseCause> {
+/// The domains in the peer's stream header, and the id that this server has given the stream.
+struct OpenedStream {
+    local: String,
+    /// The domain that the peer claims to be. It is not authenticated.
+    remote: Option<String>,
+    id: String,
+}
+
+/// Reads the peer's header and answers it. Fails if the federation policy does not allow its domains.
+async fn answer_header(context: &PeerContext, xml: &mut XmlStream) -> Result<OpenedStream, CloseCause> {
     xml.restart();
     let header = xml.read_header(ns::SERVER).await?;
     let local = parse_domain(header.to.as_deref());
@@ -30,9 +35,10 @@ async fn answer_header(
             "this server does not federate with your domain",
         ));
     }
-    Ok((local, remote, id))
+    Ok(OpenedStream { local, remote, id })
 }
 
+/// Writes the stream features: `features`, followed by those that every encrypted stream offers.
 fn write_features(context: &PeerContext, xml: &mut XmlStream, remote: Option<&str>, mut features: Vec<Element>) {
     let limit = |name, value: u64| Element::new(ns::STREAM_LIMITS, name).with_text(value.to_string());
     let limits = [
@@ -45,8 +51,42 @@ fn write_features(context: &PeerContext, xml: &mut XmlStream, remote: Option<&st
         Element::new(MESSAGE_IDS_NAMESPACE, "ids"),
     ]);
     xml.write("<stream:features>");
-    features.iter().for_each(|feature| xml.send(feature));
+    for feature in &features {
+        xml.send(feature);
+    }
     xml.write("</stream:features>");
+}
+
+/// Runs the plaintext stream up to `<proceed/>`. Returns the local domain that the peer has addressed.
+async fn negotiate_starttls(context: &PeerContext, xml: &mut XmlStream) -> Result<String, CloseCause> {
+    let OpenedStream { local, .. } = answer_header(context, xml).await?;
+    xml.write(&format!("<stream:features><starttls xmlns='{}'><required/></starttls></stream:features>", ns::TLS));
+    if !xml.read_element().await?.is(ns::TLS, "starttls") {
+        return Err(CloseCause::refused(StreamCondition::PolicyViolation, "TLS is required"));
+    }
+    xml.send(&Element::new(ns::TLS, "proceed"));
+    Ok(local)
+}
+
+/// Dialback is always offered. SASL EXTERNAL and a bidirectional stream need a valid certificate.
+fn authentication_features(has_valid_certificate: bool) -> Vec<Element> {
+    let dialback = Element::new(FEATURE_NAMESPACE, "dialback").with_child(Element::new(FEATURE_NAMESPACE, "errors"));
+    if !has_valid_certificate {
+        return vec![dialback];
+    }
+    let external =
+        Element::new(ns::SASL, "mechanisms").with_child(Element::new(ns::SASL, "mechanism").with_text("EXTERNAL"));
+    vec![external, Element::new(BIDI_FEATURE_NAMESPACE, "bidi"), dialback]
+}
+
+/// Whether `auth` asks for SASL EXTERNAL, with an authorization identity that is empty or names `domain`.
+fn is_external_auth_for(auth: &Element, domain: &str) -> bool {
+    if auth.attribute("mechanism") != Some("EXTERNAL") {
+        return false;
+    }
+    let decoded = base64::engine::general_purpose::STANDARD_NO_PAD.decode(auth.text().trim().trim_end_matches('='));
+    let Ok(identity) = decoded else { return false };
+    identity.is_empty() || parse_domain(str::from_utf8(&identity).ok()).as_deref() == Some(domain)
 }
 
 /// Negotiates TLS and SASL EXTERNAL. If the peer skips or fails SASL, the result has no authenticated domain.
@@ -55,36 +95,20 @@ pub(super) async fn accept(
     xml: &mut XmlStream,
     is_direct: bool,
 ) -> Result<NegotiatedStream, CloseCause> {
-    let mut local_domain = None;
-    if !is_direct {
-        let (local, _, _) = answer_header(context, xml).await?;
-        local_domain = Some(local);
-        xml.write(&format!("<stream:features><starttls xmlns='{}'><required/></starttls></stream:features>", ns::TLS));
-        if !xml.read_element().await?.is(ns::TLS, "starttls") {
-            return Err(CloseCause::refused(StreamCondition::PolicyViolation, "TLS is required"));
-        }
-        xml.send(&Element::new(ns::TLS, "proceed"));
-    }
+    let local_domain = if is_direct { None } else { Some(negotiate_starttls(context, xml).await?) };
     let chain = tls::accept(context, xml, local_domain.as_deref()).await?;
-    let (local, remote, id) = answer_header(context, xml).await?;
+    let OpenedStream { local, remote, id } = answer_header(context, xml).await?;
     let certificate_domain = remote.clone().filter(|remote| context.config.trust_store.verify(&chain, remote).is_ok());
-    let external =
-        Element::new(ns::SASL, "mechanisms").with_child(Element::new(ns::SASL, "mechanism").with_text("EXTERNAL"));
-    let dialback = Element::new(FEATURE_NAMESPACE, "dialback").with_child(Element::new(FEATURE_NAMESPACE, "errors"));
-    let features = if certificate_domain.is_some() {
-        vec![external, Element::new(BIDI_FEATURE_NAMESPACE, "bidi"), dialback]
-    } else {
-        vec![dialback]
-    };
-    write_features(context, xml, remote.as_deref(), features);
+    write_features(context, xml, remote.as_deref(), authentication_features(certificate_domain.is_some()));
 
     let mut element = xml.read_element().await?;
     let is_bidi = element.is(BIDI_NAMESPACE, "bidi") && certificate_domain.is_some();
     if element.is(BIDI_NAMESPACE, "bidi") {
         element = xml.read_element().await?;
     }
-    let mut negotiated =
-        NegotiatedStream::new(queue_address(&local, remote.as_deref().unwrap_or(&local))?, "certificate");
+    // If the header names no remote domain, this JID is a placeholder until dialback authenticates one.
+    let queue_jid = queue_address(&local, remote.as_deref().unwrap_or(&local))?;
+    let mut negotiated = NegotiatedStream::new(queue_jid, "certificate");
     negotiated.sends_after_sm_negotiation = is_bidi;
     negotiated.is_incoming = true;
     if !element.is(ns::SASL, "auth") {
@@ -92,24 +116,14 @@ pub(super) async fn accept(
         negotiated.dialback_context = Some((id, chain));
         return Ok(negotiated);
     }
-    let identity =
-        base64::engine::general_purpose::STANDARD_NO_PAD.decode(element.text().trim().trim_end_matches('=')).ok();
-    // The authorization identity must be empty, or name the certificate's domain.
-    let is_own = |remote: &String| {
-        identity
-            .as_ref()
-            .is_some_and(|it| it.is_empty() || parse_domain(str::from_utf8(it).ok()).as_ref() == Some(remote))
-    };
-    let Some(remote) =
-        certificate_domain.filter(|remote| element.attribute("mechanism") == Some("EXTERNAL") && is_own(remote))
-    else {
+    let Some(remote) = certificate_domain.filter(|domain| is_external_auth_for(&element, domain)) else {
         xml.send(&Element::new(ns::SASL, "failure").with_child(Element::new(ns::SASL, "not-authorized")));
         negotiated.sends_after_sm_negotiation = false;
         negotiated.dialback_context = Some((id, chain));
         return Ok(negotiated);
     };
     xml.send(&Element::new(ns::SASL, "success"));
-    let (_, restarted_from, id) = answer_header(context, xml).await?;
+    let OpenedStream { remote: restarted_from, id, .. } = answer_header(context, xml).await?;
     if restarted_from.is_some_and(|restarted_from| restarted_from != remote) {
         return Err(StreamCondition::InvalidFrom.into());
     }

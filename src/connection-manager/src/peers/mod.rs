@@ -40,6 +40,8 @@ pub use crate::tls::trust_store::TrustStore;
 /// Timeout from a stream's first byte to its authentication. Also the timeout of a request to a router.
 const NEGOTIATION_TIMEOUT: Duration = Duration::from_secs(60);
 
+const FAILURE_REPORT_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// The shared state and the configuration snapshot that a peer stream uses.
 #[derive(Clone)]
 struct PeerContext {
@@ -48,6 +50,7 @@ struct PeerContext {
 }
 
 impl PeerContext {
+    /// Takes a snapshot of the configuration. `None` if streams with peers are disabled.
     fn new(shared: &Arc<ManagerState>) -> Option<Self> {
         Some(Self { shared: shared.clone(), config: shared.peers.config.load_full()? })
     }
@@ -82,21 +85,21 @@ fn queue_address(local: &str, remote: &str) -> Result<BareJid, CloseCause> {
     address.ok_or_else(|| vesta_xmpp::stream_error::StreamCondition::HostUnknown.into())
 }
 
-/// Keeps the kernel from buffering minutes of a slow peer's stanzas. They would count as delivered, and hide the peer's
-/// progress.
+/// Keeps the kernel from buffering minutes' worth of stanzas for a slow peer. Buffered stanzas would count as
+/// delivered, and would hide how far the peer has read.
 fn limit_unsent_bytes(socket: &TcpStream) -> std::io::Result<()> {
     const UNSENT_BYTES_MAX: u32 = 64 << 10;
     socket2::SockRef::from(socket).set_tcp_notsent_lowat(UNSENT_BYTES_MAX)
 }
 
+/// Admits an incoming connection from a server or a component, and spawns the task that serves it.
 pub(crate) fn accept(shared: &Arc<ManagerState>, socket: TcpStream, address: IpAddr, kind: ListenerKind) {
     let is_component = matches!(kind, ListenerKind::Component | ListenerKind::ComponentTls);
     let label = if is_component { TransportLabel::Component } else { TransportLabel::Federation };
-    let Some((context, admitted)) =
-        PeerContext::new(shared).zip(shared.admission.admit(address, label, Instant::now()))
-    else {
-        return;
-    };
+    let context = PeerContext::new(shared);
+    let admitted = shared.admission.admit(address, label, Instant::now());
+    let Some(context) = context else { return };
+    let Some(admitted) = admitted else { return };
     if let Err(error) = limit_unsent_bytes(&socket) {
         return tracing::debug!(%address, %error, "a peer's connection has ended before its stream began");
     }
@@ -139,29 +142,36 @@ async fn connect(
 pub(crate) async fn serve_dial_requests(shared: Arc<ManagerState>) {
     let mut requests = shared.uplink.dial_requests();
     while let Some(queue_jid) = requests.recv().await {
-        let shared = shared.clone();
-        shared.clone().peers.tasks.spawn(async move {
-            let mut steps = vec![];
-            let outcome = match PeerContext::new(&shared) {
-                Some(context) => {
-                    context.negotiate(connect(&context, &queue_jid, &mut steps)).await.map(|stream| (context, stream))
-                }
-                None => Err(CloseCause::Lost("federation is not configured at this connection manager".into())),
-            };
-            match outcome {
-                Ok((context, (xml, negotiated))) => {
-                    drop(steps);
-                    Box::pin(session::run(context, xml, negotiated, None)).await
-                }
-                // The peer has not failed. The router asks another manager when this one's link closes.
-                Err(_) if shared.peers.stop.is_cancelled() => {}
-                Err(error) => {
-                    let connection_log = ConnectionLog::failed(&steps, &error.to_notice());
-                    let call = PeerCall::Failed { connection_log, is_permanent: error.is_permanent() };
-                    // Ignore the result: if the report is lost, the router times the attempt out.
-                    shared.uplink.call_peer_queue(&queue_jid, Duration::from_secs(10), |_| call.clone()).await;
-                }
-            }
-        });
+        shared.peers.tasks.spawn(dial_and_serve(shared.clone(), queue_jid));
     }
+}
+
+/// Opens a stream for the outgoing queue `queue_jid`, and serves it until it ends. A failure to open it is reported to
+/// the router.
+async fn dial_and_serve(shared: Arc<ManagerState>, queue_jid: BareJid) {
+    let mut steps = vec![];
+    let Some(context) = PeerContext::new(&shared) else {
+        let error = CloseCause::Lost("federation is not configured at this connection manager".into());
+        return report_dial_failure(&shared, &queue_jid, &steps, &error).await;
+    };
+    let outcome = context.negotiate(connect(&context, &queue_jid, &mut steps)).await;
+    match outcome {
+        Ok((xml, negotiated)) => {
+            drop(steps);
+            Box::pin(session::run(context, xml, negotiated, None)).await
+        }
+        Err(error) => report_dial_failure(&shared, &queue_jid, &steps, &error).await,
+    }
+}
+
+/// Tells the router why no stream could be opened. `steps` is the log of the negotiation.
+async fn report_dial_failure(shared: &ManagerState, queue_jid: &BareJid, steps: &[Notice], error: &CloseCause) {
+    // If this manager is stopping, the peer has not failed. The router asks another manager when the link closes.
+    if shared.peers.stop.is_cancelled() {
+        return;
+    }
+    let connection_log = ConnectionLog::failed(steps, &error.to_notice());
+    let call = PeerCall::Failed { connection_log, is_permanent: error.is_permanent() };
+    // Ignore the result: if the report is lost, the router times the attempt out.
+    shared.uplink.call_peer_queue(queue_jid, FAILURE_REPORT_TIMEOUT, |_| call.clone()).await;
 }

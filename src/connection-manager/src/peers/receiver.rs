@@ -63,6 +63,8 @@ impl Receiver {
         self.pending_stanzas.len() < PENDING_STANZAS_MAX && self.pending_bytes < PENDING_BYTES_MAX
     }
 
+    /// Checks a peer's stanza and queues it for the router. `Err` ends the stream. A stanza that is only too large is
+    /// answered with an error instead.
     pub(super) fn receive(
         &mut self,
         context: &PeerContext,
@@ -84,12 +86,19 @@ impl Receiver {
         let is_ours = |entity: &Jid| entity.domain() != from.domain() && domains.is_local(entity.domain());
         stanza.strip_impersonations(is_ours).map_err(|error| CloseCause::Refused(error.into()))?;
         self.stanzas_read += 1;
-        // The sender's domain is part of the deduplication key, so that no peer can suppress another's messages.
-        let next_id = self.next_message_id.take();
-        let id = if matches!(stanza.kind, StanzaType::Message(_)) { next_id } else { None };
-        let key = id.map(|id| digest128(&[from.domain().as_bytes(), id.as_bytes()]) as u64);
+        let key = self.take_deduplication_key(stanza.kind, &from);
         self.push(key, stanza);
         Ok(())
+    }
+
+    /// Consumes the id that the peer has announced, and derives a deduplication key from it if the stanza is a message.
+    /// The sender's domain is part of the key, so that no peer can suppress another's messages.
+    fn take_deduplication_key(&mut self, kind: StanzaType, from: &Jid) -> Option<u64> {
+        let id = self.next_message_id.take()?;
+        if !matches!(kind, StanzaType::Message(_)) {
+            return None;
+        }
+        Some(digest128(&[from.domain().as_bytes(), id.as_bytes()]) as u64)
     }
 
     /// Answers a stanza that the scanner has skipped.
@@ -167,8 +176,8 @@ impl Receiver {
         self.pending_stanzas.push((ingress_id, Arc::new(stanza)));
     }
 
-    /// Submits the pending stanzas to a router. The future yields the new `stanzas_accepted`, or `None` if no router
-    /// took them.
+    /// Returns a future that submits the pending stanzas to a router. It yields the new `stanzas_accepted`, or `None`
+    /// if no router took them. If no stanza is pending, there is no future, and all that were read count as accepted.
     pub(super) fn submit_to_router(
         &mut self,
         context: &PeerContext,
@@ -197,7 +206,8 @@ impl Receiver {
     }
 }
 
-/// Checks that the stream may carry a stanza between these addresses, and returns its sender.
+/// Checks that the stream may carry a stanza between these addresses, and returns its sender. A component's stanza
+/// without `from` gets the component's domain.
 fn check_addresses(
     context: &PeerContext,
     negotiated: &NegotiatedStream,
@@ -222,8 +232,8 @@ fn check_addresses(
     Ok(from)
 }
 
-/// The size limit for this stanza. The stream's own limit is that of the largest stanza that any of its domains may
-/// send.
+/// The size limit for this stanza. A result for one of this server's own requests may have a higher limit than other
+/// stanzas. The scanner enforces only the highest limit of the stream's domains, so the exact one is checked here.
 fn size_limit(context: &PeerContext, stanza: &Envelope, from: &Jid) -> usize {
     if stanza.kind == StanzaType::Iq(IqType::Result) && stanza.to.as_ref().is_some_and(Jid::is_domain) {
         context.config.stream_bytes_max(from.domain())

@@ -19,8 +19,8 @@ const RATE_MIN: usize = 1_000;
 /// The most ids in one generation of [`WrittenIds`] (P7).
 const IDS_PER_GENERATION_MAX: usize = 32_768;
 
-/// The ids of the stanzas that were written recently. A new shard leader sends those again whose acks it has not
-/// learned.
+/// The ids of the stanzas that were written recently. A new shard leader resends every stanza for which it has seen no
+/// ack, and these ids identify the duplicates. Ids expire one generation at a time.
 #[derive(Default)]
 struct WrittenIds {
     current: HashSet<u64>,
@@ -33,7 +33,11 @@ impl WrittenIds {
         if self.current.len() >= IDS_PER_GENERATION_MAX {
             self.start_generation();
         }
-        !self.previous.contains(&(id as u64)) && self.current.insert(id as u64)
+        let short_id = id as u64;
+        if self.previous.contains(&short_id) {
+            return false;
+        }
+        self.current.insert(short_id)
     }
 
     fn start_generation(&mut self) {
@@ -48,7 +52,19 @@ struct UnackedBatch {
     bytes: usize,
 }
 
+/// Serializes a stanza. If it is a message, its `id` is announced first, so that the peer can deduplicate it.
+fn write_stanza(stanza: &Envelope, id: Option<u128>, out: &mut Vec<u8>) {
+    if let Some(id) = id
+        && matches!(stanza.kind, StanzaType::Message(_))
+    {
+        write!(out, "<id xmlns='{MESSAGE_IDS_NAMESPACE}' value='{id:x}'/>").expect("writing to a vector cannot fail");
+    }
+    stanza.write(out, None);
+}
+
+/// Tracks the batches that a stream has written, until the peer acknowledges them.
 pub(super) struct Sender {
+    /// The next poll of the peer's queue at the router. It reports which batches were received and acknowledged.
     pub(super) poll_request: QueuePoll,
     /// Stanzas that were written since stream management began, and those that the peer has acknowledged.
     stanzas_sent: u64,
@@ -76,7 +92,7 @@ impl Sender {
         self.unacked_batches.iter().map(|batch| batch.bytes).sum::<usize>() < UNACKED_BYTES_MAX
     }
 
-    /// How long a slow peer needs for the next batch.
+    /// How long the slowest tolerated peer needs to read the oldest unacknowledged batch.
     pub(super) fn time_to_next_ack(&self) -> Duration {
         let bytes = self.unacked_batches.iter().map(|batch| batch.bytes).find(|bytes| *bytes > 0).unwrap_or(0);
         Duration::from_secs((bytes / RATE_MIN) as u64)
@@ -99,10 +115,7 @@ impl Sender {
         out: &mut Vec<u8>,
     ) -> Vec<Arc<Envelope>> {
         if reply.lease != self.poll_request.lease {
-            self.poll_request.lease = reply.lease;
-            self.poll_request.last_acked_batch = 0;
-            // These batches still occupy the stream, but their numbers have lost their meaning.
-            self.unacked_batches.iter_mut().for_each(|batch| batch.number = 0);
+            self.start_lease(reply.lease);
         }
         self.poll_request.last_received_batch = reply.batch_number;
         if reply.stanzas.is_empty() {
@@ -111,19 +124,16 @@ impl Sender {
         let batch_start = out.len();
         let mut too_large = Vec::new();
         for queued in reply.stanzas {
-            let is_duplicate = queued.id.is_some_and(|id| !self.written_ids.insert(id));
-            if is_duplicate {
+            let is_new = match queued.id {
+                Some(id) => self.written_ids.insert(id),
+                None => true,
+            };
+            if !is_new {
                 continue;
             }
             let start = out.len();
-            let takes_id = negotiated.has_message_ids && matches!(queued.stanza.kind, StanzaType::Message(_));
-            if let Some(id) = queued.id
-                && takes_id
-            {
-                write!(out, "<id xmlns='{MESSAGE_IDS_NAMESPACE}' value='{id:x}'/>")
-                    .expect("writing to a vector cannot fail");
-            }
-            queued.stanza.write(out, None);
+            let announced_id = if negotiated.has_message_ids { queued.id } else { None };
+            write_stanza(&queued.stanza, announced_id, out);
             if out.len() - start > stanza_bytes_max {
                 out.truncate(start);
                 too_large.push(queued.stanza);
@@ -143,6 +153,16 @@ impl Sender {
         // A batch of which nothing was written needs no ack, so it may be complete already.
         self.acknowledge_up_to(self.stanzas_acknowledged);
         too_large
+    }
+
+    /// Adopts a new lease on the peer's queue, under which the router numbers its batches anew.
+    fn start_lease(&mut self, lease: u64) {
+        self.poll_request.lease = lease;
+        self.poll_request.last_acked_batch = 0;
+        // The unacknowledged batches still occupy the stream, but their numbers have lost their meaning.
+        for batch in &mut self.unacked_batches {
+            batch.number = 0;
+        }
     }
 
     /// Marks all written stanzas as acknowledged. Without stream management, a stanza counts as delivered once the

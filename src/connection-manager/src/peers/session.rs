@@ -52,6 +52,9 @@ const PRE_AUTH_PENDING_DIALBACKS_MAX: usize = 8;
 const OUTPUT_BYTES_MAX: usize = 8 << 20;
 const PRE_AUTH_OUTPUT_BYTES_MAX: usize = 8 << 10;
 
+/// The lease number of a stream that the router has not allowed to send from the peer's queue.
+const NO_LEASE: u64 = 0;
+
 /// The outcome of a negotiation.
 pub(super) struct NegotiatedStream {
     pub(super) queue_jid: BareJid,
@@ -113,7 +116,8 @@ struct Session {
     pending_submit: Option<BoxFuture<'static, Option<u64>>>,
     pending_poll: Option<BoxFuture<'static, Option<PeerReply>>>,
     dialbacks: FuturesUnordered<BoxFuture<'static, (Request, Verdict)>>,
-    rate_limits: [Bucket; 2],
+    stanza_bucket: Bucket,
+    byte_bucket: Bucket,
     paused_until: Instant,
     /// The times of the last stanza in either direction, the last progress of the output, and the last keepalive.
     last_stanza_at: Instant,
@@ -145,7 +149,8 @@ pub(super) async fn run(
         ..QueuePoll::default()
     };
     let mut session = Session {
-        rate_limits: [Bucket::new(context.config.stanza_rate, now), Bucket::new(context.config.byte_rate, now)],
+        stanza_bucket: Bucket::new(context.config.stanza_rate, now),
+        byte_bucket: Bucket::new(context.config.byte_rate, now),
         context,
         admission_guard: admitted,
         xml,
@@ -170,6 +175,7 @@ pub(super) async fn run(
 }
 
 impl Session {
+    /// Runs the stream. It returns only when the stream ends, with the cause as the error.
     async fn serve(&mut self) -> Result<std::convert::Infallible, CloseCause> {
         if !self.negotiated.authenticated_domains.is_empty() {
             self.mark_authenticated();
@@ -181,30 +187,16 @@ impl Session {
         let mut tick = Instant::now() + TIMEOUT_CHECK_INTERVAL;
         loop {
             self.follow_configuration()?;
-            let mut may_read = false;
-            // The socket is read only once the buffered input is used up.
-            while !may_read && self.may_handle_input() {
-                match self.xml.scan()? {
-                    Some(scanned) => self.handle_item(scanned)?,
-                    None => may_read = true,
-                }
-            }
+            let may_read = self.handle_buffered_input()?;
             self.start_router_calls();
             let is_paused = self.paused_until > Instant::now();
-            let wake_at = [Some(tick), self.closes_at, is_paused.then_some(self.paused_until)]
-                .into_iter()
-                .flatten()
-                .min()
-                .unwrap_or(tick);
+            let mut wake_at = self.closes_at.map_or(tick, |closes_at| closes_at.min(tick));
+            if is_paused {
+                wake_at = wake_at.min(self.paused_until);
+            }
             tokio::select! {
                 bytes = self.xml.flush_and_read(may_read && !is_paused) => self.rate_limit(0, bytes?),
-                Some(accepted) = OptionFuture::from(self.pending_submit.as_mut()) => {
-                    // If the submission failed, leave a failed future in its place, so that `finish` acknowledges no
-                    // later stanzas.
-                    self.pending_submit = accepted.is_none().then(|| Box::pin(async { None }) as _);
-                    self.receiver.stanzas_accepted = accepted.ok_or_else(CloseCause::no_router)?;
-                    self.answer_ack_request();
-                }
+                Some(accepted) = OptionFuture::from(self.pending_submit.as_mut()) => self.handle_submit_result(accepted)?,
                 Some(reply) = OptionFuture::from(self.pending_poll.as_mut()) => {
                     self.pending_poll = None;
                     self.handle_poll_reply(reply.ok_or_else(CloseCause::no_router)?)?;
@@ -217,6 +209,29 @@ impl Session {
                 }
             }
         }
+    }
+
+    /// Handles the input that has been read, for as long as the queues have room. Returns `true` if it is used up, so
+    /// that the socket may be read again.
+    fn handle_buffered_input(&mut self) -> Result<bool, CloseCause> {
+        while self.may_handle_input() {
+            let Some(scanned) = self.xml.scan()? else { return Ok(true) };
+            self.handle_item(scanned)?;
+        }
+        Ok(false)
+    }
+
+    /// Applies the outcome of a submission: the new count of accepted stanzas, or `None` if no router took them.
+    fn handle_submit_result(&mut self, accepted: Option<u64>) -> Result<(), CloseCause> {
+        let Some(accepted) = accepted else {
+            // Leave a failed future in place of this one, so that `finish` acknowledges no later stanzas.
+            self.pending_submit = Some(Box::pin(async { None }));
+            return Err(CloseCause::no_router());
+        };
+        self.pending_submit = None;
+        self.receiver.stanzas_accepted = accepted;
+        self.answer_ack_request();
+        Ok(())
     }
 
     /// Whether the queues have room for the effects of more input. A component's input also waits until the reply to
@@ -271,12 +286,24 @@ impl Session {
                 self.answer_ack_request();
             }
         }
+        self.record_output_progress();
+        self.poll_queue_if_due();
+    }
+
+    /// Takes note of an empty output buffer. Without stream management, the written stanzas now count as delivered. If
+    /// the peer owes no answer either, the progress timeout starts again.
+    fn record_output_progress(&mut self) {
         if self.xml.output.is_empty() && !self.has_stream_management {
             self.sender.mark_flushed();
         }
         if self.xml.output.is_empty() && self.sender.unacked_count() == 0 && !self.negotiated.awaits_sm_enabled {
             self.last_progress_at = Instant::now();
         }
+    }
+
+    /// Asks the router for the next batch of the peer's queue. A stream that cannot take one polls rarely, and says
+    /// that it is busy.
+    fn poll_queue_if_due(&mut self) {
         let is_ready = self.negotiated.is_sending && !self.negotiated.awaits_sm_enabled && self.closes_at.is_none();
         let is_busy = !self.xml.output.is_empty() || !self.sender.has_capacity();
         // The router gives the queue to another stream if this one does not poll.
@@ -292,8 +319,9 @@ impl Session {
         }
     }
 
+    /// Writes the batch that the router has sent. A stanza that is too large for the peer is answered with an error.
     fn handle_poll_reply(&mut self, reply: PeerReply) -> Result<(), CloseCause> {
-        if reply.lease == 0 {
+        if reply.lease == NO_LEASE {
             self.negotiated.is_sending = false;
             // The router does not let this stream send. A bidirectional stream still stays open, because the peer may
             // be sending on it.
@@ -309,14 +337,17 @@ impl Session {
         // can reach it.
         if let Some(greeting) = self.negotiated.greeting_stanzas.take() {
             self.xml.write("<handshake/>");
-            greeting.iter().for_each(|stanza| stanza.write(&mut self.xml.output, None));
+            for stanza in &greeting {
+                stanza.write(&mut self.xml.output, None);
+            }
         }
         if !reply.stanzas.is_empty() {
             self.last_stanza_at = Instant::now();
         }
         let bytes_max = self.peer_stanza_bytes_max();
         let output = &mut self.xml.output;
-        for stanza in self.sender.write(reply, &self.negotiated, bytes_max, self.has_stream_management, output) {
+        let too_large = self.sender.write(reply, &self.negotiated, bytes_max, self.has_stream_management, output);
+        for stanza in too_large {
             if let Some(error) = size_limit_error(&stanza) {
                 self.receiver.push(None, error);
             }
@@ -324,7 +355,8 @@ impl Session {
         Ok(())
     }
 
-    /// An operator who has raised this server's limit is assumed to have peers that take as much.
+    /// The largest stanza to send. If another server announces no limit, it is assumed to accept the usual size, or
+    /// this server's own limit if the operator has raised that.
     fn peer_stanza_bytes_max(&self) -> usize {
         match self.negotiated.peer_stanza_bytes_max {
             Some(announced) => announced,
@@ -333,6 +365,7 @@ impl Session {
         }
     }
 
+    /// Passes a stanza to the receiver, and any other element to `handle_element`.
     fn handle_item(&mut self, scanned: Scanned) -> Result<(), CloseCause> {
         // Non-stanza elements count only against the byte rate.
         let is_stanza = !matches!(scanned, Scanned::Item(Item::Element(_)));
@@ -362,12 +395,20 @@ impl Session {
             _ => return Err(StreamCondition::NotAuthorized.into()),
         }
         self.last_stanza_at = Instant::now();
-        self.negotiated.is_sending |= std::mem::take(&mut self.negotiated.sends_after_sm_negotiation);
+        self.start_deferred_sending();
         Ok(())
     }
 
+    /// Lets an incoming bidirectional stream send. It has waited for the peer's `<enable/>` or first stanza.
+    fn start_deferred_sending(&mut self) {
+        if self.negotiated.sends_after_sm_negotiation {
+            self.negotiated.sends_after_sm_negotiation = false;
+            self.negotiated.is_sending = true;
+        }
+    }
+
+    /// Handles an element that is not a stanza: a message id, dialback or stream management.
     fn handle_element(&mut self, element: &Element) -> Result<(), CloseCause> {
-        let is_authenticated = !self.negotiated.authenticated_domains.is_empty();
         match (element.namespace(), element.name()) {
             (MESSAGE_IDS_NAMESPACE, "id") => {
                 self.receiver.next_message_id = element.attribute("value").map(str::to_owned)
@@ -381,26 +422,32 @@ impl Session {
             (dialback::NAMESPACE, "result" | "verify") if self.closes_at.is_none() => self.handle_dialback(element)?,
             // After this side's end tag, nothing can be answered, so only acks still matter.
             _ if self.closes_at.is_some() && element.name() != "a" => {}
-            _ => match Command::read(element)?.ok_or(StreamCondition::UnsupportedStanzaType)? {
-                // Prosody sends `<enable/>` after its first stanzas.
-                Command::Enable { .. }
-                    if is_authenticated && !self.has_stream_management && self.negotiated.is_incoming =>
-                {
-                    stream_management::write_enabled(&mut self.xml.output, None);
-                    self.receiver.start_sm_counting();
-                    self.sender.start_sm_counting();
-                    self.negotiated.is_sending |= std::mem::take(&mut self.negotiated.sends_after_sm_negotiation);
-                    self.has_stream_management = true;
-                }
-                Command::Request if self.has_stream_management => {
-                    self.read_count_at_ack_request = Some(self.receiver.stanzas_read)
-                }
-                Command::Answer { handled } if self.has_stream_management => {
-                    self.sender.acknowledge(handled)?;
-                    self.last_progress_at = Instant::now();
-                }
-                _ => stream_management::write_failed(&mut self.xml.output, Condition::UnexpectedRequest, None),
-            },
+            _ => self.handle_management_command(element)?,
+        }
+        Ok(())
+    }
+
+    /// Handles an element of stream management (XEP-0198). An element that is no such command ends the stream.
+    fn handle_management_command(&mut self, element: &Element) -> Result<(), CloseCause> {
+        let is_authenticated = !self.negotiated.authenticated_domains.is_empty();
+        let may_enable = is_authenticated && !self.has_stream_management && self.negotiated.is_incoming;
+        match Command::read(element)?.ok_or(StreamCondition::UnsupportedStanzaType)? {
+            Command::Enable { .. } if may_enable => {
+                stream_management::write_enabled(&mut self.xml.output, None);
+                // Prosody sends `<enable/>` after its first stanzas, which must not be counted.
+                self.receiver.start_sm_counting();
+                self.sender.start_sm_counting();
+                self.start_deferred_sending();
+                self.has_stream_management = true;
+            }
+            Command::Request if self.has_stream_management => {
+                self.read_count_at_ack_request = Some(self.receiver.stanzas_read)
+            }
+            Command::Answer { handled } if self.has_stream_management => {
+                self.sender.acknowledge(handled)?;
+                self.last_progress_at = Instant::now();
+            }
+            _ => stream_management::write_failed(&mut self.xml.output, Condition::UnexpectedRequest, None),
         }
         Ok(())
     }
@@ -408,9 +455,13 @@ impl Session {
     /// Answers a pending `<r/>` with the current count. The request stays pending until a router has accepted all
     /// stanzas before it.
     fn answer_ack_request(&mut self) {
-        if self.read_count_at_ack_request.is_some() && self.closes_at.is_none() {
-            stream_management::write_answer(&mut self.xml.output, self.receiver.handled_count());
-            self.read_count_at_ack_request.take_if(|count| *count <= self.receiver.stanzas_accepted);
+        let Some(requested_count) = self.read_count_at_ack_request else { return };
+        if self.closes_at.is_some() {
+            return;
+        }
+        stream_management::write_answer(&mut self.xml.output, self.receiver.handled_count());
+        if requested_count <= self.receiver.stanzas_accepted {
+            self.read_count_at_ack_request = None;
         }
     }
 
@@ -420,6 +471,8 @@ impl Session {
         !self.is_unauthenticated() || !self.dialbacks.is_empty()
     }
 
+    /// Handles a dialback element. A refused request gets a dialback error. If the peer has asked to be authenticated
+    /// and the stream has no other use, the refusal also ends the stream.
     fn handle_dialback(&mut self, element: &Element) -> Result<(), CloseCause> {
         if element.attribute("type").is_some() {
             // A session sends no dialback requests, so a response has no effect (T54).
@@ -439,6 +492,7 @@ impl Session {
         Ok(())
     }
 
+    /// Starts to verify a request's key in the background. The error is the refusal to send to the peer.
     fn start_dialback(&mut self, element: &Element) -> Result<(), StanzaError> {
         let pending_max =
             if self.is_unauthenticated() { PRE_AUTH_PENDING_DIALBACKS_MAX } else { PENDING_DIALBACKS_MAX };
@@ -457,6 +511,7 @@ impl Session {
         Ok(())
     }
 
+    /// Answers a request whose key has been checked. A valid `result` authenticates its domain on this stream.
     fn handle_dialback_result(&mut self, request: Request, verdict: Verdict) -> Result<(), CloseCause> {
         if self.closes_at.is_some() {
             return Ok(());
@@ -479,6 +534,12 @@ impl Session {
         if verdict != Ok(true) {
             return if self.is_in_use() { Ok(()) } else { Err(CloseCause::Closed) };
         }
+        self.add_authenticated_domain(request)
+    }
+
+    /// Lets the peer send from the remote domain of `request`. The first authenticated pair of domains also selects the
+    /// stream's queue.
+    fn add_authenticated_domain(&mut self, request: Request) -> Result<(), CloseCause> {
         if self.negotiated.authenticated_domains.is_empty() {
             let queue_jid = queue_address(&request.local_domain, &request.remote_domain)?;
             // Send on this stream only if dialback authenticated the domains in the stream header, for which the
@@ -487,7 +548,7 @@ impl Session {
             self.negotiated.queue_jid = queue_jid;
             self.negotiated.auth_method = if request.has_valid_certificate { "certificate" } else { "dialback" }.into();
         }
-        if is_new {
+        if !self.negotiated.authenticated_domains.contains(&request.remote_domain) {
             self.negotiated.authenticated_domains.push(request.remote_domain);
         }
         self.mark_authenticated();
@@ -498,15 +559,16 @@ impl Session {
     /// paused.
     fn rate_limit(&mut self, stanzas: usize, bytes: usize) {
         let now = Instant::now();
-        let [stanza_bucket, byte_bucket] = &mut self.rate_limits;
-        let wait = stanza_bucket.take(self.context.config.stanza_rate, stanzas as f64, now);
-        let wait = wait.max(byte_bucket.take(self.context.config.byte_rate, bytes as f64, now));
+        let wait = self.stanza_bucket.take(self.context.config.stanza_rate, stanzas as f64, now);
+        let wait = wait.max(self.byte_bucket.take(self.context.config.byte_rate, bytes as f64, now));
         if !wait.is_zero() && !self.negotiated.is_component() {
             self.context.shared.metrics.record_limit(LimitLabel::Rate);
             self.paused_until = now + wait;
         }
     }
 
+    /// Ends a stream that makes no progress, and closes one that is idle or no longer allowed. Otherwise it repeats the
+    /// ack request, or sends a keepalive.
     fn check_timeouts(&mut self) -> Result<(), CloseCause> {
         let now = Instant::now();
         self.follow_configuration()?;
@@ -514,29 +576,34 @@ impl Session {
             self.ids_aged_at = now;
             self.sender.forget_old_ids();
         }
-        let is_anonymous = self.is_unauthenticated();
-        let idle_timeout = if is_anonymous { 2 * NEGOTIATION_TIMEOUT } else { self.context.config.idle_timeout };
-        let is_denied =
-            !is_anonymous && !self.context.config.domain_policy.is_remote(self.negotiated.queue_jid.domain());
-        match self.closes_at {
-            Some(deadline) if now >= deadline => return Err(CloseCause::Closed),
-            Some(_) => {}
-            None if now > self.last_progress_at + PROGRESS_TIMEOUT + self.sender.time_to_next_ack() => {
-                return Err(StreamCondition::ConnectionTimeout.into());
-            }
-            None if !self.negotiated.is_component() && (is_denied || now > self.last_stanza_at + idle_timeout) => {
-                self.begin_closing()
-            }
-            None if self.has_stream_management && self.sender.unacked_count() > 0 => {
-                stream_management::write_request(&mut self.xml.output)
-            }
-            None if now > self.last_stanza_at.max(self.pinged_at) + KEEPALIVE_INTERVAL => {
-                self.pinged_at = now;
-                self.xml.write(" ");
-            }
-            None => {}
+        if let Some(deadline) = self.closes_at {
+            return if now >= deadline { Err(CloseCause::Closed) } else { Ok(()) };
+        }
+        if now > self.last_progress_at + PROGRESS_TIMEOUT + self.sender.time_to_next_ack() {
+            return Err(StreamCondition::ConnectionTimeout.into());
+        }
+        if self.is_idle_or_denied(now) {
+            self.begin_closing();
+        } else if self.has_stream_management && self.sender.unacked_count() > 0 {
+            stream_management::write_request(&mut self.xml.output);
+        } else if now > self.last_stanza_at.max(self.pinged_at) + KEEPALIVE_INTERVAL {
+            self.pinged_at = now;
+            self.xml.write(" ");
         }
         Ok(())
+    }
+
+    /// Whether a stream with another server has carried no stanza for too long, or the federation policy no longer
+    /// allows its domain. Neither applies to a component.
+    fn is_idle_or_denied(&self, now: Instant) -> bool {
+        if self.negotiated.is_component() {
+            return false;
+        }
+        if self.is_unauthenticated() {
+            return now > self.last_stanza_at + 2 * NEGOTIATION_TIMEOUT;
+        }
+        let is_denied = !self.context.config.domain_policy.is_remote(self.negotiated.queue_jid.domain());
+        is_denied || now > self.last_stanza_at + self.context.config.idle_timeout
     }
 
     /// Sends this side's end tag. Stanzas that the peer has sent meanwhile are still processed (RFC 6120 §4.4).
@@ -559,24 +626,13 @@ impl Session {
         }
         self.pending_poll = None;
         if self.negotiated.is_sending {
-            let is_rejected =
-                matches!(&cause, CloseCause::PeerError(error) if error.condition == StreamCondition::PolicyViolation);
-            let is_outgoing = !self.negotiated.is_incoming && !self.negotiated.is_component();
-            let call = match self.sender.poll_request.lease {
-                0 if is_outgoing && !self.context.shared.peers.stop.is_cancelled() => PeerCall::Failed {
-                    connection_log: ConnectionLog::failed(&self.negotiated.negotiation_log.steps(), &cause.to_notice()),
-                    is_permanent: false,
-                },
-                _ => PeerCall::Poll(QueuePoll { is_closed: true, is_rejected, ..self.sender.poll_request.clone() }),
-            };
+            let call = self.closing_call(&cause);
             // Ignore the result: if the call is lost, the router times the stream out.
             let uplink = &self.context.shared.uplink;
             uplink.call_peer_queue(&self.negotiated.queue_jid, CLOSE_TIMEOUT, |_| call.clone()).await;
         }
         // Submit the remaining stanzas, because a peer without stream management will not resend them.
-        while let Some(batch) =
-            self.pending_submit.take().or_else(|| self.receiver.submit_to_router(&self.context, &self.negotiated))
-        {
+        while let Some(batch) = self.next_submission() {
             let Some(accepted) = batch.await else {
                 return tracing::warn!(queue = %self.negotiated.queue_jid, "no router accepted a peer's last stanzas; they may be lost");
             };
@@ -589,5 +645,27 @@ impl Session {
             stream_management::write_answer(&mut self.xml.output, self.receiver.handled_count());
         }
         self.xml.close(&cause).await;
+    }
+
+    /// The call that tells the router that this stream no longer sends. If this side has opened the stream and it ends
+    /// without a lease, it counts as a failed connection attempt, unless the manager is stopping.
+    fn closing_call(&self, cause: &CloseCause) -> PeerCall {
+        let is_outgoing = !self.negotiated.is_incoming && !self.negotiated.is_component();
+        let has_lease = self.sender.poll_request.lease != NO_LEASE;
+        if is_outgoing && !has_lease && !self.context.shared.peers.stop.is_cancelled() {
+            let connection_log = ConnectionLog::failed(&self.negotiated.negotiation_log.steps(), &cause.to_notice());
+            return PeerCall::Failed { connection_log, is_permanent: false };
+        }
+        let is_rejected =
+            matches!(cause, CloseCause::PeerError(error) if error.condition == StreamCondition::PolicyViolation);
+        PeerCall::Poll(QueuePoll { is_closed: true, is_rejected, ..self.sender.poll_request.clone() })
+    }
+
+    /// Takes the submission that is in progress, or else starts one. `None` if no stanza is left to submit.
+    fn next_submission(&mut self) -> Option<BoxFuture<'static, Option<u64>>> {
+        if self.pending_submit.is_some() {
+            return self.pending_submit.take();
+        }
+        self.receiver.submit_to_router(&self.context, &self.negotiated)
     }
 }

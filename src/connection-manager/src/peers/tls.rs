@@ -24,7 +24,8 @@ fn handshake_error(cause: impl std::fmt::Display) -> CloseCause {
     CloseCause::Lost(notice!("peer-handshake-failed", "the TLS handshake has failed: {cause}", cause))
 }
 
-/// Runs the handshake as the TLS server. Without `local`, the peer's SNI chooses the certificate.
+/// Runs the handshake as the TLS server, and replaces `xml` with the encrypted stream. Returns the peer's chain, which
+/// is not verified yet. Without `local`, the peer's SNI chooses the certificate.
 pub(super) async fn accept(
     context: &PeerContext,
     xml: &mut XmlStream,
@@ -33,8 +34,8 @@ pub(super) async fn accept(
     let started = LazyConfigAcceptor::new(Acceptor::default(), xml.take_io().await?).await.map_err(handshake_error)?;
     let hello = started.client_hello();
     let provider = &context.config.trust_store.provider;
-    let identity =
-        context.shared.certificates.for_domain(local.or(hello.server_name()).unwrap_or_default()).certified_key.clone();
+    let domain = local.or(hello.server_name()).unwrap_or_default();
+    let identity = context.shared.certificates.for_domain(domain).certified_key.clone();
     let mut config = ServerConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
         .map_err(handshake_error)?
@@ -47,12 +48,14 @@ pub(super) async fn accept(
         config.alpn_protocols.push(ALPN.to_vec());
     }
     let stream = started.into_stream(Arc::new(config)).await.map_err(handshake_error)?;
-    let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+    let (_, tls_session) = stream.get_ref();
+    let chain = tls_session.peer_certificates().unwrap_or_default().to_vec();
     *xml = XmlStream::new(stream);
     Ok(chain)
 }
 
-/// Runs the handshake as the TLS client, with the certificate of `local`.
+/// Runs the handshake as the TLS client, with the certificate of `local`, and replaces `xml` with the encrypted stream.
+/// Returns the peer's chain, which is not verified yet.
 pub(super) async fn connect(
     context: &PeerContext,
     xml: &mut XmlStream,
@@ -61,14 +64,13 @@ pub(super) async fn connect(
     is_direct: bool,
 ) -> Result<CertificateChain, CloseCause> {
     let provider = &context.config.trust_store.provider;
+    let identity = context.shared.certificates.for_domain(local).certified_key.clone();
     let mut config = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
         .map_err(handshake_error)?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(DeferredVerifier(provider.clone())))
-        .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(
-            context.shared.certificates.for_domain(local).certified_key.clone(),
-        )));
+        .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
     config.resumption = Resumption::disabled();
     if is_direct {
         config.alpn_protocols.push(ALPN.to_vec());
@@ -77,7 +79,8 @@ pub(super) async fn connect(
         .map_err(|_| CloseCause::NoServer(format!("{remote} is not a DNS name").into()))?;
     let stream =
         TlsConnector::from(Arc::new(config)).connect(name, xml.take_io().await?).await.map_err(handshake_error)?;
-    let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+    let (_, tls_session) = stream.get_ref();
+    let chain = tls_session.peer_certificates().unwrap_or_default().to_vec();
     *xml = XmlStream::new(stream);
     Ok(chain)
 }

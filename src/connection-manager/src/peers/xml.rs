@@ -55,6 +55,7 @@ impl CloseCause {
         }
     }
 
+    /// Whether the domain has no server, or its server denies hosting it, so that retrying is pointless.
     pub(super) fn is_permanent(&self) -> bool {
         match self {
             CloseCause::PeerError(error) => {
@@ -83,23 +84,20 @@ impl From<vesta_dns::LookupError> for CloseCause {
     }
 }
 
+/// A stream error's text, shortened and without control characters.
+fn printable_text(error: &StreamError) -> String {
+    let Some(text) = &error.text else { return String::new() };
+    text.chars().filter(|it| !it.is_control()).take(ERROR_CHARACTERS_MAX).collect()
+}
+
 impl fmt::Display for CloseCause {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = |error: &StreamError| {
-            error
-                .text
-                .iter()
-                .flat_map(|text| text.chars())
-                .filter(|it| !it.is_control())
-                .take(ERROR_CHARACTERS_MAX)
-                .collect::<String>()
-        };
         match self {
             CloseCause::Closed => formatter.write_str("the peer has closed the stream"),
             CloseCause::PeerError(error) => {
-                write!(formatter, "the peer has sent <{}/> {}", error.condition.name(), text(error))
+                write!(formatter, "the peer has sent <{}/> {}", error.condition.name(), printable_text(error))
             }
-            CloseCause::Refused(error) => write!(formatter, "{} ({})", text(error), error.condition.name()),
+            CloseCause::Refused(error) => write!(formatter, "{} ({})", printable_text(error), error.condition.name()),
             CloseCause::Lost(cause) | CloseCause::NoServer(cause) => formatter.write_str(cause.english()),
         }
     }
@@ -140,8 +138,8 @@ impl XmlStream {
         self.has_header = false;
     }
 
-    /// Takes the connection out for a TLS handshake. Data that came before the handshake must not count as protected
-    /// (T6).
+    /// Takes the connection out for a TLS handshake, and leaves an empty stream in its place. Fails if the peer has
+    /// already sent more than whitespace, because that data must not count as protected by TLS (T6).
     pub(super) async fn take_io(&mut self) -> Result<Box<dyn Io>, CloseCause> {
         self.flush().await?;
         if !self.input[self.scanned_bytes..].trim_ascii().is_empty() {
@@ -166,8 +164,10 @@ impl XmlStream {
         self.has_header = true;
     }
 
+    /// Writes the attributes that have a value.
     pub(super) fn write_attributes(&mut self, attributes: &[(&str, Option<&str>)]) {
-        for (name, value) in attributes.iter().filter_map(|(name, value)| Some((name, (*value)?))) {
+        for &(name, value) in attributes {
+            let Some(value) = value else { continue };
             self.write(&format!(" {name}='"));
             escape_into(&mut self.output, value);
             self.write("'");
@@ -220,7 +220,8 @@ impl XmlStream {
         .await
     }
 
-    /// Parses the next item from the buffered input. Call it until it returns `None` before reading more.
+    /// Parses the next item from the buffered input. Call it until it returns `None` before reading more. The peer's
+    /// end tag and its stream errors are returned as errors.
     pub(super) fn scan(&mut self) -> Result<Option<Scanned>, CloseCause> {
         let mut rest = &self.input[self.scanned_bytes..];
         let item = self.scanner.next(&mut rest).map_err(|error| CloseCause::Refused(error.into()))?;
@@ -247,8 +248,11 @@ impl XmlStream {
             match self.scan()? {
                 Some(Scanned::Item(item)) => return Ok(item),
                 Some(_) => return Err(StreamCondition::PolicyViolation.into()),
-                None => self.flush_and_read(true).await?,
-            };
+                None => {
+                    let may_read = true;
+                    self.flush_and_read(may_read).await?;
+                }
+            }
         }
     }
 
@@ -278,6 +282,7 @@ impl XmlStream {
         self.output.extend_from_slice(END_TAG);
     }
 
+    /// Ends the stream and closes the connection, unless the connection is lost already.
     pub(super) async fn close(&mut self, cause: &CloseCause) {
         if !matches!(cause, CloseCause::Lost(_)) {
             self.write_end(cause);
@@ -291,8 +296,9 @@ impl XmlStream {
         let linger = async {
             self.flush().await?;
             self.io.shutdown().await?;
+            let may_read = true;
             for _ in 0..LINGER_READS_MAX {
-                self.flush_and_read(true).await?;
+                self.flush_and_read(may_read).await?;
             }
             Ok::<_, CloseCause>(())
         };
