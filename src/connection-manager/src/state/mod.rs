@@ -123,16 +123,17 @@ impl ManagerState {
         quota_key: Option<std::net::IpAddr>,
         work: impl Future<Output = T>,
     ) -> Result<T, Overloaded> {
-        self.login_queue
-            .run_with_permit(LoginStep::Handshake, || self.admission.budgets.handshakes.try_take(quota_key, 1), work)
-            .await
+        let take_permit = || self.admission.budgets.handshakes.try_take(quota_key, 1);
+        self.login_queue.run_with_permit(LoginStep::Handshake, take_permit, work).await
     }
 
     /// Runs a SASL step at a router once the login queue and the login budget allow it.
     pub(crate) async fn admit_authentication<T>(&self, work: impl Future<Output = T>) -> Result<T, Overloaded> {
         let work = std::pin::pin!(work);
         let admitted = self.login_budget.run_authentication(work);
-        self.login_queue.run(LoginStep::Authenticate, admitted).await?.ok_or_else(|| self.login_queue.record_overload())
+        let outcome = self.login_queue.run(LoginStep::Authenticate, admitted).await?;
+        // `None` means that the wait for the login budget has timed out.
+        outcome.ok_or_else(|| self.login_queue.record_overload())
     }
 
     /// Runs a bind or a resumption once the login queue and the login budget allow it.
@@ -147,7 +148,9 @@ impl ManagerState {
             SessionRequest::Bind => LoginStep::Bind,
             SessionRequest::Resume => LoginStep::Resume,
         };
-        self.login_queue.run(step, admitted).await?.ok_or_else(|| self.login_queue.record_overload())
+        let outcome = self.login_queue.run(step, admitted).await?;
+        // `None` means that the wait for the login budget has timed out.
+        outcome.ok_or_else(|| self.login_queue.record_overload())
     }
 
     /// Whether `entity` belongs to a virtual host or to a service on a subdomain of one. Only the server may assert

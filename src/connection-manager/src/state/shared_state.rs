@@ -52,7 +52,8 @@ impl<'a> SharedState<'a> {
             loop {
                 tokio::time::sleep(JOB_LEASE_DURATION / 3).await;
                 // The job continues through an outage of the routers, which may end before the lease does.
-                if self.request_lease(key, &holder, JOB_LEASE_DURATION).await == Ok(false) {
+                let is_taken_over = self.request_lease(key, &holder, JOB_LEASE_DURATION).await == Ok(false);
+                if is_taken_over {
                     break;
                 }
             }
@@ -67,16 +68,18 @@ impl<'a> SharedState<'a> {
         Ok(Some(output))
     }
 
+    /// Acquires or renews the lease for `holder`, or releases it if `duration` is zero. `false` means that another
+    /// holder has it.
     async fn request_lease(self, key: &str, holder: &str, duration: Duration) -> Result<bool, StanzaError> {
         let request = Acquire { holder: holder.into(), seconds: duration.as_secs() };
         Ok(self.send_request(key, request).await?.is_some())
     }
 
     async fn send_request<R: ShardRequest>(self, key: &str, request: R) -> Result<R::Response, StanzaError> {
-        self.shared
-            .uplink
-            .call_service((Some(&localpart_for_key(key)), SUBDOMAIN, &self.shared.feature_offer().hosts[0]), request)
-            .await
+        let localpart = localpart_for_key(key);
+        let offer = self.shared.feature_offer();
+        let first_host = &offer.hosts[0];
+        self.shared.uplink.call_service((Some(&localpart), SUBDOMAIN, first_host), request).await
     }
 }
 
@@ -85,6 +88,7 @@ pub(crate) fn jid_for_key(key: &str, first_host: &str) -> Option<BareJid> {
     BareJid::parse(&format!("{}@{SUBDOMAIN}.{first_host}", localpart_for_key(key))).ok()
 }
 
+/// The first 128 bits of the key's SHA-256 hash, in hexadecimal, which is a valid localpart for any key.
 fn localpart_for_key(key: &str) -> String {
     encode_hex(&Hash::Sha256.compute_digest(key.as_bytes())[..16])
 }
