@@ -77,7 +77,10 @@ struct Upload {
 
 impl Entry {
     fn current(&self) -> Arc<HostTls> {
-        self.upload.load_full().map_or_else(|| self.host_tls.load_full(), |upload| upload.host_tls.clone())
+        match self.upload.load_full() {
+            Some(upload) => upload.host_tls.clone(),
+            None => self.host_tls.load_full(),
+        }
     }
 
     /// Uses an uploaded chain and key if they cover this entry's name, and otherwise returns to the entry's own
@@ -86,18 +89,25 @@ impl Entry {
         let host = &self.files.host;
         let origin = Path::new("(uploaded)");
         let pem_digest = digest::digest(&digest::SHA256, pem.unwrap_or_default());
-        if self.upload.load_full().is_some_and(|upload| upload.pem_digest.as_ref() == pem_digest.as_ref()) {
+        let is_unchanged =
+            self.upload.load_full().is_some_and(|upload| upload.pem_digest.as_ref() == pem_digest.as_ref());
+        if is_unchanged {
             return Ok(());
         }
-        match pem {
-            Some(pem) if summarize(origin, &parse_chain(origin, pem)?)?.covers(host) => {
-                let files = HostCertificate { host: host.clone(), certificate: origin.into(), key: origin.into() };
-                let host_tls = Arc::new(parse_host_tls(provider, &files, pem, pem)?);
-                self.upload.store(Some(Arc::new(Upload { pem_digest, host_tls })));
-                tracing::info!(host, "installed an uploaded certificate");
-            }
-            _ => self.upload.store(None),
+        let Some(pem) = pem else {
+            self.upload.store(None);
+            return Ok(());
+        };
+        let summary = summarize(origin, &parse_chain(origin, pem)?)?;
+        if !summary.covers(host) {
+            self.upload.store(None);
+            return Ok(());
         }
+        let files = HostCertificate { host: host.clone(), certificate: origin.into(), key: origin.into() };
+        // An upload holds both the chain and the key.
+        let host_tls = Arc::new(parse_host_tls(provider, &files, pem, pem)?);
+        self.upload.store(Some(Arc::new(Upload { pem_digest, host_tls })));
+        tracing::info!(host, "installed an uploaded certificate");
         Ok(())
     }
 
@@ -144,13 +154,20 @@ impl Certificates {
 
     /// Loads the certificates of new hosts, and forgets those of removed ones.
     pub(crate) fn set_hosts(&self, config: &TlsConfig, hosts: &[String]) -> Result<(), TlsError> {
-        let entry = |host: &String| {
-            let known = self.hosts.read().get(&server_name(host)).cloned();
-            Ok((server_name(host), known.map_or_else(|| Entry::load(&self.provider, config, host), Ok)?))
-        };
-        let entries = hosts.iter().map(entry).collect::<Result<_, TlsError>>()?;
+        let entries = hosts.iter().map(|host| self.find_or_load(config, host)).collect::<Result<_, TlsError>>()?;
         *self.hosts.write() = entries;
         Ok(())
+    }
+
+    /// Returns the server name of `host` and its entry, which is loaded only if the host is new.
+    fn find_or_load(&self, config: &TlsConfig, host: &str) -> Result<(String, Arc<Entry>), TlsError> {
+        let name = server_name(host);
+        let known = self.hosts.read().get(&name).cloned();
+        let entry = match known {
+            Some(entry) => entry,
+            None => Entry::load(&self.provider, config, host)?,
+        };
+        Ok((name, entry))
     }
 
     fn entries(&self) -> Vec<Arc<Entry>> {
@@ -202,6 +219,7 @@ impl Certificates {
         let Some(entry) = self.hosts.read().get(&server_name(host)).cloned() else { return Ok(()) };
         entry.host_tls.store(Arc::new(parse_host_tls(&self.provider, &entry.files, chain.as_bytes(), key.as_bytes())?));
         if entry.files.key.exists() {
+            // Record the new stamps under the lock, so that `reload_changed` does not take this write for a change.
             let mut seen = entry.last_file_stamps.lock();
             self_signed::replace_certificate_files(&entry.files, chain, key)?;
             *seen = read_file_stamps(&entry.files);
@@ -288,20 +306,10 @@ fn parse_host_tls(
         reason: error.to_string(),
     };
     let certified_key = Arc::new(CertifiedKey::from_der(chain, key, provider).map_err(pair_error)?);
-    let build = |verifier: Arc<dyn ClientCertVerifier>| -> Result<ServerConfig, rustls::Error> {
-        let mut config = ServerConfig::builder_with_provider(provider.clone())
-            .with_safe_default_protocol_versions()?
-            .with_client_cert_verifier(verifier)
-            .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified_key.clone())));
-        config.alpn_protocols = vec![ALPN.to_vec()];
-        // Stateless tickets (RFC 8446 §4.6.1) save a returning client half the handshake. One ticket is enough, because
-        // each resumed connection issues a new one.
-        config.ticketer = Ticketer::new()?;
-        config.send_tls13_tickets = 1;
-        Ok(config)
-    };
-    let config = build(Arc::new(NoClientAuth)).map_err(pair_error)?;
-    let mutual_tls_config = Arc::new(build(Arc::new(DeferredVerifier(provider.clone()))).map_err(pair_error)?);
+    let config = build_server_config(provider, &certified_key, Arc::new(NoClientAuth)).map_err(pair_error)?;
+    let client_verifier = Arc::new(DeferredVerifier(provider.clone()));
+    let mutual_tls_config =
+        Arc::new(build_server_config(provider, &certified_key, client_verifier).map_err(pair_error)?);
     let mut https_config = config.clone();
     https_config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(HostTls {
@@ -312,6 +320,24 @@ fn parse_host_tls(
         end_point_binding,
         summary,
     })
+}
+
+/// The rustls configuration for client streams. `verifier` decides whether a client certificate is requested.
+fn build_server_config(
+    provider: &Arc<CryptoProvider>,
+    certified_key: &Arc<CertifiedKey>,
+    verifier: Arc<dyn ClientCertVerifier>,
+) -> Result<ServerConfig, rustls::Error> {
+    let mut config = ServerConfig::builder_with_provider(provider.clone())
+        .with_safe_default_protocol_versions()?
+        .with_client_cert_verifier(verifier)
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified_key.clone())));
+    config.alpn_protocols = vec![ALPN.to_vec()];
+    // Stateless tickets (RFC 8446 §4.6.1) save a returning client half the handshake. One ticket is enough, because
+    // each resumed connection issues a new one.
+    config.ticketer = Ticketer::new()?;
+    config.send_tls13_tickets = 1;
+    Ok(config)
 }
 
 fn summarize(path: &Path, chain: &[CertificateDer<'_>]) -> Result<CertificateSummary, TlsError> {
@@ -350,7 +376,7 @@ fn inspect_leaf(leaf: &CertificateDer<'_>, files: &HostCertificate) -> Result<Op
         None => {
             tracing::warn!(host = files.host, %path, "the certificate has expired or is not valid yet; replace it")
         }
-        // A short-lived certificate is within the warning period from its start.
+        // The warning waits for half of the lifetime, or a short-lived certificate would get it when it is issued.
         Some(left) if left.unsigned_abs() < EXPIRY_WARNING_PERIOD.min(lifetime / 2) => {
             tracing::warn!(host = files.host, %path, days = left.whole_days(), "the certificate expires soon; renew it");
         }
@@ -372,7 +398,9 @@ fn end_point_digest(certificate: &X509Certificate<'_>) -> Option<&'static digest
         | "1.2.840.113549.1.1.11"
         | "1.2.840.10045.4.1"
         | "1.2.840.10045.4.3.2" => Some(&digest::SHA256),
+        // SHA-384 with RSA or ECDSA.
         "1.2.840.113549.1.1.12" | "1.2.840.10045.4.3.3" => Some(&digest::SHA384),
+        // SHA-512 with RSA or ECDSA.
         "1.2.840.113549.1.1.13" | "1.2.840.10045.4.3.4" => Some(&digest::SHA512),
         _ => None,
     }

@@ -52,6 +52,7 @@ impl ClientCa {
     }
 }
 
+/// The JID in a subject alternative name, if that name is an `xmppAddr`.
 fn xmpp_address(name: &GeneralName<'_>) -> Option<BareJid> {
     let GeneralName::OtherName(oid, value) = name else { return None };
     if oid.to_id_string() != XMPP_ADDR_OID {
@@ -59,5 +60,6 @@ fn xmpp_address(name: &GeneralName<'_>) -> Option<BareJid> {
     }
     // The string is inside an explicit tag.
     let (_, tagged) = Any::from_der(value).ok()?;
-    BareJid::parse(Utf8String::from_der(tagged.data).ok()?.1.as_ref()).ok()
+    let (_, address) = Utf8String::from_der(tagged.data).ok()?;
+    BareJid::parse(address.as_ref()).ok()
 }

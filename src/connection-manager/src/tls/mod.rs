@@ -93,7 +93,7 @@ pub(crate) async fn accept(
     let host = certificates.for_server_name(handshake.client_hello().server_name());
     let config = if asks_for_certificate { &host.mutual_tls_config } else { &host.config };
     let mut stream = Box::new(handshake.into_stream(config.clone()).await?);
-    let connection = stream.get_mut().1;
+    let (_, connection) = stream.get_mut();
     connection.set_buffer_limit(Some(BUFFER_BYTES));
     let bindings = ChannelBindings {
         tls_exporter: tls_exporter_binding(connection),
@@ -109,7 +109,8 @@ pub(crate) async fn accept_web(
 ) -> io::Result<Box<TlsStream<TcpStream>>> {
     let host = certificates.for_server_name(handshake.client_hello().server_name());
     let mut stream = Box::new(handshake.into_stream(host.https_config.clone()).await?);
-    stream.get_mut().1.set_buffer_limit(Some(BUFFER_BYTES));
+    let (_, connection) = stream.get_mut();
+    connection.set_buffer_limit(Some(BUFFER_BYTES));
     Ok(stream)
 }
 

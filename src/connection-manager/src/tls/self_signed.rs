@@ -21,6 +21,10 @@ use super::config::HostCertificate;
 /// Precedes the host in the common name of its CA.
 pub(super) const LOCAL_CA_NAME_PREFIX: &str = "Vesta local CA for ";
 
+/// The permissions of a key, and of a certificate.
+const PRIVATE_FILE_MODE: u32 = 0o600;
+const PUBLIC_FILE_MODE: u32 = 0o644;
+
 /// The file of the CA that has issued `host`'s certificate under `data`. A certificate from release 0.1.1 has none.
 pub fn local_ca_file(data: &Path, host: &str) -> PathBuf {
     data.join(format!("{}.ca.pem", file_name(host)))
@@ -43,10 +47,10 @@ pub(crate) fn ensure_certificate(data: &Path, host: &str) -> Result<HostCertific
     let ca_file = local_ca_file(data, host);
     fs::create_dir_all(data).map_err(|source| TlsError::File { path: data.to_owned(), source })?;
     // Write the key first, so that a certificate never exists without its key.
-    write_file(&files.key, &key, 0o600)?;
-    write_file(&ca_file, &ca, 0o644)?;
-    write_file(&files.certificate, &chain, 0o644)?;
-    // No public CA issues certificates for this name.
+    write_file(&files.key, &key, PRIVATE_FILE_MODE)?;
+    write_file(&ca_file, &ca, PUBLIC_FILE_MODE)?;
+    write_file(&files.certificate, &chain, PUBLIC_FILE_MODE)?;
+    // No public CA issues certificates for `localhost`, so a warning would not help there.
     if host != "localhost" {
         tracing::warn!(host, certificate = %files.certificate.display(), ca = %ca_file.display(), "no certificate is configured; issued one from a local CA. Set hosts.certificate for production");
     }
@@ -55,11 +59,12 @@ pub(crate) fn ensure_certificate(data: &Path, host: &str) -> Result<HostCertific
 
 /// Overwrites the files. Both are written before either is renamed, so that a full disk leaves the old pair.
 pub(super) fn replace_certificate_files(files: &HostCertificate, certificate: &str, key: &str) -> Result<(), TlsError> {
-    write_file(&files.key.with_extension("new"), key, 0o600)?;
-    write_file(&files.certificate.with_extension("new"), certificate, 0o644)?;
-    [&files.key, &files.certificate].into_iter().try_for_each(|path| {
-        fs::rename(path.with_extension("new"), path).map_err(|source| TlsError::File { path: path.clone(), source })
-    })
+    write_file(&files.key.with_extension("new"), key, PRIVATE_FILE_MODE)?;
+    write_file(&files.certificate.with_extension("new"), certificate, PUBLIC_FILE_MODE)?;
+    for path in [&files.key, &files.certificate] {
+        fs::rename(path.with_extension("new"), path).map_err(|source| TlsError::File { path: path.clone(), source })?;
+    }
+    Ok(())
 }
 
 /// A generated certificate chain with its key and its CA certificate, all in PEM.
@@ -71,7 +76,7 @@ pub(super) struct IssuedCertificate {
 }
 
 /// Generates a CA and a certificate for `host`. The host is the certificate's only name. The keys are ECDSA P-384,
-/// because iksemel has no smaller curve.
+/// because the XMPP library iksemel supports no smaller curve.
 pub(super) fn generate(host: &str) -> Result<IssuedCertificate, TlsError> {
     let failed = |error: &dyn std::fmt::Display| TlsError::SelfSigningFailed {
         host: host.to_owned(),
@@ -81,14 +86,16 @@ pub(super) fn generate(host: &str) -> Result<IssuedCertificate, TlsError> {
     issue(&name).map_err(|error| failed(&error))
 }
 
+/// Creates a CA that is restricted to `name`, and signs a certificate for `name` with it.
 fn issue(name: &str) -> Result<IssuedCertificate, rcgen::Error> {
     let subject = |common_name: &str| {
         let mut subject = DistinguishedName::new();
         subject.push(DnType::CommonName, common_name);
         subject
     };
-    // Later dates have another encoding (RFC 5280 §4.1.2.5), which SleekXMPP cannot parse. Botan, and so biboumi,
-    // aborts if a trusted CA has rcgen's default, the year 4096.
+    // Dates after 2049 have another encoding (RFC 5280 §4.1.2.5), which the library SleekXMPP cannot parse. Besides,
+    // the TLS library Botan, which the IRC gateway biboumi uses, aborts if a trusted CA expires in rcgen's default
+    // year, 4096.
     let not_after = rcgen::date_time_ymd(2049, 12, 31);
     let mut ca = CertificateParams::default();
     ca.not_after = not_after;
@@ -126,6 +133,7 @@ fn name_constraints(name: &str) -> NameConstraints {
         },
         Err(_) => NameConstraints {
             permitted_subtrees: vec![GeneralSubtree::DnsName(name.to_owned())],
+            // Exclude all IP addresses: 0.0.0.0/0 and ::/0.
             excluded_subtrees: vec![subnet([0u8; 4].into(), 0), subnet([0u8; 16].into(), 0)],
         },
     }

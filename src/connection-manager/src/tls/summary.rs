@@ -45,6 +45,7 @@ pub struct CertificateSummary {
 }
 
 impl CertificateSummary {
+    /// Describes the first certificate of a chain. `None` if the chain is empty or that certificate cannot be parsed.
     pub(super) fn of_chain(chain: &[CertificateDer<'_>]) -> Option<Self> {
         let (der, intermediates) = chain.split_first()?;
         let (_, leaf) = X509Certificate::from_der(der).ok()?;

@@ -33,8 +33,9 @@ impl TrustStore {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         for path in files {
             let pem = std::fs::read(path).map_err(|source| TlsError::File { path: path.clone(), source })?;
-            let pem = pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&pem);
-            let (added_count, _) = roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).flatten());
+            let without_byte_order_mark = pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&pem);
+            let (added_count, _) =
+                roots.add_parsable_certificates(CertificateDer::pem_slice_iter(without_byte_order_mark).flatten());
             if added_count == 0 {
                 return Err(TlsError::InvalidContent { path: path.clone(), reason: "holds no PEM certificate".into() });
             }
