@@ -20,12 +20,14 @@ impl Uplink {
         let mut changes = self.route_changes.subscribe();
         loop {
             for name in &names {
+                // Wait until no link is left. The routes are checked again after each change.
                 if changes.wait_for(|_| !self.routes.read().has_links()).await.is_err() {
                     return;
                 }
-                // The router's id and name are unknown until it answers.
+                // The router's id and name are placeholders, because they are unknown until it answers.
                 let info = RouterInfo { node: NodeId(0), name: "".into(), address: name.clone() };
                 match self.connect_and_serve(&info).await {
+                    // The link was established, and has now ended.
                     Ok(()) => {
                         backoff.reset();
                         tracing::warn!(router = %info.address, "lost the link to a router; reconnecting");
@@ -61,10 +63,11 @@ impl Uplink {
     /// address any more. Two routers are listed at one address while one of them is down and the other has inherited
     /// its IP address.
     pub(super) async fn next_router_to_dial(&self, address: &str) -> Option<RouterInfo> {
-        let at_address =
+        let routers_at_address =
             || self.routers.lock().iter().filter(|it| *it.address == *address).cloned().collect::<Vec<_>>();
-        let is_linked = || at_address().iter().any(|router| self.routes.read().is_linked(router.node));
+        let is_linked = || routers_at_address().iter().any(|router| self.routes.read().is_linked(router.node));
         self.route_changes.subscribe().wait_for(|_| !is_linked()).await.ok()?;
-        at_address().pop()
+        // If two routers are listed at the address, either leads to the same endpoint.
+        routers_at_address().pop()
     }
 }

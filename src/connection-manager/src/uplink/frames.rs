@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vesta_telemetry::{Trace, trace_account};
-use vesta_wire::attach::{AnnounceOutcome, DeliveryTarget, Leader, ToManager};
+use vesta_wire::attach::{AnnounceOutcome, DeliveryTarget, Leader, RequestId, ToManager};
 use vesta_wire::high_water::BroadcastEntry;
 use vesta_wire::{Epoch, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
@@ -19,41 +19,30 @@ impl Uplink {
     pub(super) fn receive(self: &Arc<Self>, link: &Arc<RouterLink>, frame: ToManager) {
         match frame {
             ToManager::Welcome { shard_count, generation, routers, leaders, .. } => {
-                if self.update_shard_count(shard_count, generation) {
+                let is_layout_accepted = self.update_shard_count(shard_count, generation);
+                if is_layout_accepted {
                     self.set_routers(routers);
                     self.update_leaders(leaders);
                 }
             }
-            ToManager::Leaders(leaders) => {
-                self.update_leaders(leaders.iter().copied());
-                // The manager may have announced sessions to a newly elected router before it was ready to lead.
-                // Announce them again.
-                for leader in leaders.iter().filter(|it| it.node == Some(link.node)) {
-                    self.reannounce_shard(leader.shard);
-                }
-            }
+            ToManager::Leaders(leaders) => self.handle_leaders(link, &leaders),
             ToManager::Answered { request, .. }
             | ToManager::Verdict { request, .. }
             | ToManager::Registered { request, .. }
-            | ToManager::PeerReply { request, .. } => {
-                if let Some(reply) = link.take_pending(request) {
-                    // The requester may have been cancelled, in which case the answer is not needed.
-                    let _ = reply.send(Reply { frame, bound_session: None });
-                }
-            }
+            | ToManager::PeerReply { request, .. } => send_reply(link, request, Reply { frame, bound_session: None }),
             ToManager::Bound { request, ref result } => {
-                // If the requester is gone, the handle is dropped with the reply, which ends the session immediately.
-                let bound_session =
-                    result.as_ref().ok().map(|bound_session| self.add_session(bound_session.clone(), link));
-                if let Some(reply) = link.take_pending(request) {
-                    let _ = reply.send(Reply { frame, bound_session });
-                }
+                let bound_session = match result {
+                    Ok(bound) => Some(self.add_session(bound.clone(), link)),
+                    Err(_) => None,
+                };
+                send_reply(link, request, Reply { frame, bound_session });
             }
             ToManager::Resumed { request, ref result } => {
-                let bound_session = result.as_ref().ok().map(|resumed| self.add_resumed(resumed.clone(), link));
-                if let Some(reply) = link.take_pending(request) {
-                    let _ = reply.send(Reply { frame, bound_session });
-                }
+                let bound_session = match result {
+                    Ok(resumed) => Some(self.add_resumed(resumed.clone(), link)),
+                    Err(_) => None,
+                };
+                send_reply(link, request, Reply { frame, bound_session });
             }
             ToManager::NotLeader { request, leader } => {
                 self.update_leaders([leader]);
@@ -68,9 +57,10 @@ impl Uplink {
                 link.record_receipt(receipt_number, is_accepted);
             }
             ToManager::Accepted { session, epoch, sequence, uncommitted_count } => {
-                if let Some(session) = self.sessions.find(session)
-                    && session.mark_accepted_up_to(epoch, sequence, uncommitted_count, link, &self.metrics.ack_duration)
-                {
+                let Some(session) = self.sessions.find(session) else { return };
+                let ack_duration = &self.metrics.ack_duration;
+                let is_finished = session.mark_accepted_up_to(epoch, sequence, uncommitted_count, link, ack_duration);
+                if is_finished {
                     self.sessions.remove(&session);
                 }
             }
@@ -105,6 +95,17 @@ impl Uplink {
         }
     }
 
+    /// Applies a router's news of shard leaders.
+    fn handle_leaders(self: &Arc<Self>, link: &RouterLink, leaders: &[Leader]) {
+        self.update_leaders(leaders.iter().copied());
+        // The manager may have announced sessions to a newly elected router before it was ready to lead. Announce them
+        // again.
+        for leader in leaders.iter().filter(|it| it.node == Some(link.node)) {
+            self.reannounce_shard(leader.shard);
+        }
+    }
+
+    /// Handles a router's answer to the announcement of a session, by which the manager attaches it to a shard leader.
     fn handle_announce_reply(&self, link: &Arc<RouterLink>, id: SessionId, epoch: Epoch, outcome: AnnounceOutcome) {
         let Some(session) = self.sessions.find(id) else { return };
         if let AnnounceOutcome::Continues { term, .. } = outcome
@@ -112,7 +113,8 @@ impl Uplink {
         {
             return; // The reply is from an earlier term. The session is announced to the new leader.
         }
-        if session.handle_announce_reply(epoch, outcome, link, &self.metrics.ack_duration) {
+        let is_finished = session.handle_announce_reply(epoch, outcome, link, &self.metrics.ack_duration);
+        if is_finished {
             self.sessions.remove(&session);
         }
         if let AnnounceOutcome::NotLeader(leader) = outcome {
@@ -143,6 +145,20 @@ impl Uplink {
         if term > known_term {
             self.update_leaders([Leader { shard, term, node: Some(link.node) }]);
         }
+        self.deliver_to_targets(link, shard, term, targets, stanza, trace)
+    }
+
+    /// Queues a stanza from the current leader for each target. Returns `true` if no session has refused it, and at
+    /// least one has taken it, has ignored it or is unknown.
+    fn deliver_to_targets(
+        &self,
+        link: &Arc<RouterLink>,
+        shard: ShardId,
+        term: Term,
+        targets: &[DeliveryTarget],
+        stanza: &Arc<Envelope>,
+        trace: Trace,
+    ) -> bool {
         let mut xml = SharedStanza::new(stanza, targets.len());
         let mut is_refused = false;
         let mut is_handled = false;
@@ -171,9 +187,9 @@ impl Uplink {
         is_handled && !is_refused
     }
 
-    /// Announces the targets of a refused stanza to the new leader. The task that has learnt the new term may not have
-    /// reached them yet. Until then the former leader could accept a request whose answer was refused, and nobody would
-    /// answer it again.
+    /// Announces the targets of a refused stanza to the new leader at once. Another task has learnt the new term, but
+    /// may not have moved these sessions yet. Meanwhile the former leader could acknowledge a request whose answer this
+    /// manager has just refused. The request would then not be retransmitted, and the client would never get an answer.
     fn leave_former_leader(&self, link: &Arc<RouterLink>, shard: ShardId, targets: &[DeliveryTarget]) {
         let sessions =
             targets.iter().filter_map(|it| self.sessions.find(SessionId { shard, number: it.session_number }));
@@ -183,6 +199,8 @@ impl Uplink {
         }
     }
 
+    /// Queues a stanza for one session, and counts or repairs a failed delivery. `leader` is the link and the term of
+    /// the router that has sent it.
     fn deliver_to(
         &self,
         session: &Arc<Session>,
@@ -212,6 +230,14 @@ impl Uplink {
             DeliveryOutcome::Overflow { .. } => self.metrics.record_limit(LimitLabel::Outgoing),
         }
         delivery
+    }
+}
+
+/// Passes a router's answer to the task that waits for it. If that task was cancelled, the reply is dropped, and a
+/// session handle in it ends its session immediately.
+fn send_reply(link: &RouterLink, request: RequestId, reply: Reply) {
+    if let Some(requester) = link.take_pending(request) {
+        let _ = requester.send(reply);
     }
 }
 

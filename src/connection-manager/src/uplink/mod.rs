@@ -85,6 +85,7 @@ pub(crate) struct Uplink {
 
 /// A summary of the links to the routers.
 pub(crate) struct RouterLinks {
+    /// The number of linked routers.
     pub(crate) count: usize,
     /// Whether every router of the cluster is linked, and every shard has a leader.
     pub(crate) are_complete: bool,
@@ -143,6 +144,7 @@ impl Uplink {
         self.routes.read().leaderless_shards()
     }
 
+    /// Summarizes the current links to the routers.
     pub(crate) fn router_links(&self) -> RouterLinks {
         let routers = self.routers.lock().clone();
         let routes = self.routes.read();
@@ -174,7 +176,11 @@ impl Uplink {
     /// Waits until [`Uplink::reaches_all_leaders`].
     pub(crate) async fn wait_for_all_leaders(&self) {
         let mut changes = self.route_changes.subscribe();
-        while !self.reaches_all_leaders() && changes.changed().await.is_ok() {}
+        while !self.reaches_all_leaders() {
+            if changes.changed().await.is_err() {
+                return;
+            }
+        }
     }
 
     /// Visits all sessions, including ended ones whose end no router has confirmed yet.
@@ -199,7 +205,8 @@ impl Uplink {
         self.tasks.wait().await;
     }
 
-    /// Takes a router's number of shards. Returns `false` if that number is out of date.
+    /// Applies the number of shards that a router has reported. If the number has changed, all sessions end. Returns
+    /// `false` if the reported number is out of date, and was therefore not applied.
     fn update_shard_count(&self, shards: u32, generation: u64) -> bool {
         let update = self.routes.write().set_shard_count(shards, generation);
         if update == ShardCountUpdate::Changed {
@@ -215,29 +222,41 @@ impl Uplink {
 
     /// Applies leader updates, and announces sessions to their shard's new leader.
     fn update_leaders(&self, updates: impl IntoIterator<Item = Leader>) {
-        let changed = {
-            let mut routes = self.routes.write();
-            let mut changed = Vec::new();
-            for leader in updates {
-                if routes.update_leader(leader) {
-                    changed.push(leader.shard);
-                }
-            }
-            changed
-        };
+        let changed_shards = self.record_leaders(updates);
+        // In a new term the sessions must be announced again, even if the same router leads.
         let force = true;
-        for shard in &changed {
+        for shard in &changed_shards {
             self.attach_shard(*shard, force);
         }
-        if !changed.is_empty() {
-            self.route_changes.send_modify(|count| *count += 1);
+        if !changed_shards.is_empty() {
+            self.notify_route_change();
         }
     }
 
-    /// Attaches a shard's sessions to the shard's leader. Returns the number of sessions.
+    /// Writes leader updates to the routing table. Returns the shards whose entry has changed.
+    fn record_leaders(&self, updates: impl IntoIterator<Item = Leader>) -> Vec<ShardId> {
+        let mut routes = self.routes.write();
+        let mut changed_shards = Vec::new();
+        for leader in updates {
+            let has_changed = routes.update_leader(leader);
+            if has_changed {
+                changed_shards.push(leader.shard);
+            }
+        }
+        changed_shards
+    }
+
+    /// Wakes the tasks that wait for a change of the routes.
+    fn notify_route_change(&self) {
+        self.route_changes.send_modify(|count| *count += 1);
+    }
+
+    /// Calls `attach` for each session of a shard. Returns the number of sessions.
     fn attach_shard(&self, shard: ShardId, force: bool) -> usize {
         let sessions = self.sessions.sessions_of_shard(shard);
-        sessions.iter().for_each(|session| self.attach(session, force));
+        for session in &sessions {
+            self.attach(session, force);
+        }
         sessions.len()
     }
 
@@ -246,7 +265,8 @@ impl Uplink {
     fn attach(&self, session: &Arc<Session>, force: bool) {
         session.attach(force, || {
             let routes = self.routes.read();
-            Some((routes.leader_link(session.id.shard)?.clone(), routes.term(session.id.shard)))
+            let link = routes.leader_link(session.id.shard)?;
+            Some((link.clone(), routes.term(session.id.shard)))
         });
     }
 
@@ -264,7 +284,9 @@ impl Uplink {
 
     /// Registers a session. `term` is the term of the leader that bound or resumed it.
     fn register_session(&self, session: Arc<Session>, term: Term) -> BoundSessionHandle {
-        if let Some(older) = self.sessions.insert(&session) {
+        let replaced = self.sessions.insert(&session);
+        if let Some(older) = replaced {
+            // The client has resumed the session at this manager, so its earlier stream must end.
             let error = StreamError::new(StreamCondition::Conflict);
             older.handle_close(error);
         }

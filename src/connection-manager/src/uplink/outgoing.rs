@@ -26,12 +26,26 @@ pub(crate) struct Batch {
 pub(super) struct OutgoingQueue {
     queued_xml: Vec<u8>,
     queued_stanzas: u32,
-    /// The offset, plus one, of a position reserved for a later element. Only the bytes before it may be sent. See
+    /// A position reserved for a later element. Only the bytes before it may be sent. See
     /// [`OutgoingQueue::set_barrier`].
-    barrier: Option<NonZeroU32>,
+    barrier: Option<Barrier>,
     /// Bytes that the connection has taken but not yet written.
     in_flight_bytes: u32,
     in_flight_stanzas: u32,
+}
+
+/// An offset into the queued XML. The offset is stored plus one, so that an `Option<Barrier>` takes only four bytes.
+#[derive(Clone, Copy, Debug)]
+struct Barrier(NonZeroU32);
+
+impl Barrier {
+    fn at(offset: usize) -> Self {
+        Self(NonZeroU32::MIN.saturating_add(offset as u32))
+    }
+
+    fn offset(self) -> usize {
+        self.0.get() as usize - 1
+    }
 }
 
 impl OutgoingQueue {
@@ -49,24 +63,26 @@ impl OutgoingQueue {
     /// Reserves the position at the end of the queue. Later output stays buffered until
     /// [`OutgoingQueue::release_barrier`].
     pub(super) fn set_barrier(&mut self) {
-        self.barrier.get_or_insert(NonZeroU32::MIN.saturating_add(self.queued_xml.len() as u32));
+        self.barrier.get_or_insert(Barrier::at(self.queued_xml.len()));
     }
 
     /// Writes at the reserved position and releases the output after it.
     pub(super) fn release_barrier(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
-        let after_barrier = self.barrier.take().map(|at| self.queued_xml.split_off(at.get() as usize - 1));
+        let after_barrier = match self.barrier.take() {
+            Some(barrier) => self.queued_xml.split_off(barrier.offset()),
+            None => Vec::new(),
+        };
         write(&mut self.queued_xml);
-        self.queued_xml.extend_from_slice(&after_barrier.unwrap_or_default());
+        self.queued_xml.extend_from_slice(&after_barrier);
     }
 
     /// Takes all output that is ready to be sent.
     pub(super) fn take(&mut self) -> Option<Vec<u8>> {
-        let after_barrier = match &mut self.barrier {
+        let after_barrier = match self.barrier {
             Some(barrier) => {
-                let offset = barrier.get() as usize - 1;
                 // The output before the barrier is taken, so the barrier moves to the start of the queue.
-                *barrier = NonZeroU32::MIN;
-                self.queued_xml.split_off(offset)
+                self.barrier = Some(Barrier::at(0));
+                self.queued_xml.split_off(barrier.offset())
             }
             None => Vec::new(),
         };

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use tracing::field::Empty;
 use tracing::{Instrument, Span, info_span};
 use vesta_common::backoff::Backoff;
-use vesta_wire::attach::{OLDEST_SUPPORTED_VERSION, PROTOCOL_VERSION, RouterInfo, ToManager, ToRouter};
+use vesta_wire::attach::{Leader, OLDEST_SUPPORTED_VERSION, PROTOCOL_VERSION, RouterInfo, ToManager, ToRouter};
 use vesta_wire::link::{LinkError, ManagerLink};
 use vesta_wire::pool::{POOL_SIZE_MAX, PoolSlot, pool_size};
 use vesta_wire::{NodeId, ShardId};
@@ -35,12 +35,17 @@ const FRAME_BATCH_MAX: usize = 128;
 impl Uplink {
     /// Spawns the task that maintains the link to a router, unless one exists.
     pub(super) fn ensure_link_task(self: &Arc<Self>, info: RouterInfo) {
-        if !self.stop.is_cancelled() && self.dialed_addresses.lock().insert(info.address.clone()) {
+        if self.stop.is_cancelled() {
+            return;
+        }
+        let is_new_address = self.dialed_addresses.lock().insert(info.address.clone());
+        if is_new_address {
             let uplink = self.clone();
             self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(uplink.maintain_link(info)));
         }
     }
 
+    /// Dials the address again after each loss of the link, until no router has that address any more.
     async fn maintain_link(self: Arc<Self>, info: RouterInfo) {
         let mut backoff = Backoff::new(REDIAL_DELAY_MIN, REDIAL_DELAY_MAX);
         while let Some(info) = self.next_router_to_dial(&info.address).await {
@@ -66,6 +71,7 @@ impl Uplink {
             let uplink = self.clone();
             tasks.spawn(async move { uplink.serve(&link, &mut channel).await });
         }
+        // The loss of one link ends the whole pool.
         if let Some(Err(error)) = tasks.join_next().await {
             tracing::error!(%error, "the task of a router's link has failed; report this bug");
         }
@@ -73,7 +79,8 @@ impl Uplink {
         Ok(())
     }
 
-    /// Opens one link, and returns it with its first frame.
+    /// Opens one link, and returns it with the router's first frame. The frame is `None` if the router has closed the
+    /// link, or has sent nothing within `WELCOME_TIMEOUT`.
     async fn dial(&self, info: &RouterInfo, slot: PoolSlot) -> Result<(ManagerLink, Option<ToManager>), LinkError> {
         let mut channel = self.dialer.attach(info).await?;
         let hello = ToRouter::Hello { manager: self.manager_name.clone(), version: PROTOCOL_VERSION, slot };
@@ -96,27 +103,21 @@ impl Uplink {
         }
         // A seed, which has no router name, may resolve to another router each time. So the further links go to the own
         // address of the router that has answered.
-        let router = routers.iter().find(|it| it.node == node && info.name.is_empty()).unwrap_or(info);
-        let further =
-            (1..pool_size.min(POOL_SIZE_MAX)).map(|index| self.dial(router, PoolSlot { index, size: pool_size }));
+        let is_seed = info.name.is_empty();
+        let router = if is_seed { routers.iter().find(|router| router.node == node).unwrap_or(info) } else { info };
+        let further_slots = (1..pool_size.min(POOL_SIZE_MAX)).map(|index| PoolSlot { index, size: pool_size });
+        let further_links = try_join_all(further_slots.map(|slot| self.dial(router, slot))).await?;
         let mut channels = vec![first];
-        for (channel, welcome) in try_join_all(further).await? {
-            match welcome {
-                Some(ToManager::Welcome { node: other, leaders: newer, .. }) if other == node => leaders.extend(newer),
-                _ => return Err(refused("a further link to it has failed")),
-            }
+        for (channel, welcome) in further_links {
+            let Some(newer_leaders) = leaders_in_welcome(welcome, node) else {
+                return Err(refused("a further link to it has failed"));
+            };
+            leaders.extend(newer_leaders);
             channels.push(channel);
         }
+
         let links = Vec::from_iter(channels.iter().map(|it| RouterLink::new(node, version, it.sender.clone())));
-        if !self.update_shard_count(shard_count, generation) {
-            return Err(refused(
-                "it has a different number of shards: it is catching up, or belongs to another cluster",
-            ));
-        }
-        if !self.routes.write().add_pool(node, &links) {
-            return Err(refused("it is already connected at another address"));
-        }
-        let guard = LinkGuard { uplink: self.clone(), node, links };
+        let guard = self.register_pool(node, links, shard_count, generation).map_err(refused)?;
         // The router of a single process has no address.
         if !info.address.is_empty() {
             tracing::info!(router = %info.address, %node, "linked to a router");
@@ -125,9 +126,29 @@ impl Uplink {
         self.set_routers(routers);
         self.update_leaders(leaders);
         // Also announce the sessions of shards whose leader was already known before the link came up.
-        Span::current().record("xmpp.sessions", guard.attach_sessions_of_led_shards());
-        self.route_changes.send_modify(|count| *count += 1);
+        let session_count = guard.attach_sessions_of_led_shards();
+        Span::current().record("xmpp.sessions", session_count);
+        self.notify_route_change();
         Ok((guard, channels))
+    }
+
+    /// Enters a router's number of shards and its links into the routes. The error is the reason to refuse the router.
+    fn register_pool(
+        self: &Arc<Self>,
+        node: NodeId,
+        links: Vec<Arc<RouterLink>>,
+        shard_count: u32,
+        generation: u64,
+    ) -> Result<LinkGuard, &'static str> {
+        let is_shard_count_current = self.update_shard_count(shard_count, generation);
+        if !is_shard_count_current {
+            return Err("it has a different number of shards: it is catching up, or belongs to another cluster");
+        }
+        let is_added = self.routes.write().add_pool(node, &links);
+        if !is_added {
+            return Err("it is already connected at another address");
+        }
+        Ok(LinkGuard { uplink: self.clone(), node, links })
     }
 
     /// Handles frames until the link is lost.
@@ -138,7 +159,8 @@ impl Uplink {
         loop {
             tokio::select! {
                 count = channel.receiver.recv_many(&mut frames, FRAME_BATCH_MAX) => {
-                    if count == 0 {
+                    let is_link_closed = count == 0;
+                    if is_link_closed {
                         return;
                     }
                     last_contact = Instant::now();
@@ -147,6 +169,7 @@ impl Uplink {
                     }
                     link.send_receipt();
                 }
+                // This future completes only when the link is lost.
                 () = link.resume_stalled_sessions() => return,
                 now = ticks.tick() => {
                     if now.duration_since(last_contact) > SILENCE_TIMEOUT {
@@ -162,16 +185,29 @@ impl Uplink {
         }
     }
 
+    /// Calls `reannounce_shard` for each shard that waits for it.
     fn reannounce_all(&self) {
         let shards: Vec<_> = self.shards_to_reannounce.lock().iter().copied().collect();
-        shards.into_iter().for_each(|shard| self.reannounce_shard(shard));
+        for shard in shards {
+            self.reannounce_shard(shard);
+        }
     }
 
     /// Announces a shard's sessions again, if its presumed leader had denied being the leader.
     pub(super) fn reannounce_shard(&self, shard: ShardId) {
-        if self.shards_to_reannounce.lock().remove(&shard) {
-            self.attach_shard(shard, false);
+        let was_waiting = self.shards_to_reannounce.lock().remove(&shard);
+        if was_waiting {
+            let force = false;
+            self.attach_shard(shard, force);
         }
+    }
+}
+
+/// The leaders that a link's first frame reports. `None` unless that frame is a `Welcome` from `expected_node`.
+fn leaders_in_welcome(first_frame: Option<ToManager>, expected_node: NodeId) -> Option<Vec<Leader>> {
+    match first_frame {
+        Some(ToManager::Welcome { node, leaders, .. }) if node == expected_node => Some(leaders),
+        _ => None,
     }
 }
 
@@ -190,7 +226,12 @@ impl LinkGuard {
     /// Announces to the router the sessions of the shards that it leads. Returns the number of sessions.
     fn attach_sessions_of_led_shards(&self) -> usize {
         let led = self.uplink.routes.read().shards_led_by(self.node);
-        led.into_iter().map(|shard| self.uplink.attach_shard(shard, false)).sum()
+        let force = false;
+        let mut session_count = 0;
+        for shard in led {
+            session_count += self.uplink.attach_shard(shard, force);
+        }
+        session_count
     }
 }
 
@@ -198,8 +239,12 @@ impl Drop for LinkGuard {
     fn drop(&mut self) {
         self.uplink.routes.write().remove_pool(self.node);
         self.uplink.metrics.router_links.dec();
-        self.links.iter().for_each(|link| link.handle_disconnect());
-        self.uplink.route_changes.send_modify(|count| *count += 1);
-        self.uplink.for_each_session(|session| self.uplink.attach(session, false));
+        for link in &self.links {
+            link.handle_disconnect();
+        }
+        self.uplink.notify_route_change();
+        // The sessions that used these links must let go of them. Sessions on other links are left alone.
+        let force = false;
+        self.uplink.for_each_session(|session| self.uplink.attach(session, force));
     }
 }

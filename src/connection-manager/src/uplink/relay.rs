@@ -49,6 +49,7 @@ impl RelayedRequest {
     }
 }
 
+/// Matches responses to this manager's pending requests, and queues the requests of other managers.
 #[derive(Default)]
 pub(super) struct RelayDispatcher {
     next_id: AtomicU64,
@@ -59,17 +60,34 @@ pub(super) struct RelayDispatcher {
 }
 
 impl RelayDispatcher {
+    /// Handles a `Relay` frame from a router.
     pub(super) fn receive(&self, link: &Arc<RouterLink>, relay: Relay) {
         if relay.kind == RelayKind::Request {
-            let incoming = RelayedRequest { link: link.clone(), request: relay };
-            let is_queued = self.incoming_sender.get().is_some_and(|queue| queue.try_send(incoming).is_ok());
-            if !is_queued {
-                tracing::debug!("dropped a request from another connection manager");
-            }
-        } else if let Some(requester) = self.pending_replies.lock().remove(&relay.id) {
-            // The requester may have given up.
-            let _ = requester.send((relay.kind == RelayKind::Response).then_some(relay.payload));
+            self.queue_request(RelayedRequest { link: link.clone(), request: relay });
+        } else {
+            self.complete_request(relay);
         }
+    }
+
+    /// Queues a request from another manager. Drops the request if the queue is full or has no receiver.
+    fn queue_request(&self, request: RelayedRequest) {
+        let is_queued = match self.incoming_sender.get() {
+            Some(queue) => queue.try_send(request).is_ok(),
+            None => false,
+        };
+        if !is_queued {
+            tracing::debug!("dropped a request from another connection manager");
+        }
+    }
+
+    /// Passes a reply to the task that waits for it. Any reply other than a `Response` is passed as `None`, which that
+    /// task reports as `RelayError::UnknownPeer`.
+    fn complete_request(&self, reply: Relay) {
+        let requester = self.pending_replies.lock().remove(&reply.id);
+        let Some(requester) = requester else { return };
+        let payload = if reply.kind == RelayKind::Response { Some(reply.payload) } else { None };
+        // The requester may have given up.
+        let _ = requester.send(payload);
     }
 }
 
@@ -111,6 +129,7 @@ impl Uplink {
         }
         for link in links {
             match self.relay_through(&link, peer, payload.clone()).await {
+                // Another router may be linked to the peer.
                 Err(RelayError::UnknownPeer) => {}
                 outcome => return outcome,
             }
@@ -160,13 +179,14 @@ impl Uplink {
         matches!(response, Ok(Ok(response)) if !response.is_empty())
     }
 
-    /// Sends a report to every linked router, and returns the responses in the order of the routers' ids. `None`: no
-    /// linked router is new enough to take reports.
+    /// Sends a report to every linked router, and returns the responses in the order of the routers' ids. Returns
+    /// `None` if routers are linked, but all of them are too old to take reports.
     pub(crate) async fn report_to_routers(&self, report: Bytes) -> Option<Vec<Bytes>> {
         let mut links = self.routes.read().links();
         let has_links = !links.is_empty();
         links.retain(|link| link.version >= levels::RELAY);
-        if has_links && links.is_empty() {
+        let are_all_routers_too_old = has_links && links.is_empty();
+        if are_all_routers_too_old {
             return None;
         }
         links.sort_by_key(|link| link.node);
@@ -192,8 +212,10 @@ impl Uplink {
         let mut frame = Relay { peer_incarnation, id, kind: RelayKind::Request, payload };
         loop {
             link.send(ToRouter::Relay(frame)).await.ok_or(RelayError::NoRouter)?;
-            if let Ok(response) = tokio::time::timeout(PROBE_INTERVAL, &mut response).await {
-                return response.ok().flatten().ok_or(RelayError::UnknownPeer);
+            match tokio::time::timeout(PROBE_INTERVAL, &mut response).await {
+                Ok(Ok(Some(payload))) => return Ok(payload),
+                Ok(_) => return Err(RelayError::UnknownPeer),
+                Err(_elapsed) => {}
             }
             frame = Relay { peer_incarnation, id, kind: RelayKind::Probe, payload: Bytes::new() };
         }

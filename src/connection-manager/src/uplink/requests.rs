@@ -35,6 +35,9 @@ impl Uplink {
     /// Asks the leader of the account's shard to verify a login attempt. Returns the verdict and, on success, the
     /// account's credential generation (its revocation counter). If no router answers in time, the verdict is
     /// `temporary-auth-failure` (RFC 6120 §6.5.11). `is_internal` means that the host uses only stored passwords.
+    ///
+    /// If the leader answers that the credential belongs to another account, the attempt is repeated once with that
+    /// account.
     pub(crate) async fn verify_credentials(
         &self,
         mut attempt: Box<Attempt>,
@@ -51,6 +54,7 @@ impl Uplink {
         }
     }
 
+    /// Like `verify_credentials`, but follows no redirect.
     async fn verify_credentials_once(
         &self,
         attempt: &Attempt,
@@ -61,23 +65,25 @@ impl Uplink {
         let account = &attempt.account;
         let unavailable = (Verdict::Denied(SaslCondition::TemporaryAuthFailure), None);
         let timeout = if self.is_shard_unreachable(account) { LEADERLESS_TIMEOUT } else { self.request_timeout };
-        let is_simple = attempt.agent.is_none() && attempt.upgrades.is_empty();
-        let reply = match &attempt.credential {
-            // Use the older `Ask` frame if the attempt needs nothing more, or if a router knows no `Login` frame.
-            Credential::Question(question) if is_internal && (is_simple || !self.supports_login_frames()) => {
-                let frame = |request| ToRouter::Ask { request, question: question.clone(), trace };
-                self.request_within(timeout, account, frame).await
-            }
-            _ if is_kerberos && !self.all_routers_support(levels::KERBEROS) => {
+        // The older `Ask` frame carries only a question about a stored password. It is used if the attempt needs
+        // nothing more, or if a router knows no `Login` frame.
+        let needs_only_question = attempt.agent.is_none() && attempt.upgrades.is_empty();
+        let reply = if let Credential::Question(question) = &attempt.credential
+            && is_internal
+            && (needs_only_question || !self.supports_login_frames())
+        {
+            let frame = |request| ToRouter::Ask { request, question: question.clone(), trace };
+            self.request_within(timeout, account, frame).await
+        } else {
+            if is_kerberos && !self.all_routers_support(levels::KERBEROS) {
                 tracing::warn!(%account, "Kerberos login failed, because a router is too old; upgrade all routers");
                 return unavailable;
             }
-            _ if !self.supports_login_frames() => return unavailable,
-            _ => {
-                let frame =
-                    |request| ToRouter::Login { request, attempt: Box::new(attempt.clone()), is_kerberos, trace };
-                self.request_within(timeout, account, frame).await
+            if !self.supports_login_frames() {
+                return unavailable;
             }
+            let frame = |request| ToRouter::Login { request, attempt: Box::new(attempt.clone()), is_kerberos, trace };
+            self.request_within(timeout, account, frame).await
         };
         match reply.map(|reply| reply.frame) {
             Some(ToManager::Answered { answer, credential_generation, .. }) => {
@@ -130,7 +136,7 @@ impl Uplink {
     }
 
     /// Resumes the session with the id `previous` (XEP-0198 §5). `handled` is the number of stanzas that the client
-    /// received in it.
+    /// received in it. Returns the session, and the number of stanzas that the server has handled from the client.
     ///
     /// # Errors
     /// The router's error, or `resource-constraint` if no router answers in time.
@@ -142,12 +148,12 @@ impl Uplink {
         stream: StreamId,
         details: StreamDetails,
     ) -> Result<(BoundSessionHandle, u32), Refusal> {
-        let failed = |condition, reason| {
+        let record_refusal = |condition, reason| {
             self.metrics.record_resumption_refused(&account, reason);
             Refusal::Failed { condition, handled: None }
         };
         let (session_number, secret_digest) =
-            resumption::parse_id(previous).ok_or_else(|| failed(Condition::ItemNotFound, "malformed_id"))?;
+            resumption::parse_id(previous).ok_or_else(|| record_refusal(Condition::ItemNotFound, "malformed_id"))?;
         let frame = |request| ToRouter::Resume {
             request,
             account: account.clone(),
@@ -165,7 +171,7 @@ impl Uplink {
                 Ok((handle, counters.handled(resumed.last_accepted.0)))
             }
             Some(Reply { frame: ToManager::Resumed { result: Err(refusal), .. }, .. }) => Err(refusal),
-            _ => Err(failed(Condition::ResourceConstraint, "no_router")),
+            _ => Err(record_refusal(Condition::ResourceConstraint, "no_router")),
         }
     }
 
@@ -202,32 +208,35 @@ impl Uplink {
         entity: BareJid,
         request: R,
     ) -> Result<R::Response, StanzaError> {
+        let (_is_set, payload) = request.to_iq();
         // The `Register` frame also carries these requests, because it takes an IQ to a shard without a session.
-        let response = self.register(entity, Envelope::iq(IqType::Set, "call", Some(&request.to_iq().1))).await;
+        let response = self.register(entity, Envelope::iq(IqType::Set, "call", Some(&payload))).await;
         let response = response.and_then(|it| it.to_element().ok()).ok_or(Condition::InternalServerError)?;
-        match response.child(ns::CLIENT, "error") {
-            Some(error) => Err(StanzaError::from_element(error)),
-            None => Encoded::decode(response.children().next().unwrap_or(&().encode()))
-                .ok_or(Condition::InternalServerError.into()),
+        if let Some(error) = response.child(ns::CLIENT, "error") {
+            return Err(StanzaError::from_element(error));
         }
+        // A response without a payload stands for `()`.
+        let empty_payload = ().encode();
+        let response_payload = response.children().next().unwrap_or(&empty_payload);
+        Encoded::decode(response_payload).ok_or(Condition::InternalServerError.into())
     }
 
     /// Sends a request to the router that holds the outgoing queue for a server or component. The argument of `call`
-    /// says whether an earlier attempt may have arrived. Returns `None` on timeout.
+    /// says whether an earlier attempt may have arrived. Returns `None` on timeout, or if a linked router is too old
+    /// for such requests.
     pub(crate) async fn call_peer_queue(
         &self,
         queue: &BareJid,
         timeout: Duration,
         call: impl Fn(bool) -> PeerCall,
     ) -> Option<PeerReply> {
-        if self.routes.read().links().iter().any(|link| link.version < levels::PEER_CALLS) {
+        if !self.all_routers_support(levels::PEER_CALLS) {
             return None;
         }
-        let is_repeated = AtomicBool::new(false);
-        let frame = |request| ToRouter::PeerCall {
-            request,
-            queue_jid: queue.clone(),
-            call: Box::new(call(is_repeated.swap(true, Ordering::Relaxed))),
+        let has_sent = AtomicBool::new(false);
+        let frame = |request| {
+            let is_repeated = has_sent.swap(true, Ordering::Relaxed);
+            ToRouter::PeerCall { request, queue_jid: queue.clone(), call: Box::new(call(is_repeated)) }
         };
         match self.request_within(timeout, queue, frame).await?.frame {
             ToManager::PeerReply { reply, .. } => Some(*reply),
@@ -243,10 +252,13 @@ impl Uplink {
         receiver
     }
 
+    /// Calls `request_within` with the configured timeout.
     async fn request(&self, account: &BareJid, frame: impl Fn(RequestId) -> ToRouter) -> Option<Reply> {
         self.request_within(self.request_timeout, account, frame).await
     }
 
+    /// Sends a request to the leader of the account's shard, and retries until it is answered. `frame` builds the frame
+    /// for each attempt. Returns `None` after `time_limit`.
     async fn request_within(
         &self,
         time_limit: Duration,
@@ -270,12 +282,14 @@ impl Uplink {
         tokio::time::timeout(time_limit, Box::pin(attempts)).await.ok()
     }
 
+    /// Whether the account's shard has been without a linked leader for too long, and still has none.
     fn is_shard_unreachable(&self, account: &BareJid) -> bool {
         let routes = self.routes.read();
-        let shard = routes.shard_of(account.as_str()).filter(|shard| routes.leader_link(*shard).is_none());
-        shard.is_some_and(|shard| self.unreachable_shards.read().contains(&shard))
+        let Some(shard) = routes.shard_of(account.as_str()) else { return false };
+        routes.leader_link(shard).is_none() && self.unreachable_shards.read().contains(&shard)
     }
 
+    /// The link to the leader of the account's shard, if that leader is known and linked.
     fn link_of_account(&self, account: &BareJid) -> Option<Arc<super::session::link::RouterLink>> {
         let routes = self.routes.read();
         routes.leader_link(routes.shard_of(account.as_str())?).cloned()

@@ -16,9 +16,17 @@ pub(super) struct Routes {
     shard_count: Option<u32>,
     /// The newest generation with which a router has reported `shard_count`.
     generation: u64,
-    leaders: HashMap<ShardId, (Term, Option<NodeId>)>,
+    leaders: HashMap<ShardId, KnownLeader>,
     /// Each router's pool.
     links: HashMap<NodeId, Vec<Arc<RouterLink>>>,
+}
+
+/// The newest report about a shard's leader.
+#[derive(Debug, Default)]
+struct KnownLeader {
+    term: Term,
+    /// `None` if no leader is known in that term.
+    node: Option<NodeId>,
 }
 
 /// How a router's number of shards relates to the manager's.
@@ -35,7 +43,8 @@ impl Routes {
     /// Takes a router's number of shards, unless a different one has been reported with the same or a newer generation.
     pub(super) fn set_shard_count(&mut self, shards: u32, generation: u64) -> ShardCountUpdate {
         let differs = self.shard_count.is_some_and(|known| known != shards);
-        if shards == 0 || (differs && generation <= self.generation) {
+        let is_outdated = differs && generation <= self.generation;
+        if shards == 0 || is_outdated {
             return ShardCountUpdate::Refused;
         }
         self.shard_count = Some(shards);
@@ -59,30 +68,31 @@ impl Routes {
 
     /// Applies a leader update. Returns whether it changed the table.
     pub(super) fn update_leader(&mut self, update: Leader) -> bool {
-        let (known_term, known_node) = self.leaders.entry(update.shard).or_default();
-        let names_missing_leader = update.term == *known_term && known_node.is_none() && update.node.is_some();
-        let is_newer = update.term > *known_term || names_missing_leader;
+        let known = self.leaders.entry(update.shard).or_default();
+        let names_missing_leader = update.term == known.term && known.node.is_none() && update.node.is_some();
+        let is_newer = update.term > known.term || names_missing_leader;
         if is_newer {
-            *known_term = update.term;
-            *known_node = update.node;
+            *known = KnownLeader { term: update.term, node: update.node };
         }
         is_newer
     }
 
     /// The newest term known of a shard.
     pub(super) fn term(&self, shard: ShardId) -> Term {
-        self.leaders.get(&shard).map(|(term, _)| *term).unwrap_or_default()
+        self.leaders.get(&shard).map(|leader| leader.term).unwrap_or_default()
     }
 
+    /// The sum of all shards' terms. It changes with every election.
     pub(super) fn term_sum(&self) -> u64 {
-        self.leaders.values().map(|(term, _)| term.0).fold(0, u64::wrapping_add)
+        self.leaders.values().map(|leader| leader.term.0).fold(0, u64::wrapping_add)
     }
 
     /// The link to a shard's leader, if it is known and up.
     pub(super) fn leader_link(&self, shard: ShardId) -> Option<&Arc<RouterLink>> {
-        let (_, leader) = self.leaders.get(&shard)?;
-        let pool = self.links.get(leader.as_ref()?)?;
-        pool.get(PoolSlot::of(shard, pool.len() as u32).index as usize)
+        let leader = self.leaders.get(&shard)?.node?;
+        let pool = self.links.get(&leader)?;
+        let slot = PoolSlot::of(shard, pool.len() as u32);
+        pool.get(slot.index as usize)
     }
 
     /// Whether every shard's leader is known and linked.
@@ -90,12 +100,15 @@ impl Routes {
         self.shard_count.is_some_and(|shards| (0..shards).all(|shard| self.leader_link(ShardId(shard)).is_some()))
     }
 
-    /// Whether any shard has a known and linked leader. A router that is cut off still claims its shards, so a single
-    /// link must lead to most of them.
+    /// Whether any shard has a known and linked leader.
+    ///
+    /// A router that is cut off from the others still claims to lead its shards. So if only one router is linked, it
+    /// must lead more than half of the shards to count.
     pub(super) fn reaches_any_leader(&self) -> bool {
         let shard_count = self.shard_count.unwrap_or(0) as usize;
         let leaderless_count = self.leaderless_shards().len();
-        if self.links.len() > 1 { leaderless_count < shard_count } else { 2 * leaderless_count < shard_count }
+        let has_several_routers = self.links.len() > 1;
+        if has_several_routers { leaderless_count < shard_count } else { 2 * leaderless_count < shard_count }
     }
 
     /// The shards whose leader is not known or not linked.
@@ -104,7 +117,7 @@ impl Routes {
         shards.filter(|shard| self.leader_link(*shard).is_none()).collect()
     }
 
-    /// Returns `false` if that router is already linked.
+    /// Adds a router's links. Returns `false`, and adds nothing, if that router is already linked.
     pub(super) fn add_pool(&mut self, node: NodeId, pool: &[Arc<RouterLink>]) -> bool {
         if self.is_linked(node) {
             return false;
@@ -134,7 +147,7 @@ impl Routes {
 
     /// The shards that a router leads.
     pub(super) fn shards_led_by(&self, node: NodeId) -> Vec<ShardId> {
-        self.leaders.iter().filter(|(_, (_, leader))| *leader == Some(node)).map(|(shard, _)| *shard).collect()
+        self.leaders.iter().filter(|(_, leader)| leader.node == Some(node)).map(|(shard, _)| *shard).collect()
     }
 }
 

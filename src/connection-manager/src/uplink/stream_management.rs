@@ -126,18 +126,15 @@ impl StreamManagement {
     /// Returns the resumption details for `<enabled/>` once the router's ack, `accepted`, covers the frame that
     /// requested resumption. Later calls return `None`.
     pub(super) fn take_resumption_grant(&mut self, accepted: Sequence) -> Option<Box<Resumable>> {
-        if !matches!(&self.resumption, Resumption::Requested(sequence, _) if *sequence <= accepted) {
+        let Resumption::Requested(request_sequence, resumable) = &self.resumption else { return None };
+        if accepted < *request_sequence {
             return None;
         }
-        match std::mem::replace(&mut self.resumption, Resumption::Never) {
-            Resumption::Requested(_, resumable) => {
-                self.resumption = Resumption::Granted(resumable.max);
-                Some(resumable)
-            }
-            other => {
-                self.resumption = other;
-                None
-            }
+        let granted = Resumption::Granted(resumable.max);
+        match std::mem::replace(&mut self.resumption, granted) {
+            Resumption::Requested(_, resumable) => Some(resumable),
+            // The check above has ruled these out.
+            Resumption::Never | Resumption::Granted(_) => None,
         }
     }
 
@@ -156,25 +153,33 @@ impl StreamManagement {
 
     /// Whether to request an ack along with the output up to `sent`. Only one request is outstanding at a time, so a
     /// busy stream has one per round trip and each answer reports progress.
+    ///
+    /// A result of `true` also records the request, so the caller must write it.
     pub(super) fn should_request_ack(&mut self, sent: Sequence) -> bool {
-        let threshold = match self.resumption {
+        let threshold_stanzas = match self.resumption {
             Resumption::Never => 1,
             Resumption::Granted(_) if self.has_backlog() => 1,
             Resumption::Granted(_) => ACK_REQUEST_THRESHOLD_STANZAS,
             // The client has not started counting yet.
             Resumption::Requested(..) => return false,
         };
-        self.should_request_ack_after(sent, threshold)
+        self.record_ack_request_if_due(sent, threshold_stanzas)
     }
 
     /// Like [`StreamManagement::should_request_ack`], but a single unacked stanza is enough.
     pub(super) fn should_request_ack_at_sweep(&mut self, sent: Sequence) -> bool {
-        !matches!(self.resumption, Resumption::Requested(..)) && self.should_request_ack_after(sent, 1)
+        if self.is_enabling() {
+            return false;
+        }
+        let threshold_stanzas = 1;
+        self.record_ack_request_if_due(sent, threshold_stanzas)
     }
 
-    fn should_request_ack_after(&mut self, sent: Sequence, threshold: u64) -> bool {
-        let is_due =
-            !self.awaits_ack && sent.0 >= self.ack_requested_up_to.max(self.counters.acknowledged()) + threshold;
+    /// Records an ack request if none is unanswered, and at least `threshold_stanzas` have been sent since the last
+    /// request or ack. Returns whether it has recorded one.
+    fn record_ack_request_if_due(&mut self, sent: Sequence, threshold_stanzas: u64) -> bool {
+        let last_requested_or_acked = self.ack_requested_up_to.max(self.counters.acknowledged());
+        let is_due = !self.awaits_ack && sent.0 >= last_requested_or_acked + threshold_stanzas;
         if is_due {
             self.record_ack_request(sent);
         }
@@ -182,10 +187,9 @@ impl StreamManagement {
     }
 
     /// Whether an ack request must directly follow the stanza `sent`, because [`ACK_REQUEST_THRESHOLD_BYTES`] is
-    /// reached.
+    /// reached. A result of `true` also records the request, so the caller must write it.
     pub(super) fn should_request_ack_mid_batch(&mut self, sent: Sequence) -> bool {
-        let is_due = self.bytes_since_ack_request >= ACK_REQUEST_THRESHOLD_BYTES
-            && !matches!(self.resumption, Resumption::Requested(..));
+        let is_due = self.bytes_since_ack_request >= ACK_REQUEST_THRESHOLD_BYTES && !self.is_enabling();
         if is_due {
             self.record_ack_request(sent);
         }
@@ -222,8 +226,8 @@ impl StreamManagement {
         Ok(())
     }
 
-    /// The seconds for which periodic checks have found an ack request unanswered. They start again unless the socket
-    /// `is_being_read`.
+    /// Called at each periodic check. Returns the seconds since a check first found the current ack request unanswered.
+    /// While the socket is not being read, the client's answer cannot arrive, so the timer is reset.
     pub(super) fn ack_delay_s(&mut self, now_s: u32, is_being_read: bool) -> u32 {
         if self.awaits_ack && is_being_read {
             self.ack_awaited_since_s.get_or_insert(now_s);
@@ -246,6 +250,7 @@ impl StreamManagement {
         self.unacked_queue.push_back(stanza);
     }
 
+    /// Applies an erasure to the unacked queue.
     pub(super) fn erase_unacked(&mut self, erased: &ErasedStanzas) {
         erased.apply(&mut self.unacked_queue);
         self.unacked_bytes = self.unacked_queue.iter().map(|it| it.estimated_size()).sum();
@@ -285,21 +290,30 @@ impl StreamManagement {
     /// stanzas, oldest first. The newest chunk comes first.
     pub(super) fn next_restore_chunk(&mut self) -> Option<(Sequence, Vec<Arc<Envelope>>)> {
         let last = self.restore_up_to.take()?;
+        // The client may meanwhile have acknowledged all stanzas up to `last`. Then nothing remains to be copied.
         let unacked_count = usize::try_from(last.0.checked_sub(self.counters.acknowledged())?).ok()?;
         let end = unacked_count.min(self.unacked_queue.len());
         if end == 0 {
             return None;
         }
+        let begin = self.restore_chunk_begin(end);
+        let has_older_stanzas = begin > 0;
+        if has_older_stanzas {
+            let chunk_stanzas = (end - begin) as u64;
+            self.restore_up_to = Some(Sequence(last.0 - chunk_stanzas));
+        }
+        Some((last, self.unacked_queue.range(begin..end).cloned().collect()))
+    }
+
+    /// The index in the unacked queue at which the chunk that ends before index `end` begins.
+    fn restore_chunk_begin(&self, end: usize) -> usize {
         let mut begin = end;
         let mut bytes = 0;
         while begin > 0 && end - begin < RESTORE_CHUNK_STANZAS && bytes < RESTORE_CHUNK_BYTES {
             begin -= 1;
             bytes += self.unacked_queue[begin].estimated_size();
         }
-        if begin > 0 {
-            self.restore_up_to = Some(Sequence(last.0 - (end - begin) as u64));
-        }
-        Some((last, self.unacked_queue.range(begin..end).cloned().collect()))
+        begin
     }
 }
 

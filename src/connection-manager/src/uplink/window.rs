@@ -7,7 +7,7 @@ use vesta_telemetry::{AttributeValue, Histogram, Span, Trace};
 use vesta_wire::Sequence;
 use vesta_wire::attach::InboundEvent;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Envelope, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
+use vesta_xmpp::{Envelope, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
 
 /// The maximum number of a client's stanzas and other session events in flight to the router. At this limit, reads from
 /// the client's socket pause.
@@ -77,22 +77,23 @@ impl Window {
         Sequence(self.last_accepted_sequence.0 + u64::from(self.uncommitted_count))
     }
 
+    /// The number of queued client events that the current leader has not processed yet.
     pub(super) fn unprocessed_count(&self) -> usize {
         self.events.len() - usize::from(self.uncommitted_count)
     }
 
+    /// Records how many of the sent events the leader reports as processed, but not committed.
     pub(super) fn set_uncommitted_count(&mut self, count: u32) {
         self.uncommitted_count = count.min(self.sent_to_current_leader.into()) as u16;
     }
 
     /// Whether to ask for a commit, because uncommitted events delay an ack or further input.
     pub(super) fn needs_commit(&self, is_ack_owed: bool) -> bool {
-        self.uncommitted_count > 0
-            && !self.is_commit_requested
-            && (is_ack_owed
-                || self.events.len() >= WINDOW_STANZAS_MAX / 2
-                || !self.has_capacity()
-                || self.events.iter().any(is_message))
+        if self.uncommitted_count == 0 || self.is_commit_requested {
+            return false;
+        }
+        let is_filling_up = self.events.len() >= WINDOW_STANZAS_MAX / 2 || !self.has_capacity();
+        is_ack_owed || is_filling_up || self.events.iter().any(is_message)
     }
 
     pub(super) fn mark_commit_requested(&mut self) {
@@ -137,25 +138,33 @@ impl Window {
     pub(super) fn may_send_next(&self) -> bool {
         let sent = usize::from(self.sent_to_current_leader);
         let Some(next) = self.events.get(sent) else { return false };
-        let in_flight = || self.events.iter().take(sent);
-        // The whole queue's size is known, so the bytes in flight are summed only if the queue exceeds the limit.
-        let is_within_byte_limit = || {
-            (self.buffered_bytes as usize) < WINDOW_BYTES_MAX
-                || (in_flight().map(size_bytes).sum::<u32>() as usize) < WINDOW_BYTES_MAX
-        };
-        let large_request_count = || {
-            let unprocessed = in_flight().skip(self.uncommitted_count.into());
-            unprocessed.filter(|event| may_have_large_response(event)).count()
-        };
         sent < WINDOW_STANZAS_MAX
-            && is_within_byte_limit()
-            && (!may_have_large_response(next) || large_request_count() < REQUESTS_IN_FLIGHT_MAX)
+            && self.is_within_byte_limit()
+            && (!may_have_large_response(next) || self.large_requests_in_flight() < REQUESTS_IN_FLIGHT_MAX)
+    }
+
+    /// The queued client events that were sent to the shard's current leader.
+    fn in_flight(&self) -> impl Iterator<Item = &InboundEvent> {
+        self.events.iter().take(usize::from(self.sent_to_current_leader))
+    }
+
+    /// Whether fewer than `WINDOW_BYTES_MAX` are in flight.
+    fn is_within_byte_limit(&self) -> bool {
+        // The whole queue's size is known, so the bytes in flight are summed only if the queue exceeds the limit.
+        (self.buffered_bytes as usize) < WINDOW_BYTES_MAX
+            || (self.in_flight().map(size_bytes).sum::<u32>() as usize) < WINDOW_BYTES_MAX
+    }
+
+    /// The number of requests with a possibly large response that the leader has been sent, but has not processed.
+    fn large_requests_in_flight(&self) -> usize {
+        let unprocessed = self.in_flight().skip(usize::from(self.uncommitted_count));
+        unprocessed.filter(|event| may_have_large_response(event)).count()
     }
 
     /// Records the latency, and ends the traces, of the messages that [`Window::mark_accepted_up_to`] is about to
     /// remove.
     pub(super) fn end_traces(&self, sequence: Sequence, latency: &Histogram) {
-        for event in self.events.iter().take(sequence.0.saturating_sub(self.last_accepted_sequence.0) as usize) {
+        for event in self.events.iter().take(self.count_up_to(sequence)) {
             if let InboundEvent::Stanza(stanza, trace) = event
                 && trace.is_some()
             {
@@ -167,37 +176,41 @@ impl Window {
 
     /// Ends the trace of the message that `error` answers, as failed.
     pub(super) fn fail_trace(&mut self, error: &Envelope) {
-        let answered = self.events.iter_mut().take(self.sent_to_any_leader.into()).find_map(|event| match event {
-            InboundEvent::Stanza(stanza, trace) if trace.is_some() && stanza.id == error.id => Some((stanza, trace)),
-            _ => None,
-        });
-        if let Some((stanza, trace)) = answered {
-            let condition = error.error_condition().unwrap_or(Condition::UndefinedCondition);
-            end_trace(stanza, std::mem::take(trace), Some(condition.name()));
+        for event in self.events.iter_mut().take(self.sent_to_any_leader.into()) {
+            if let InboundEvent::Stanza(stanza, trace) = event
+                && trace.is_some()
+                && stanza.id == error.id
+            {
+                let condition = error.error_condition().unwrap_or(Condition::UndefinedCondition);
+                end_trace(stanza, std::mem::take(trace), Some(condition.name()));
+                return;
+            }
         }
     }
 
-    /// Keeps the presence that `error` refuses from being retransmitted. A room could accept it then, after the client
-    /// has given up.
+    /// Keeps the presence that `error` refuses from being retransmitted. Otherwise a room that has refused a join could
+    /// accept the retransmission, after the client has given up.
     pub(super) fn forget_refused_presence(&mut self, error: &Envelope) {
-        let is_refused = |event: &&mut InboundEvent| {
-            matches!(event, InboundEvent::Stanza(it, _)
-                if it.kind == StanzaType::Presence(PresenceType::Available) && (&it.to, &it.id) == (&error.from, &error.id))
-        };
-        let Some(event) = self.events.iter_mut().take(self.sent_to_any_leader.into()).find(is_refused) else { return };
+        let mut sent_events = self.events.iter_mut().take(self.sent_to_any_leader.into());
+        let Some(event) = sent_events.find(|event| is_presence_answered_by(event, error)) else { return };
         // After a temporary error the client may be an occupant, which a new leader has to record.
-        let is_final = |it: &Element| it.attribute("type") != Some("wait");
-        if error.to_element().is_ok_and(|it| it.child(ns::CLIENT, "error").is_some_and(is_final)) {
+        if is_permanent_error(error) {
             // An empty event takes the place of the presence, so that later events keep their sequence numbers.
             let presence = std::mem::replace(event, InboundEvent::Rejected(None));
             self.buffered_bytes -= size_bytes(&presence);
         }
     }
 
+    /// The number of queued client events whose sequence number is at most `sequence`.
+    fn count_up_to(&self, sequence: Sequence) -> usize {
+        let distance = sequence.0.saturating_sub(self.last_accepted_sequence.0) as usize;
+        distance.min(self.events.len())
+    }
+
     /// Drops the client events up to `sequence`, which the router has acknowledged. A duplicate or premature ack has no
     /// effect.
     pub(super) fn mark_accepted_up_to(&mut self, sequence: Sequence) {
-        let done = (sequence.0.saturating_sub(self.last_accepted_sequence.0) as usize).min(self.events.len());
+        let done = self.count_up_to(sequence);
         for event in self.events.drain(..done) {
             self.buffered_bytes -= size_bytes(&event);
         }
@@ -227,6 +240,19 @@ impl Window {
     }
 }
 
+/// Whether the event is the available presence that `error` answers.
+fn is_presence_answered_by(event: &InboundEvent, error: &Envelope) -> bool {
+    let InboundEvent::Stanza(stanza, _) = event else { return false };
+    stanza.kind == StanzaType::Presence(PresenceType::Available) && stanza.to == error.from && stanza.id == error.id
+}
+
+/// Whether the stanza has an `<error/>` of any type but `wait`.
+fn is_permanent_error(stanza: &Envelope) -> bool {
+    let Ok(element) = stanza.to_element() else { return false };
+    element.child(ns::CLIENT, "error").is_some_and(|error| error.attribute("type") != Some("wait"))
+}
+
+/// Ends a message's trace. `error` is the condition with which the message has failed, if it has.
 fn end_trace(stanza: &Envelope, trace: Trace, error: Option<&'static str>) {
     let name = if stanza.kind == StanzaType::Message(MessageType::Groupchat) { "room message" } else { "message" };
     let size = ("messaging.message.envelope.size", AttributeValue::Number(stanza.estimated_size() as u64));
@@ -241,7 +267,8 @@ fn size_bytes(event: &InboundEvent) -> u32 {
     }
 }
 
-/// A message must not wait for a deferred commit, because its sender may close the stream and rely on the final ack.
+/// Whether the event is a message that is not ephemeral. Such a message must not wait for a deferred commit, because
+/// its sender may close the stream and rely on the final ack.
 fn is_message(event: &InboundEvent) -> bool {
     matches!(event, InboundEvent::Stanza(it, _) if matches!(it.kind, StanzaType::Message(_)) && !it.is_ephemeral())
 }
