@@ -34,14 +34,17 @@ impl State {
         self.inbound_window.has_capacity() || (waits_for_ack() && self.inbound_window.has_read_ahead_capacity())
     }
 
+    /// Whether the client's stanzas are held back, because it sends a burst while it has a backlog of output.
     fn is_throttled(&self) -> bool {
-        let has_unwritten = self.outgoing.byte_count() >= BACKLOG_THRESHOLD_BYTES;
         let is_burst = self.inbound_window.unprocessed_count() > BURST_THRESHOLD_EVENTS;
-        is_burst
-            && match &self.stream_management {
-                // While `<enabled/>` is pending, all output is held back, so the client cannot clear it.
-                Some(management) => !management.is_enabling() && (management.has_backlog() || has_unwritten),
-                None => has_unwritten,
-            }
+        if !is_burst {
+            return false;
+        }
+        let has_unwritten_backlog = self.outgoing.byte_count() >= BACKLOG_THRESHOLD_BYTES;
+        match &self.stream_management {
+            // While `<enabled/>` is pending, all output is held back, so the client cannot clear its backlog.
+            Some(management) => !management.is_enabling() && (management.has_backlog() || has_unwritten_backlog),
+            None => has_unwritten_backlog,
+        }
     }
 }

@@ -13,6 +13,9 @@ use vesta_xmpp::hash::HashMap;
 
 use super::Session;
 
+/// The receipt number of a stanza for which the router wants no receipt.
+const NO_RECEIPT: u64 = 0;
+
 /// The manager's end of a link to a router.
 #[derive(Debug)]
 pub(crate) struct RouterLink {
@@ -90,8 +93,7 @@ impl RouterLink {
     /// Records the receipt number of a stanza from the router, and whether the manager took responsibility for it or
     /// refused it.
     pub(crate) fn record_receipt(&self, receipt: u64, is_accepted: bool) {
-        // The router asks for no receipt.
-        if receipt == 0 {
+        if receipt == NO_RECEIPT {
             return;
         }
         let mut receipts = self.receipts.lock();
@@ -107,13 +109,17 @@ impl RouterLink {
         self.receipts.lock().unknown_sessions.insert((session, epoch));
     }
 
-    /// Sends one cumulative receipt. If the link is full, the receipt is sent after the next frames arrive.
+    /// Reports the unknown sessions as ended, and then sends one cumulative receipt.
+    ///
+    /// If the link is full, the receipt is sent after the next frames arrive.
     pub(crate) fn send_receipt(&self) {
         let mut receipts = self.receipts.lock();
         while let Some(&(session, epoch)) = receipts.unknown_sessions.first() {
             let Ok(permit) = self.try_reserve() else { return };
             let event = InboundEvent::Ended(EndReason::Lost);
-            permit.send(ToRouter::Inbound { session, epoch, sequence: Sequence(1), event });
+            // The session never had a connection here, so its end is its first frame.
+            let sequence = Sequence(1);
+            permit.send(ToRouter::Inbound { session, epoch, sequence, event });
             receipts.unknown_sessions.pop_first();
         }
         if receipts.last_received > receipts.last_confirmed
@@ -143,13 +149,19 @@ impl RouterLink {
             if self.sender.reserve().await.is_err() {
                 return;
             }
-            let waiting = self.stalled_sessions.lock().len();
-            for _ in 0..waiting {
-                let Some(session) = self.stalled_sessions.lock().pop_front() else { break };
-                session.send_pending();
-                if self.sender.capacity() == 0 {
-                    break;
-                }
+            self.resume_while_capacity_lasts();
+        }
+    }
+
+    /// Lets each stalled session send, until the link is full again. A session that stalls again joins the end of the
+    /// queue, and gets no second turn in this call.
+    fn resume_while_capacity_lasts(&self) {
+        let stalled_count = self.stalled_sessions.lock().len();
+        for _ in 0..stalled_count {
+            let Some(session) = self.stalled_sessions.lock().pop_front() else { break };
+            session.send_pending();
+            if self.sender.capacity() == 0 {
+                break;
             }
         }
     }
@@ -175,7 +187,8 @@ impl RouterLink {
         self.pending_requests.lock().as_mut()?.remove(&request)
     }
 
-    /// Handles the loss of the link. Pending requests are retried elsewhere, and stalled sessions are reattached.
+    /// Handles the loss of the link. Dropping the reply channels makes the requesters retry. The stalled sessions are
+    /// only forgotten here, because the caller then reattaches all sessions.
     pub(crate) fn handle_disconnect(&self) {
         let pending = self.pending_requests.lock().take();
         drop(pending);

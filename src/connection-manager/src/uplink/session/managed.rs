@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::task::Poll;
+use std::task::{Context, Poll};
 
 use vesta_wire::Sequence;
 use vesta_wire::attach::{self, EndReason, InboundEvent};
@@ -29,7 +29,7 @@ impl ResumptionConfig {
     /// granted.
     fn granted_timeout_seconds(&self, resume: bool, max: Option<u32>) -> Option<u32> {
         let seconds = max.map_or(self.timeout_seconds, |max| max.min(self.timeout_seconds));
-        (resume && seconds > 0).then_some(seconds)
+        if resume && seconds > 0 { Some(seconds) } else { None }
     }
 }
 
@@ -70,9 +70,11 @@ impl Session {
                 management.handle_ack(*handled, state.last_received_sequence)?;
                 let acked = management.last_acked_sequence();
                 state.mark_delivered_up_to(acked);
-                state.set_unresponsive(false);
+                let is_unresponsive = false;
+                state.set_unresponsive(is_unresponsive);
                 state.send_pending(self);
             }
+            // A second `<enable/>`, a `<resume/>` after binding, or an ack or ack request before `<enable/>`.
             (Command::Enable { .. }, Some(_)) | (Command::Resume { .. }, _) | (_, None) => {
                 let condition = Condition::UnexpectedRequest;
                 state.outgoing.push(|out| stream_management::write_failed(out, condition, None));
@@ -92,7 +94,8 @@ impl Session {
     ) -> Element {
         let resumable = {
             let mut state = self.state.lock();
-            if state.last_received_sequence != Sequence(0) || state.stream_management.is_some() {
+            let has_received_stanza = state.last_received_sequence != Sequence(0);
+            if has_received_stanza || state.stream_management.is_some() {
                 return stream_management::failed_element(Condition::UnexpectedRequest, None);
             }
             let resumable = state.enable_stream_management(self, config.granted_timeout_seconds(resume, max), config);
@@ -101,15 +104,17 @@ impl Session {
             }
             resumable
         };
-        std::future::poll_fn(|cx| {
-            self.register_waker(cx);
-            let state = self.state.lock();
-            let is_waiting = state.is_writable()
-                && state.stream_management.as_ref().is_some_and(|management| management.is_enabling());
-            if is_waiting { Poll::Pending } else { Poll::Ready(()) }
-        })
-        .await;
+        std::future::poll_fn(|cx| self.poll_enabled(cx)).await;
         stream_management::enabled_element(resumable.as_ref())
+    }
+
+    /// Ready once `<enabled/>` no longer waits for the router's confirmation, or once the stream is ending.
+    fn poll_enabled(&self, cx: &Context<'_>) -> Poll<()> {
+        self.register_waker(cx);
+        let state = self.state.lock();
+        let is_waiting =
+            state.is_writable() && state.stream_management.as_ref().is_some_and(|management| management.is_enabling());
+        if is_waiting { Poll::Pending } else { Poll::Ready(()) }
     }
 
     /// Appends a final ack with the number of handled stanzas, if the client enabled stream management.
@@ -126,22 +131,25 @@ impl Session {
     /// Called periodically: requests an ack for unacked stanzas, and stops throttling a client that sends no acks.
     pub(crate) fn sweep_acks(self: &Arc<Self>) {
         let mut state = self.state.lock();
-        if let Some(management) = state.stream_management.as_mut().filter(|management| management.has_backlog()) {
+        if let Some(management) = &mut state.stream_management
+            && management.has_backlog()
+        {
             management.count_stalled_sweep();
             state.send_pending(self);
         }
+        if !state.is_writable() {
+            return;
+        }
         let received = state.last_received_sequence;
-        if state.is_writable()
-            && state
-                .stream_management
-                .as_mut()
-                .is_some_and(|management| management.should_request_ack_at_sweep(received))
-        {
+        let Some(management) = &mut state.stream_management else { return };
+        let is_request_due = management.should_request_ack_at_sweep(received);
+        if is_request_due {
             state.outgoing.push(stream_management::write_request);
             state.wake();
         }
     }
 
+    /// Applies an erasure to the stanzas that the client has not acknowledged.
     pub(crate) fn erase_unacked(&self, erased: &ErasedStanzas) {
         if let Some(management) = &mut self.state.lock().stream_management {
             management.erase_unacked(erased);
@@ -166,22 +174,25 @@ impl Session {
 impl State {
     /// Enables stream management. A resumable client gets `<enabled/>` only once the router has recorded the session as
     /// resumable. Until then all other output is buffered, so that both sides count from the same position.
+    ///
+    /// `timeout_s` is the granted resumption timeout. Without one, the session is not resumable, and
+    /// the result is `None`.
     fn enable_stream_management(
         &mut self,
         session: &Arc<Session>,
         timeout_s: Option<u32>,
         config: &ResumptionConfig,
     ) -> Option<Resumable> {
-        let sequence = self.inbound_window.last_sequence();
+        let last_inbound = self.inbound_window.last_sequence();
         let Some(max) = timeout_s else {
-            self.stream_management =
-                Some(Box::new(StreamManagement::new(sequence, self.last_received_sequence, Resumption::Never)));
+            let management = StreamManagement::new(last_inbound, self.last_received_sequence, Resumption::Never);
+            self.stream_management = Some(Box::new(management));
             return None;
         };
         let (id, secret_digest) = resumption::issue_id(session.id);
         let resumable = Resumable { id, max, location: config.location.clone() };
         // The `Resumable` frame gets the next sequence number.
-        let sequence = Sequence(sequence.0 + 1);
+        let sequence = Sequence(last_inbound.0 + 1);
         let resumption = Resumption::Requested(sequence, Box::new(resumable.clone()));
         let mut management = StreamManagement::new(sequence, self.last_received_sequence, resumption);
         management.resumable_since_s = session.last_contact_s.load(Ordering::Relaxed);
@@ -212,6 +223,7 @@ impl State {
         if let Some(resumable) = granted {
             let is_inline = management.is_inline;
             self.outgoing.release_barrier(|out| {
+                // Within Bind 2, `enable_inline` returns `<enabled/>` to its caller instead.
                 if !is_inline {
                     stream_management::write_enabled(out, Some(&resumable))
                 }
@@ -231,8 +243,10 @@ impl State {
             && management.is_some_and(|management| management.resumption_timeout_s().is_some())
     }
 
+    /// Whether to ask the leader to commit the client's input that it has processed.
     pub(super) fn needs_commit(&self) -> bool {
-        self.inbound_window.needs_commit(self.stream_management.as_ref().is_some_and(|it| it.owes_ack))
+        let is_ack_owed = self.stream_management.as_ref().is_some_and(|management| management.owes_ack);
+        self.inbound_window.needs_commit(is_ack_owed)
     }
 
     /// Whether unacked stanzas remain to be sent to a new leader, which restores its outbox from them.

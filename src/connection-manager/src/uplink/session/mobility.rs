@@ -11,6 +11,8 @@ const UNREPEATABLE_MECHANISMS: [&str; 3] = [bearer::NAME, gssapi::NAME, "ANONYMO
 const RESUMPTION_SECONDS_MIN: u32 = 30;
 /// A client that has sent nothing for this long counts as idle.
 const IDLE_SECONDS_MIN: u32 = 10;
+/// The epoch of the stream that has bound a session. Each resumption raises the epoch.
+const FIRST_EPOCH: Epoch = Epoch(1);
 
 /// How much a reconnection disturbs a client, least first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,7 +41,7 @@ impl Session {
         self.state.lock().has_reusable_credential = !UNREPEATABLE_MECHANISMS.contains(&mechanism);
     }
 
-    /// Describes the session to the planner. `None` if it might not survive a reconnection now.
+    /// Describes the session as a candidate for a move. `None` if it might not survive a reconnection now.
     pub(crate) fn as_candidate(&self, now_s: u32) -> Option<Candidate> {
         let state = self.state.lock();
         let management = state.stream_management.as_ref()?;
@@ -49,16 +51,20 @@ impl Session {
         if !can_resume || !is_connected || management.has_backlog() {
             return None;
         }
-        let disruption = match state.activity {
-            Activity::Inactive | Activity::BecameInactive { .. } => Disruption::Asleep,
-            _ if self.idle_seconds(now_s) < IDLE_SECONDS_MIN => Disruption::Busy,
-            _ => Disruption::Idle,
+        let is_inactive = matches!(state.activity, Activity::Inactive | Activity::BecameInactive { .. });
+        let disruption = if is_inactive {
+            Disruption::Asleep
+        } else if self.idle_seconds(now_s) < IDLE_SECONDS_MIN {
+            Disruption::Busy
+        } else {
+            Disruption::Idle
         };
         let stream_seconds = now_s.saturating_sub(management.resumable_since_s);
-        Some(Candidate { stream_seconds, was_resumed: self.epoch > Epoch(1), disruption })
+        Some(Candidate { stream_seconds, was_resumed: self.epoch > FIRST_EPOCH, disruption })
     }
 
-    /// Makes a TCP connection end like a broken one, because Smack discards its session after any stream error. Does
+    /// Records that this manager is about to end the stream so that the client resumes elsewhere. A TCP connection then
+    /// ends like a broken one, because the Smack client library discards its session after any stream error. Does
     /// nothing unless the stream is open and resumable.
     pub(crate) fn expect_resumption(&self) {
         let mut state = self.state.lock();
@@ -69,6 +75,7 @@ impl Session {
         }
     }
 
+    /// Whether this manager ends the stream and expects the client to resume the session.
     pub(crate) fn is_resumption_expected(&self) -> bool {
         self.state.lock().stream_management.as_ref().is_some_and(|management| management.is_resumption_expected)
     }

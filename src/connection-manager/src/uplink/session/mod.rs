@@ -104,18 +104,25 @@ pub(super) enum Attachment {
     #[default]
     Detached,
     /// The session will be announced to this term's leader as soon as this link has capacity.
-    PendingAnnouncement(Box<(Arc<RouterLink>, Term)>),
+    PendingAnnouncement(Box<LeaderRoute>),
     /// The session has been announced to this term's leader. The client's frames stay queued until the leader answers.
-    Announced(Box<(Arc<RouterLink>, Term)>),
+    Announced(Box<LeaderRoute>),
     /// The leader knows the session, and frames are exchanged over this link.
     Attached(Arc<RouterLink>),
+}
+
+/// The link to a shard's leader, and that leader's term.
+#[derive(Clone, Debug)]
+pub(super) struct LeaderRoute {
+    link: Arc<RouterLink>,
+    term: Term,
 }
 
 impl Attachment {
     fn link(&self) -> Option<&Arc<RouterLink>> {
         match self {
             Attachment::Detached => None,
-            Attachment::PendingAnnouncement(to) | Attachment::Announced(to) => Some(&to.0),
+            Attachment::PendingAnnouncement(route) | Attachment::Announced(route) => Some(&route.link),
             Attachment::Attached(link) => Some(link),
         }
     }
@@ -130,7 +137,7 @@ impl Attachment {
     fn accepts_frames_from(&self, link: &Arc<RouterLink>, term: Term) -> bool {
         match self {
             Attachment::Detached | Attachment::PendingAnnouncement(_) => true,
-            Attachment::Announced(to) => to.1 == term,
+            Attachment::Announced(route) => route.term == term,
             Attachment::Attached(current) => Arc::ptr_eq(current, link),
         }
     }
@@ -263,39 +270,12 @@ impl Session {
             state.has_unreported_delivery |= state.last_delivered_sequence >= target.sequence;
             return DeliveryOutcome::Ignored;
         }
-        if target.sequence.0 != state.last_received_sequence.0 + 1 {
+        let is_next_in_sequence = target.sequence.0 == state.last_received_sequence.0 + 1;
+        if !is_next_in_sequence {
             let is_attached = matches!(state.attachment, Attachment::Attached(_));
             return if is_attached { DeliveryOutcome::SequenceGap } else { DeliveryOutcome::Refused };
         }
-        let is_written = state.is_writable();
-        let overflows = is_written && !state.outgoing.has_capacity(limits);
-        if overflows {
-            // The client may resume the session once it reads again.
-            let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
-            state.end_with(EndReason::Lost, error);
-            if !state.accepts_frames() {
-                return DeliveryOutcome::Overflow { is_kept_for_resumption: false };
-            }
-        }
-        let is_queued = is_written && !overflows;
-        if is_queued {
-            state.outgoing.push(write);
-            state.wake();
-        }
-        if let Some(management) = &mut state.stream_management {
-            management.push_unacked(stanza.clone());
-            if is_queued && management.should_request_ack_mid_batch(target.sequence) {
-                state.outgoing.push(stream_management::write_request);
-            }
-        }
-        match stanza.kind {
-            StanzaType::Message(MessageType::Error) => state.inbound_window.fail_trace(stanza),
-            StanzaType::Presence(PresenceType::Error) => state.inbound_window.forget_refused_presence(stanza),
-            _ => {}
-        }
-        state.last_received_sequence = target.sequence;
-        state.received_messages.record(stanza, entry);
-        if overflows { DeliveryOutcome::Overflow { is_kept_for_resumption: true } } else { DeliveryOutcome::Queued }
+        state.queue_frame(target.sequence, stanza, entry, limits, write)
     }
 
     /// Marks the client's input up to `sequence` as accepted by the router. Returns whether the session is over and can
@@ -328,7 +308,7 @@ impl Session {
         if state.inbound_window.has_unsent() || uncommitted_count > 0 {
             state.send_pending(self);
         }
-        state.phase == Phase::Ended && state.inbound_window.len() == 0
+        state.is_end_accepted()
     }
 
     /// Handles the router's answer to the session's `Announce` frame. Returns whether the session is over and can be
@@ -341,7 +321,7 @@ impl Session {
         latency: &Histogram,
     ) -> bool {
         let mut state = self.state.lock();
-        let is_awaited = matches!(&state.attachment, Attachment::Announced(to) if Arc::ptr_eq(&to.0, link));
+        let is_awaited = matches!(&state.attachment, Attachment::Announced(route) if Arc::ptr_eq(&route.link, link));
         if epoch != self.epoch || !is_awaited {
             return false;
         }
@@ -349,26 +329,11 @@ impl Session {
             AnnounceOutcome::Continues { last_accepted, needs_restore, .. } => {
                 state.inbound_window.end_traces(last_accepted, latency);
                 state.mark_accepted_up_to(last_accepted);
-                // Send the leader all that it may lack: the unaccepted input, the last delivery, the unacked stanzas,
-                // the client's state and the loss of the connection.
-                state.inbound_window.rewind();
-                state.has_unreported_delivery = state.last_delivered_sequence > Sequence(0);
-                let received = state.last_received_sequence;
-                if let Some(management) = &mut state.stream_management {
-                    management.schedule_restore(needs_restore.then_some(received));
-                }
-                if state.activity == Activity::Inactive {
-                    state.activity = Activity::BecameInactive { is_repeated: true };
-                } else if state.activity == Activity::Active && state.is_unresponsive() {
-                    state.activity = Activity::BecameActive;
-                }
-                if let Phase::Detached { is_reported } = &mut state.phase {
-                    *is_reported = false;
-                }
+                state.schedule_resend_to_leader(needs_restore);
                 state.attachment = Attachment::Attached(link.clone());
                 state.send_pending(self);
                 state.wake();
-                state.phase == Phase::Ended && state.inbound_window.len() == 0
+                state.is_end_accepted()
             }
             AnnounceOutcome::Unknown => {
                 let error = StreamError::new(StreamCondition::Reset).with_text("The session was lost.");
@@ -405,8 +370,9 @@ impl Session {
             state.attachment = Attachment::Detached;
             return;
         };
-        if force || !state.attachment.link().is_some_and(|current| Arc::ptr_eq(current, &link)) {
-            state.attachment = Attachment::PendingAnnouncement(Box::new((link, term)));
+        let is_same_link = state.attachment.link().is_some_and(|current| Arc::ptr_eq(current, &link));
+        if force || !is_same_link {
+            state.attachment = Attachment::PendingAnnouncement(Box::new(LeaderRoute { link, term }));
             state.send_pending(self);
         }
     }
@@ -445,6 +411,7 @@ impl Session {
         state.waker = None;
         state.outgoing = OutgoingQueue::default();
         if state.phase == Phase::Live {
+            // If the connection was asked to end, the reason given then takes precedence.
             let reason = state.close_cause.as_ref().map_or(reason, |cause| cause.reason);
             if state.is_resumable_after(reason) {
                 state.phase = Phase::Detached { is_reported: false };
@@ -479,7 +446,11 @@ impl Session {
     pub(crate) fn take_outgoing(&self) -> Option<Batch> {
         let mut state = self.state.lock();
         let last_sequence = state.last_received_sequence;
-        if state.stream_management.as_mut().is_some_and(|management| management.should_request_ack(last_sequence)) {
+        let is_ack_request_due = match &mut state.stream_management {
+            Some(management) => management.should_request_ack(last_sequence),
+            None => false,
+        };
+        if is_ack_request_due {
             state.outgoing.push(stream_management::write_request);
         }
         let bytes = state.outgoing.take()?;
@@ -490,9 +461,12 @@ impl Session {
     pub(crate) fn mark_written(self: &Arc<Self>, last: Sequence) {
         let mut state = self.state.lock();
         state.outgoing.mark_written();
-        let confirmed =
-            state.stream_management.as_ref().map_or(last, |management| last.min(management.last_acked_sequence()));
-        state.mark_delivered_up_to(confirmed);
+        // With stream management, a frame counts as delivered only once the client has acknowledged it.
+        let delivered = match &state.stream_management {
+            Some(management) => last.min(management.last_acked_sequence()),
+            None => last,
+        };
+        state.mark_delivered_up_to(delivered);
         state.send_pending(self);
     }
 
@@ -509,7 +483,7 @@ impl Session {
     /// Whether this manager is done with the session: the router has accepted its end, or has resumed it elsewhere.
     pub(crate) fn is_finished(&self) -> bool {
         let state = self.state.lock();
-        state.phase == Phase::Removed || (state.phase == Phase::Ended && state.inbound_window.len() == 0)
+        state.phase == Phase::Removed || state.is_end_accepted()
     }
 
     /// Asks the connection to end. The first caller's reason and error win.
@@ -552,6 +526,76 @@ impl Session {
 }
 
 impl State {
+    /// Takes the next frame in sequence. While the connection is writable, `write` appends the stanza to its output.
+    /// With stream management, the stanza is also kept until the client acknowledges it.
+    fn queue_frame(
+        &mut self,
+        sequence: Sequence,
+        stanza: &Arc<Envelope>,
+        entry: Option<BroadcastEntry>,
+        limits: OutgoingLimits,
+        write: impl FnOnce(&mut Vec<u8>),
+    ) -> DeliveryOutcome {
+        let is_writable = self.is_writable();
+        let overflows = is_writable && !self.outgoing.has_capacity(limits);
+        if overflows {
+            // The client may resume the session once it reads again.
+            let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
+            self.end_with(EndReason::Lost, error);
+            if !self.accepts_frames() {
+                return DeliveryOutcome::Overflow { is_kept_for_resumption: false };
+            }
+        }
+        let is_queued = is_writable && !overflows;
+        if is_queued {
+            self.outgoing.push(write);
+            self.wake();
+        }
+        if let Some(management) = &mut self.stream_management {
+            management.push_unacked(stanza.clone());
+            if is_queued && management.should_request_ack_mid_batch(sequence) {
+                self.outgoing.push(stream_management::write_request);
+            }
+        }
+        self.record_received(sequence, stanza, entry);
+        if overflows { DeliveryOutcome::Overflow { is_kept_for_resumption: true } } else { DeliveryOutcome::Queued }
+    }
+
+    /// Records a frame as received. An error stanza may answer one of the client's stanzas that is still in the window.
+    fn record_received(&mut self, sequence: Sequence, stanza: &Envelope, entry: Option<BroadcastEntry>) {
+        match stanza.kind {
+            StanzaType::Message(MessageType::Error) => self.inbound_window.fail_trace(stanza),
+            StanzaType::Presence(PresenceType::Error) => self.inbound_window.forget_refused_presence(stanza),
+            _ => {}
+        }
+        self.last_received_sequence = sequence;
+        self.received_messages.record(stanza, entry);
+    }
+
+    /// Schedules all that a new leader may lack: the unaccepted input, the last delivery, the unacked stanzas (if the
+    /// leader `needs_restore`), the client's state and the loss of the connection.
+    fn schedule_resend_to_leader(&mut self, needs_restore: bool) {
+        self.inbound_window.rewind();
+        self.has_unreported_delivery = self.last_delivered_sequence > Sequence(0);
+        if let Some(management) = &mut self.stream_management {
+            management.schedule_restore(needs_restore.then_some(self.last_received_sequence));
+        }
+        if self.activity == Activity::Inactive {
+            self.activity = Activity::BecameInactive { is_repeated: true };
+        } else if self.activity == Activity::Active && self.is_unresponsive() {
+            self.activity = Activity::BecameActive;
+        }
+        if let Phase::Detached { is_reported } = &mut self.phase {
+            *is_reported = false;
+        }
+    }
+
+    /// Whether the connection has ended, and the router has accepted all of the session's input, including that end.
+    fn is_end_accepted(&self) -> bool {
+        self.phase == Phase::Ended && self.inbound_window.len() == 0
+    }
+
+    /// Wakes the connection's task.
     fn wake(&mut self) {
         if let Some(waker) = self.waker.take() {
             waker.wake();
@@ -567,6 +611,7 @@ impl State {
         }
     }
 
+    /// Records that the client has the frames up to `sequence`, and schedules the report to the router.
     fn mark_delivered_up_to(&mut self, sequence: Sequence) {
         if sequence > self.last_delivered_sequence {
             self.last_delivered_sequence = sequence;
@@ -596,6 +641,7 @@ impl State {
         }
     }
 
+    /// Records that the router no longer knows the session. Drops the unaccepted input, and ends the connection.
     fn mark_removed(&mut self, reason: EndReason, error: StreamError) {
         self.phase = Phase::Removed;
         self.attachment = Attachment::Detached;

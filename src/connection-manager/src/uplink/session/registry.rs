@@ -59,10 +59,11 @@ impl Registry {
     /// The sessions of a shard.
     pub(crate) fn sessions_of_shard(&self, shard: ShardId) -> Vec<Arc<Session>> {
         let stripe = self.stripe(shard).lock();
-        stripe.get(&shard).into_iter().flat_map(HashMap::values).cloned().collect()
+        let Some(sessions) = stripe.get(&shard) else { return Vec::new() };
+        sessions.values().cloned().collect()
     }
 
-    /// Visits all sessions, one stripe at a time.
+    /// Visits all sessions, one stripe at a time. No stripe is locked while `visit` runs.
     pub(crate) fn for_each(&self, mut visit: impl FnMut(&Arc<Session>)) {
         for stripe in &self.stripes {
             let sessions: Vec<_> = stripe.lock().values().flat_map(HashMap::values).cloned().collect();
@@ -90,7 +91,8 @@ impl BoundSessionHandle {
 
     /// Tells the router why the session ends. Later calls have no effect.
     pub(crate) fn end(&self, reason: EndReason) {
-        if self.session.end(reason) {
+        let is_over = self.session.end(reason);
+        if is_over {
             self.registry.remove(&self.session);
         }
     }

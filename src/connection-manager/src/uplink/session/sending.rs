@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use vesta_wire::StreamId;
 use vesta_wire::attach::ToRouter;
+use vesta_wire::{StreamId, Term};
 
+use super::activity::ActivityChange;
 use super::link::ReserveError;
 use super::{Attachment, Phase, Session, State};
 
@@ -27,6 +28,7 @@ impl State {
         }
     }
 
+    /// Whether a frame may be sent now. After its announcement, a session sends nothing until the leader has answered.
     fn has_pending_frame(&self) -> bool {
         match &self.attachment {
             Attachment::Detached | Attachment::Announced(_) => false,
@@ -44,26 +46,14 @@ impl State {
 
     /// Takes the most urgent pending frame. The caller must have checked `has_pending_frame`.
     fn next_frame(&mut self, session: &Session) -> ToRouter {
-        if let Attachment::PendingAnnouncement(to) = &self.attachment {
-            let term = to.1;
-            let to = to.clone();
-            self.attachment = Attachment::Announced(to);
-            let (received_messages, marks) = self.received_messages.snapshot();
-            return ToRouter::Announce {
-                term,
-                session: session.id,
-                epoch: session.epoch,
-                jid: session.jid.clone(),
-                stream: StreamId(session.stream_id.load(Ordering::Relaxed)),
-                last_received: self.last_received_sequence,
-                last_delivered: self.last_delivered_sequence,
-                last_accepted: self.inbound_window.last_accepted_sequence(),
-                last_sent: self.inbound_window.last_sent(),
-                received_messages,
-                high_water_marks: marks,
-            };
+        if let Attachment::PendingAnnouncement(route) = &self.attachment {
+            let term = route.term;
+            let route = route.clone();
+            self.attachment = Attachment::Announced(route);
+            return self.announce_frame(session, term);
         }
-        if std::mem::take(&mut self.has_unreported_delivery) {
+        if self.has_unreported_delivery {
+            self.has_unreported_delivery = false;
             return ToRouter::Delivered {
                 session: session.id,
                 epoch: session.epoch,
@@ -82,7 +72,7 @@ impl State {
             self.inbound_window.mark_commit_requested();
             return ToRouter::Commit(session.id.shard);
         }
-        if let Some((state, is_repeated)) = self.take_activity_change() {
+        if let Some(ActivityChange { state, is_repeated }) = self.take_activity_change() {
             return ToRouter::State {
                 session: session.id,
                 epoch: session.epoch,
@@ -94,5 +84,23 @@ impl State {
         // Nothing else is pending, so the frame is the report of the lost connection.
         self.phase = Phase::Detached { is_reported: true };
         ToRouter::Detached { session: session.id, epoch: session.epoch }
+    }
+
+    /// The frame that tells the leader of `term` about the session, and how far it has got in both directions.
+    fn announce_frame(&self, session: &Session, term: Term) -> ToRouter {
+        let (received_messages, high_water_marks) = self.received_messages.snapshot();
+        ToRouter::Announce {
+            term,
+            session: session.id,
+            epoch: session.epoch,
+            jid: session.jid.clone(),
+            stream: StreamId(session.stream_id.load(Ordering::Relaxed)),
+            last_received: self.last_received_sequence,
+            last_delivered: self.last_delivered_sequence,
+            last_accepted: self.inbound_window.last_accepted_sequence(),
+            last_sent: self.inbound_window.last_sent(),
+            received_messages,
+            high_water_marks,
+        }
     }
 }
