@@ -41,10 +41,18 @@ const WRITE_REQUEST_TAG: u8 = 1;
 /// empty response means failure.
 type SocketOperation = (Bytes, oneshot::Sender<Bytes>);
 
+/// The queues of the operations on one socket.
+#[derive(Debug)]
+struct SocketQueues {
+    reads: mpsc::Sender<SocketOperation>,
+    writes: mpsc::Sender<SocketOperation>,
+}
+
+/// The proxy's sockets at this manager.
 #[derive(Debug, Default)]
 pub(crate) struct Bytestreams {
     /// The read queue and the write queue of each socket that connected first in its transfer, by socket number.
-    sockets: Mutex<HashMap<u64, [mpsc::Sender<SocketOperation>; 2]>>,
+    sockets: Mutex<HashMap<u64, SocketQueues>>,
     connections_per_address: Mutex<HashMap<IpAddr, usize>>,
 }
 
@@ -72,14 +80,30 @@ impl Bytestreams {
         matches!(payload.first(), Some(&(READ_REQUEST_TAG | WRITE_REQUEST_TAG)))
     }
 
+    /// Performs a read or a write on one of the sockets at this manager. An empty response means failure.
     pub(crate) async fn handle_request(&self, mut request: Bytes) -> Bytes {
         let (Ok(kind), Ok(socket)) = (request.try_get_u8(), request.try_get_u64()) else { return Bytes::new() };
         let (sender, response) = oneshot::channel();
-        let queue =
-            self.sockets.lock().get(&socket).map(|queues| queues[usize::from(kind == WRITE_REQUEST_TAG)].clone());
-        // If the socket is unknown or busy, the sender is dropped, which makes the response empty.
-        drop(queue.map(|queue| queue.try_send((request, sender))));
+        self.queue_operation(kind, socket, (request, sender));
         response.await.unwrap_or_default()
+    }
+
+    /// Queues an operation for a socket. If the socket is unknown or busy, the operation is dropped with its response
+    /// channel, which makes the response empty.
+    fn queue_operation(&self, kind: u8, socket: u64, operation: SocketOperation) {
+        let sockets = self.sockets.lock();
+        let Some(queues) = sockets.get(&socket) else { return };
+        let queue = if kind == WRITE_REQUEST_TAG { queues.writes.clone() } else { queues.reads.clone() };
+        drop(sockets);
+        let _ = queue.try_send(operation);
+    }
+
+    /// Counts a new connection from `network`, and returns that network's number of connections.
+    fn count_connection(&self, network: IpAddr) -> usize {
+        let mut counts = self.connections_per_address.lock();
+        let count = counts.entry(network).or_insert(0);
+        *count += 1;
+        *count
     }
 
     /// Serves one connection. Any failure closes it without an error reply.
@@ -88,9 +112,9 @@ impl Bytestreams {
         shared.admission.check_request(client, is_costly, Instant::now()).ok()?;
         let _slot = shared.admission.reserve_connection_slot()?;
         let number = crate::random::next_u64();
-        let client = network_of(client);
-        let count = *self.connections_per_address.lock().entry(client).and_modify(|count| *count += 1).or_insert(1);
-        let _entry = ConnectionGuard { bytestreams: self, network: client, socket: number };
+        let network = network_of(client);
+        let count = self.count_connection(network);
+        let _entry = ConnectionGuard { bytestreams: self, network, socket: number };
         if count > CONNECTIONS_PER_ADDRESS_MAX {
             return None;
         }
@@ -98,7 +122,7 @@ impl Bytestreams {
         let (reads, read_queue) = mpsc::channel(1);
         let (writes, write_queue) = mpsc::channel(1);
         let host = shared.feature_offer().hosts[0].clone();
-        self.sockets.lock().insert(number, [reads, writes]);
+        self.sockets.lock().insert(number, SocketQueues { reads, writes });
         let entity = (Some(address.as_str()), "proxy", &*host);
         let connect = Connect { manager: shared.uplink.incarnation(), socket: number };
         let is_second_party = shared.uplink.call_service(entity, connect).await.ok()?.is_some();
@@ -108,12 +132,10 @@ impl Bytestreams {
         let reset_idle_timer = || *deadline.lock() = Instant::now() + IDLE_TIMEOUT;
         let relay = async {
             if !is_second_party {
-                return tokio::try_join!(
-                    serve_reads(reader, read_queue, reset_idle_timer),
-                    serve_writes(writer, write_queue, reset_idle_timer)
-                )
-                .ok()
-                .map(drop);
+                // The first party only performs the reads and writes that the second party's task requests.
+                let reading = serve_reads(reader, read_queue, reset_idle_timer);
+                let writing = serve_writes(writer, write_queue, reset_idle_timer);
+                return tokio::try_join!(reading, writing).ok().map(drop);
             }
             // The second party polls until the transfer is activated, and then learns the first party's socket.
             let mut backoff = Backoff::new(Duration::from_millis(5), Duration::from_secs(1));
@@ -125,16 +147,9 @@ impl Bytestreams {
             };
             self.relay_stream(shared, (first.manager, first.socket), (reader, writer), reset_idle_timer).await
         };
-        let expired = async {
-            while let until = { *deadline.lock() }
-                && until > Instant::now()
-            {
-                sleep_until(until).await;
-            }
-        };
         tokio::select! {
             outcome = relay => outcome,
-            () = expired => None,
+            () = sleep_until_expired(&deadline) => None,
         }
     }
 
@@ -147,7 +162,7 @@ impl Bytestreams {
         reset_idle_timer: impl Fn(),
     ) -> Option<()> {
         let reset_idle_timer = &reset_idle_timer;
-        let header = |kind: u8| BytesMut::from(&[&[kind][..], &socket.to_be_bytes()].concat()[..]);
+        // Sends a request to the first party's socket, and returns the data that follows the response's first byte.
         let exchange = |request: Bytes| async move {
             let response = if manager == shared.uplink.incarnation() {
                 self.handle_request(request).await
@@ -159,7 +174,7 @@ impl Bytestreams {
         };
         let upstream = async {
             loop {
-                let mut request = header(WRITE_REQUEST_TAG);
+                let mut request = request_header(WRITE_REQUEST_TAG, socket);
                 request.reserve(CHUNK_BYTES);
                 // Treat a read error as end of stream, so that the transfer's other client is notified.
                 let count = reader.read_buf(&mut request).await.unwrap_or(0);
@@ -171,16 +186,38 @@ impl Bytestreams {
         };
         let downstream = async {
             loop {
-                match exchange(header(READ_REQUEST_TAG).freeze()).await? {
-                    bytes if bytes.is_empty() => return writer.shutdown().await.map_err(drop),
-                    bytes => writer.write_all(&bytes).await.map_err(drop)?,
+                let bytes = exchange(request_header(READ_REQUEST_TAG, socket).freeze()).await?;
+                if bytes.is_empty() {
+                    return writer.shutdown().await.map_err(drop);
                 }
+                writer.write_all(&bytes).await.map_err(drop)?;
             }
         };
         tokio::try_join!(upstream, downstream).ok().map(drop)
     }
 }
 
+/// Sleeps until `deadline` has passed. The deadline may be postponed meanwhile.
+async fn sleep_until_expired(deadline: &Mutex<Instant>) {
+    loop {
+        let until = *deadline.lock();
+        if until <= Instant::now() {
+            return;
+        }
+        sleep_until(until).await;
+    }
+}
+
+/// The start of a request to read from or write to `socket`.
+fn request_header(kind: u8, socket: u64) -> BytesMut {
+    let mut header = BytesMut::with_capacity(size_of::<u8>() + size_of::<u64>());
+    header.put_u8(kind);
+    header.put_u64(socket);
+    header
+}
+
+/// Reads the client's greeting and its request. Returns the requested address, which names the transfer, and the reply
+/// that accepts the request.
 async fn socks5_handshake(stream: &mut TcpStream) -> Option<(String, [u8; REQUEST_BYTES])> {
     let mut greeting = [0_u8; 2];
     let mut request = [0; REQUEST_BYTES];
@@ -189,12 +226,14 @@ async fn socks5_handshake(stream: &mut TcpStream) -> Option<(String, [u8; REQUES
     if version != SOCKS_VERSION {
         return None;
     }
+    // The offered authentication methods are skipped, because the reply is always the same.
     stream.read_exact(&mut vec![0; method_count.into()]).await.ok()?;
     stream.write_all(&METHOD_REPLY).await.ok()?;
     stream.read_exact(&mut request).await.ok()?;
     parse_request(&request)
 }
 
+/// Answers each queued read with the next bytes from the first party's socket, until its stream ends.
 async fn serve_reads(
     mut reader: ReadHalf<'_>,
     mut queue: mpsc::Receiver<SocketOperation>,
@@ -213,6 +252,7 @@ async fn serve_reads(
     Ok(())
 }
 
+/// Performs each queued write on the first party's socket. An empty write shuts down that direction.
 async fn serve_writes(
     mut writer: WriteHalf<'_>,
     mut queue: mpsc::Receiver<SocketOperation>,
@@ -220,7 +260,8 @@ async fn serve_writes(
 ) -> Result<(), ()> {
     while let Some((bytes, response)) = queue.recv().await {
         reset_idle_timer();
-        if bytes.is_empty() { writer.shutdown().await } else { writer.write_all(&bytes).await }.map_err(drop)?;
+        let written = if bytes.is_empty() { writer.shutdown().await } else { writer.write_all(&bytes).await };
+        written.map_err(drop)?;
         response.send(Bytes::from_static(&[WRITE_REQUEST_TAG])).map_err(drop)?;
         if bytes.is_empty() {
             break;

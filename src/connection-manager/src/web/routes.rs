@@ -1,5 +1,6 @@
 //! Maps a request to its handler, and applies what all handlers share: bans, the origin check, CORS and metrics.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::body::{Body, HttpBody};
@@ -37,20 +38,34 @@ enum Route {
 impl Route {
     fn from_request(request: &Request, scheme: Scheme) -> Self {
         let path = request.uri().path();
+        if path.starts_with(ACME_CHALLENGE_PREFIX) {
+            return Route::AcmeChallenge;
+        }
+        if scheme == Scheme::AcmeOnly {
+            return Route::Unknown;
+        }
         match path.strip_suffix('/').unwrap_or(path) {
-            _ if path.starts_with(ACME_CHALLENGE_PREFIX) => Route::AcmeChallenge,
-            _ if scheme == Scheme::AcmeOnly => Route::Unknown,
             "/ws" | "/xmpp-websocket" => Route::WebSocket,
             "/http-bind" => Route::Bosh,
             "/.well-known/host-meta" => Route::HostMeta { is_json: false },
             "/.well-known/host-meta.json" => Route::HostMeta { is_json: true },
-            _ if path.starts_with(files::PATH_PREFIX) && request.method() == Method::PUT => Route::Upload,
-            _ if path.starts_with(files::PATH_PREFIX) => Route::Download,
-            _ if path.starts_with(module_routes::PATH_PREFIX) => Route::Module,
-            _ if path == "/account" || path.starts_with(account_pages::PATH_PREFIX) => Route::Account,
             "" | "/chat" => Route::Chat,
-            _ if path.starts_with("/chat/") => Route::Chat,
-            _ => Route::Unknown,
+            _ => Self::from_prefix(path, request.method()),
+        }
+    }
+
+    /// The route for a path that is none of the fixed ones.
+    fn from_prefix(path: &str, method: &Method) -> Self {
+        if path.starts_with(files::PATH_PREFIX) {
+            if method == Method::PUT { Route::Upload } else { Route::Download }
+        } else if path.starts_with(module_routes::PATH_PREFIX) {
+            Route::Module
+        } else if path == "/account" || path.starts_with(account_pages::PATH_PREFIX) {
+            Route::Account
+        } else if path.starts_with("/chat/") {
+            Route::Chat
+        } else {
+            Route::Unknown
         }
     }
 
@@ -88,20 +103,21 @@ pub(super) fn start_request(
     let (reply, response) = oneshot::channel();
     request.extensions_mut().insert(bosh::ConnectionClosed(closed.clone()));
     let guard = closed.drop_guard();
-    web.clone().spawn(async move { drop(reply.send(respond(&web, &connection, route, request).await)) });
+    web.clone().spawn(async move {
+        let response = respond(&web, &connection, route, request).await;
+        // Nobody receives the response if the connection has closed.
+        let _ = reply.send(response);
+    });
     Either::Right(async move {
+        // When hyper drops this future, the guard cancels `closed`.
         let _guard = guard;
         response.await.unwrap_or_else(|_| StatusCode::SERVICE_UNAVAILABLE.into_response())
     })
 }
 
+/// Runs the route's handler, counts the response, and adds the headers that all responses share.
 async fn respond(web: &Arc<WebServer>, connection: &Connection, route: Route, request: Request) -> Response {
-    // Any origin may access files and host-meta, because they are public and use no cookies.
-    let allowed_origin = match route {
-        Route::HostMeta { .. } | Route::Upload | Route::Download => Some(HeaderValue::from_static("*")),
-        Route::Bosh if caller::is_origin_allowed(web, &request) => request.headers().get(header::ORIGIN).cloned(),
-        _ => None,
-    };
+    let allowed_origin = allowed_origin(web, route, &request);
     let languages =
         if route == Route::Account { request.headers().get(header::ACCEPT_LANGUAGE).cloned() } else { None };
     let is_head = request.method() == Method::HEAD;
@@ -109,16 +125,31 @@ async fn respond(web: &Arc<WebServer>, connection: &Connection, route: Route, re
         Err(error) if route == Route::Account => account_pages::refusal(web, error, languages.as_ref()),
         outcome => outcome.into_response(),
     };
-    let first_digit = usize::from(response.status().as_u16() / 100).clamp(1, 5);
-    let status = STATUS_CLASSES[first_digit - 1];
-    let (label, _) = route.label_and_methods();
-    web.shared.metrics.web_requests.get_or_create(&WebRequestLabels { route: label, status }).inc();
+    count_response(web, route, response.status());
     let headers = response.headers_mut();
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     if let Some(origin) = allowed_origin {
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
     }
     if is_head { without_body(response) } else { response }
+}
+
+/// The value for `Access-Control-Allow-Origin`, if pages of another origin may read the response.
+fn allowed_origin(web: &WebServer, route: Route, request: &Request) -> Option<HeaderValue> {
+    match route {
+        // Any origin may access files and host-meta, because they are public and use no cookies.
+        Route::HostMeta { .. } | Route::Upload | Route::Download => Some(HeaderValue::from_static("*")),
+        Route::Bosh if caller::is_origin_allowed(web, request) => request.headers().get(header::ORIGIN).cloned(),
+        _ => None,
+    }
+}
+
+/// Counts a response in the metrics, by its route and the class of its status.
+fn count_response(web: &WebServer, route: Route, status: StatusCode) {
+    let first_digit = usize::from(status.as_u16() / 100).clamp(1, 5);
+    let status_class = STATUS_CLASSES[first_digit - 1];
+    let (label, _) = route.label_and_methods();
+    web.shared.metrics.web_requests.get_or_create(&WebRequestLabels { route: label, status: status_class }).inc();
 }
 
 /// The response to a HEAD request. hyper drops the body on HTTP/1, but sends it on HTTP/2, where it is a protocol
@@ -132,6 +163,7 @@ fn without_body(response: Response) -> Response {
     Response::from_parts(head, Body::empty())
 }
 
+/// Checks the client and the method, and calls the route's handler.
 async fn dispatch(
     web: &Arc<WebServer>,
     connection: &Connection,
@@ -139,16 +171,7 @@ async fn dispatch(
     request: Request,
 ) -> Result<Response, HttpError> {
     let client = caller::client_ip(connection.peer, request.headers(), |it| web.is_trusted_proxy(it));
-    let is_costly =
-        matches!(route, Route::Upload | Route::Download | Route::AcmeChallenge | Route::Module | Route::Account);
-    web.shared.admission.check_request(client, is_costly, Instant::now()).map_err(|limit| match limit {
-        LimitLabel::Banned => HttpError::new(StatusCode::FORBIDDEN, "This address is banned."),
-        _ => HttpError::new(StatusCode::TOO_MANY_REQUESTS, "Too many requests from this address."),
-    })?;
-    if matches!(route, Route::WebSocket | Route::Bosh) && !caller::is_origin_allowed(web, &request) {
-        let text = "Pages of this origin may not connect. The operator can add it to web.origins.";
-        return Err(HttpError::new(StatusCode::FORBIDDEN, text));
-    }
+    admit_request(web, client, route, &request)?;
     let (_, methods) = route.label_and_methods();
     if route != Route::Unknown && !methods.split(", ").any(|method| method == request.method()) {
         let text = format!("This URL accepts only {methods}.\n");
@@ -169,6 +192,21 @@ async fn dispatch(
         Route::Account => account_pages::respond(web, connection.scheme, client, request).await,
         Route::Chat => chat::respond(web, request).await,
     }
+}
+
+/// Refuses a client that is banned or over its rate limit, and a page whose origin may not open XMPP streams.
+fn admit_request(web: &WebServer, client: IpAddr, route: Route, request: &Request) -> Result<(), HttpError> {
+    let is_costly =
+        matches!(route, Route::Upload | Route::Download | Route::AcmeChallenge | Route::Module | Route::Account);
+    web.shared.admission.check_request(client, is_costly, Instant::now()).map_err(|limit| match limit {
+        LimitLabel::Banned => HttpError::new(StatusCode::FORBIDDEN, "This address is banned."),
+        _ => HttpError::new(StatusCode::TOO_MANY_REQUESTS, "Too many requests from this address."),
+    })?;
+    if matches!(route, Route::WebSocket | Route::Bosh) && !caller::is_origin_allowed(web, request) {
+        let text = "Pages of this origin may not connect. The operator can add it to web.origins.";
+        return Err(HttpError::new(StatusCode::FORBIDDEN, text));
+    }
+    Ok(())
 }
 
 fn preflight_response(methods: &'static str) -> Response {

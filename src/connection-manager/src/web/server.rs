@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::net::IpAddr;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -39,6 +39,11 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
     }
 }
 
+fn has_negotiated_http2(stream: &tokio_rustls::server::TlsStream<TcpStream>) -> bool {
+    let (_, tls_connection) = stream.get_ref();
+    tls_connection.alpn_protocol() == Some(b"h2")
+}
+
 impl WebServer {
     /// Serves a new connection, unless a limit refuses it.
     pub(crate) fn accept(self: &Arc<Self>, stream: TcpStream, peer: IpAddr, scheme: Scheme) {
@@ -50,7 +55,8 @@ impl WebServer {
         } else {
             (admission.admit(peer, TransportLabel::Http, Instant::now()), None)
         };
-        if admitted.is_none() && reservation.is_none() {
+        let is_refused = admitted.is_none() && reservation.is_none();
+        if is_refused {
             return;
         }
         let connection =
@@ -62,11 +68,12 @@ impl WebServer {
         }));
     }
 
+    /// Performs the TLS handshake if the scheme needs one, and then serves HTTP/1 or HTTP/2 until the connection ends.
     async fn serve(self: Arc<Self>, stream: TcpStream, connection: Arc<Connection>) {
         let (transport, is_http2) = match connection.scheme {
             Scheme::Https => {
                 let Some(stream) = Box::pin(self.handshake(stream, connection.peer)).await else { return };
-                let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+                let is_http2 = has_negotiated_http2(&stream);
                 (Transport::Tls(stream), is_http2)
             }
             Scheme::Http | Scheme::AcmeOnly => (Transport::Tcp(stream), false),
@@ -80,13 +87,7 @@ impl WebServer {
         });
         let io = TokioIo::new(transport);
         let outcome = if is_http2 {
-            let mut builder = http2::Builder::new(Executor(self.clone()));
-            builder.max_concurrent_streams(HTTP2_STREAMS_MAX).max_send_buf_size(BUFFER_BYTES / 2);
-            // Each HTTP/2 stream has its own part of the connection's flow-control window, or uploads that wait would
-            // block the running ones.
-            let window = self.shared.admission.budgets.http2_stream_window_bytes;
-            builder.initial_connection_window_size(HTTP2_STREAMS_MAX * window).initial_stream_window_size(window);
-            let server = builder.serve_connection(io, service);
+            let server = self.http2_builder().serve_connection(io, service);
             self.run_connection(&connection, Box::pin(server).as_mut(), |server| server.graceful_shutdown()).await
         } else {
             let server = http1::Builder::new().max_buf_size(BUFFER_BYTES).serve_connection(io, service).with_upgrades();
@@ -97,38 +98,53 @@ impl WebServer {
         }
     }
 
-    /// Runs a connection to its end. Returns `None` if it timed out, or was closed before its first request.
+    /// The settings of an HTTP/2 connection.
+    fn http2_builder(self: &Arc<Self>) -> http2::Builder<Executor> {
+        let mut builder = http2::Builder::new(Executor(self.clone()));
+        builder.max_concurrent_streams(HTTP2_STREAMS_MAX).max_send_buf_size(BUFFER_BYTES / 2);
+        // Each HTTP/2 stream has its own part of the connection's flow-control window. Otherwise uploads that wait
+        // would block the running ones.
+        let window = self.shared.admission.budgets.http2_stream_window_bytes;
+        builder.initial_connection_window_size(HTTP2_STREAMS_MAX * window).initial_stream_window_size(window);
+        builder
+    }
+
+    /// Runs a connection to its end. When the connection becomes idle or the listener closes, `shut_down` starts a
+    /// graceful shutdown.
+    ///
+    /// Returns `None` if it timed out, or was closed before its first request.
     async fn run_connection<F: Future>(
         &self,
         connection: &Connection,
         mut server: Pin<&mut F>,
         shut_down: impl FnOnce(Pin<&mut F>),
     ) -> Option<F::Output> {
-        let requests = || connection.request_count.load(Ordering::Relaxed);
-        // Completes after a pause without a new request. The first request must come within the authentication timeout.
-        let idle = pin!(async {
-            let mut seen = 0;
-            let mut pause = self.shared.limits.authentication_timeout;
-            loop {
-                sleep(pause).await;
-                let count = requests();
-                if count == seen {
-                    return;
-                }
-                seen = count;
-                pause = IDLE_TIMEOUT;
-            }
-        });
         tokio::select! {
             outcome = &mut server => return Some(outcome),
-            () = idle => {}
+            () = self.wait_until_idle(connection) => {}
             () = self.stop_accepting.cancelled() => {}
         }
-        if requests() == 0 {
+        let has_had_request = connection.request_count.load(Ordering::Relaxed) > 0;
+        if !has_had_request {
             return None;
         }
         shut_down(server.as_mut());
         timeout(TRANSFER_TIMEOUT, server).await.ok()
+    }
+
+    /// Completes after a pause without a new request. The first request must come within the authentication timeout.
+    async fn wait_until_idle(&self, connection: &Connection) {
+        let mut earlier_count = 0;
+        let mut pause = self.shared.limits.authentication_timeout;
+        loop {
+            sleep(pause).await;
+            let count = connection.request_count.load(Ordering::Relaxed);
+            if count == earlier_count {
+                return;
+            }
+            earlier_count = count;
+            pause = IDLE_TIMEOUT;
+        }
     }
 
     /// Performs the TLS handshake. It waits in the same admission queue as the handshakes of XMPP clients.
@@ -139,6 +155,7 @@ impl WebServer {
     ) -> Option<Box<tokio_rustls::server::TlsStream<TcpStream>>> {
         let shared = &self.shared;
         let limit = shared.limits.handshake_timeout;
+        // The outer error is a timeout, and the inner one a failed handshake.
         let outcome = match timeout(limit, tls::read_client_hello(stream)).await {
             Ok(Ok(hello)) => {
                 let accept = async { timeout(limit, tls::accept_web(&shared.certificates, hello)).await };
@@ -148,8 +165,20 @@ impl WebServer {
             Ok(Err(error)) => Ok(Err(error)),
             Err(elapsed) => Err(elapsed),
         };
-        let outcome = outcome.inspect_err(|_| shared.metrics.record_limit(LimitLabel::Handshake)).ok()?;
-        shared.metrics.record_handshake(if outcome.is_ok() { ResultLabel::Success } else { ResultLabel::Failure });
-        outcome.inspect_err(|error| tracing::debug!(%error, "TLS handshake failed")).ok()
+        match outcome {
+            Ok(Ok(stream)) => {
+                shared.metrics.record_handshake(ResultLabel::Success);
+                Some(stream)
+            }
+            Ok(Err(error)) => {
+                shared.metrics.record_handshake(ResultLabel::Failure);
+                tracing::debug!(%error, "TLS handshake failed");
+                None
+            }
+            Err(_elapsed) => {
+                shared.metrics.record_limit(LimitLabel::Handshake);
+                None
+            }
+        }
     }
 }

@@ -45,9 +45,11 @@ pub(crate) struct WebServer {
     pub(super) bytestreams: Bytestreams,
     /// Cancelled when the listeners close. Connections then finish their requests and close.
     pub(super) stop_accepting: CancellationToken,
+    /// Cancelled at the end of the shutdown, which aborts all remaining tasks.
     pub(super) stop: CancellationToken,
     /// HTTP connections.
     pub(super) connection_tasks: TaskTracker,
+    /// All other tasks, such as BOSH sessions and uploads.
     tasks: TaskTracker,
 }
 
@@ -75,6 +77,7 @@ impl WebServer {
         self.shared.trusted_proxies.contains(Protocol::Web(Scheme::Http), address)
     }
 
+    /// A token that is cancelled once the file store's first check has ended. `None` if there is no file store.
     pub(crate) fn file_store_checked(&self) -> Option<CancellationToken> {
         Some(self.files.as_ref()?.health.checked.clone())
     }
@@ -91,6 +94,7 @@ impl WebServer {
         HttpError::new(StatusCode::TOO_MANY_REQUESTS, text)
     }
 
+    /// Spawns a task that is aborted when the web listener stops.
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(task));
     }
@@ -103,6 +107,7 @@ impl WebServer {
         }
     }
 
+    /// Gives the last responses a moment to be written, and then aborts all tasks and waits for them.
     pub(crate) async fn stop(&self) {
         self.connection_tasks.close();
         self.tasks.close();

@@ -10,7 +10,8 @@ impl WebServer {
     /// Starts the background tasks.
     pub(crate) fn start(self: &Arc<Self>) {
         self.spawn(self.clone().serve_relayed_requests());
-        if !self.config.http_addresses.is_empty() || !self.config.https_addresses.is_empty() {
+        let has_listener = !self.config.http_addresses.is_empty() || !self.config.https_addresses.is_empty();
+        if has_listener {
             self.spawn(files::monitor(self.clone()));
             self.spawn(files::sweep(self.clone()));
         }
@@ -33,10 +34,12 @@ impl WebServer {
         }
     }
 
+    /// Spawns the task that serves a new connection to the SOCKS5 proxy.
     pub(crate) fn accept_bytestream(self: &Arc<Self>, stream: tokio::net::TcpStream, client: std::net::IpAddr) {
         let web = self.clone();
         self.spawn(async move {
-            if web.bytestreams.serve(&web.shared, stream, client).await.is_none() {
+            let outcome = web.bytestreams.serve(&web.shared, stream, client).await;
+            if outcome.is_none() {
                 tracing::debug!(%client, "closed a proxy connection that was refused, broken or idle");
             }
         });
