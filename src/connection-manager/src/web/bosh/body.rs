@@ -20,15 +20,20 @@ pub(crate) struct Body {
 }
 
 impl Body {
+    /// Parses a complete request. Returns `None` unless it is exactly one `<body/>` with a valid `rid`.
     pub(crate) fn parse(request: &Bytes) -> Option<Self> {
         let bytes = without_declaration(request.trim_ascii());
         if element_length(bytes)? != bytes.len() {
             return None;
         }
-        let (tag, rest) = bytes.split_at(tag_length(bytes).filter(|length| *length <= START_TAG_BYTES_MAX)?);
-        let (payload, end_tag) = rest.split_at(rest.iter().rposition(|byte| *byte == b'<').unwrap_or(0));
-        let start_tag =
-            Element::parse(&[tag, end_tag].concat()).ok().filter(|start_tag| start_tag.is(ns::HTTP_BIND, "body"))?;
+        let (tag, rest) = bytes.split_at(start_tag_length(bytes)?);
+        // The end tag begins at the last `<`. After an empty-element tag, `rest` is empty.
+        let end_tag_offset = rest.iter().rposition(|byte| *byte == b'<').unwrap_or(0);
+        let (payload, end_tag) = rest.split_at(end_tag_offset);
+        let start_tag = Element::parse(&[tag, end_tag].concat()).ok()?;
+        if !start_tag.is(ns::HTTP_BIND, "body") {
+            return None;
+        }
         let rid = start_tag.attribute("rid")?.parse().ok().filter(|rid| *rid <= RID_MAX)?;
         Some(Self { start_tag, rid, payload: request.slice_ref(payload) })
     }
@@ -36,7 +41,8 @@ impl Body {
     /// Extracts the session id from the first bytes of an incomplete request.
     pub(crate) fn peek_session_id(beginning: &[u8]) -> Option<String> {
         let bytes = without_declaration(beginning.trim_ascii_start());
-        let tag = bytes[..tag_length(bytes).filter(|length| *length <= START_TAG_BYTES_MAX)?].strip_suffix(b">")?;
+        // Rewrite the start tag as an empty element, so that it can be parsed on its own.
+        let tag = bytes[..start_tag_length(bytes)?].strip_suffix(b">")?;
         let empty = [tag.strip_suffix(b"/").unwrap_or(tag), b"/>"].concat();
         Some(Element::parse(&empty).ok()?.attribute("sid")?.to_owned())
     }
@@ -53,6 +59,11 @@ impl Body {
     pub(super) fn is_restart(&self) -> bool {
         matches!(self.start_tag.attribute_namespaced(ns::XBOSH, "restart"), Some("true" | "1"))
     }
+}
+
+/// The length of the start tag at the beginning of `bytes`. `None` if the tag is incomplete or too long.
+fn start_tag_length(bytes: &[u8]) -> Option<usize> {
+    tag_length(bytes).filter(|length| *length <= START_TAG_BYTES_MAX)
 }
 
 /// The terminal binding conditions (XEP-0124 §17.2).
@@ -93,11 +104,14 @@ pub(super) fn payload_of(response: &Bytes, length: usize) -> Bytes {
     response.slice(end - length..end)
 }
 
+/// Serializes a `<body/>` with these attributes around `payload`.
 pub(super) fn build_response<'a>(attributes: impl IntoIterator<Item = (&'a str, &'a str)>, payload: &[u8]) -> Bytes {
     let mut out = Vec::with_capacity(payload.len() + 128);
     out.extend_from_slice(b"<body");
     write_attribute("xmlns", ns::HTTP_BIND, &mut out);
-    attributes.into_iter().for_each(|(name, value)| write_attribute(name, value, &mut out));
+    for (name, value) in attributes {
+        write_attribute(name, value, &mut out);
+    }
     // XEP-0206 §4, §7: stream features and stream errors need the `stream` prefix declared.
     if str::from_utf8(payload).is_ok_and(|payload| payload.contains("<stream:")) {
         write_attribute("xmlns:stream", ns::STREAM, &mut out);

@@ -21,14 +21,17 @@ use self::session::{ReplySender, Session};
 #[derive(Debug, Default)]
 pub(super) struct Sessions(pub(super) Mutex<HashMap<String, Handle>>);
 
+/// The HTTP handlers' access to a session's task.
 #[derive(Clone, Debug)]
 pub(super) struct Handle {
     pub(super) requests: mpsc::Sender<Event>,
     pub(super) account: Arc<OnceLock<BareJid>>,
 }
 
+/// A message from an HTTP handler to a session's task.
 #[derive(Debug)]
 pub(super) enum Event {
+    /// A request, and the channel for its response.
     Request(Body, ReplySender),
     /// The HTTP connection of the request with this id has closed.
     Abandoned(u64),
@@ -48,6 +51,7 @@ pub(super) async fn run(mut session: Session, mut requests: mpsc::Receiver<Event
                 // A write fails only if the stream has ended, and then the input is discarded.
                 session.input.advance(written.unwrap_or(session.input.len()));
             }
+            // The next request waits until the stream has taken the previous payload, which gives backpressure.
             Some(event) = requests.recv(), if session.input.is_empty() => match event {
                 Event::Request(body, reply) => session.handle_request(body, reply, Instant::now()),
                 Event::Abandoned(rid) => session.abandon_request(rid, Instant::now()),

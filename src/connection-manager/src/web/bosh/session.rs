@@ -43,6 +43,11 @@ struct Request {
 }
 
 impl Request {
+    fn new(rid: u64, reply: ReplySender) -> Self {
+        Self { rid, reply, attempts: 1 }
+    }
+
+    /// Whether an HTTP connection still waits for the response.
     fn is_connected(&self) -> bool {
         self.attempts > 0 && !self.reply.is_closed()
     }
@@ -53,6 +58,7 @@ impl Request {
     }
 }
 
+/// A response that is kept in case the client repeats its request.
 #[derive(Debug)]
 struct SentResponse {
     rid: u64,
@@ -64,13 +70,16 @@ struct SentResponse {
     sent_at: Instant,
 }
 
+/// The state of a BOSH session, between the client's requests and the XMPP stream.
 #[derive(Debug)]
 pub(crate) struct Session {
     /// Client input that is yet to be written to the XMPP stream.
     pub(super) input: BytesMut,
+    /// The stream header, which is written to the XMPP stream again at each restart.
     stream_start: Vec<u8>,
     /// The attributes of the session creation response, until it is sent.
     creation_attributes: Vec<(&'static str, String)>,
+    /// How long a request is held. Zero in a polling session.
     wait_timeout: Duration,
     next_rid: u64,
     /// The held request, and the deadline for answering it.
@@ -98,33 +107,19 @@ impl Session {
         let hold = body.numeric_attribute("hold").unwrap_or(1).min(1);
         let wait =
             body.numeric_attribute("wait").map_or(LONG_POLL_WAIT_MAX, Duration::from_secs).min(LONG_POLL_WAIT_MAX);
-        let creation_attributes = vec![
-            ("xmlns:xmpp", ns::XBOSH.to_owned()),
-            ("sid", sid.to_owned()),
-            ("wait", wait.as_secs().to_string()),
-            ("hold", hold.to_string()),
-            ("requests", CONCURRENT_REQUESTS_MAX.to_string()),
-            ("inactivity", INACTIVITY_TIMEOUT.as_secs().to_string()),
-            ("maxpause", PAUSE_MAX.as_secs().to_string()),
-            ("ack", body.rid.to_string()),
-            ("polling", "2".into()),
-            ("ver", "1.11".into()),
-            ("xmpp:version", "1.0".into()),
-            ("xmpp:restartlogic", "true".into()),
-        ];
-        let mut stream_start = Vec::new();
-        let header = framing::header_attributes(&body.start_tag).filter(|(name, _)| matches!(*name, "to" | "xml:lang"));
-        framing::write_stream_start(header.chain([("version", "1.0")]), &mut stream_start);
+        let stream_start = stream_header(body);
+        // XEP-0124 §9.2: an `ack` attribute in the creation request announces that the client will send acks.
+        let sends_acks = body.numeric_attribute("ack").is_some();
         Self {
             input: stream_start[..].into(),
             stream_start,
-            creation_attributes,
+            creation_attributes: creation_attributes(sid, body.rid, wait, hold),
             wait_timeout: wait * hold as u32,
             next_rid: body.rid + 1,
-            held_request: Some((Request { rid: body.rid, reply, attempts: 1 }, now + LONG_POLL_WAIT_MAX)),
+            held_request: Some((Request::new(body.rid, reply), now + LONG_POLL_WAIT_MAX)),
             out_of_order_request: None,
             sent_responses: VecDeque::new(),
-            last_acked_rid: body.numeric_attribute("ack").map(|_| 0),
+            last_acked_rid: sends_acks.then_some(0),
             inactivity_timeout: INACTIVITY_TIMEOUT,
             output: Vec::new(),
             terminal_condition: None,
@@ -145,9 +140,13 @@ impl Session {
 
     /// When to call [`Session::handle_timeout`].
     pub(super) fn deadline(&self) -> Instant {
-        self.held_request.as_ref().map_or(self.last_response_at + self.inactivity_timeout, |(_, until)| *until)
+        match &self.held_request {
+            Some((_, answer_deadline)) => *answer_deadline,
+            None => self.last_response_at + self.inactivity_timeout,
+        }
     }
 
+    /// Answers the held request. If no request is held, the client has been inactive for too long and the session ends.
     pub(super) fn handle_timeout(&mut self, now: Instant) {
         match self.held_request {
             Some(_) => self.respond(Vec::new(), now),
@@ -168,10 +167,10 @@ impl Session {
             request.record_retransmission(reply);
             self.flush(now);
         } else if body.rid == self.next_rid + 1 {
-            let request = Request { rid: body.rid, reply, attempts: 1 };
+            let request = Request::new(body.rid, reply);
             self.out_of_order_request = Some((body, request));
         } else if body.rid == self.next_rid {
-            self.process_request(&body, Request { rid: body.rid, reply, attempts: 1 }, now);
+            self.process_request(&body, Request::new(body.rid, reply), now);
             if let Some((body, request)) = self.out_of_order_request.take() {
                 self.process_request(&body, request, now);
             }
@@ -181,11 +180,11 @@ impl Session {
         }
     }
 
+    /// The unanswered request with this id, which is either the held one or the one that arrived early.
     fn pending_request(&mut self, rid: u64) -> Option<&mut Request> {
         let held = self.held_request.as_mut().map(|(request, _)| request);
-        held.into_iter()
-            .chain(self.out_of_order_request.as_mut().map(|(_, request)| request))
-            .find(|request| request.rid == rid)
+        let early = self.out_of_order_request.as_mut().map(|(_, request)| request);
+        held.filter(|request| request.rid == rid).or(early.filter(|request| request.rid == rid))
     }
 
     /// Handles a request whose connection closed before its response was written. Any undelivered payload is queued
@@ -196,7 +195,9 @@ impl Session {
         } else if let Some(sent) = self.sent_responses.iter_mut().find(|sent| sent.rid == rid) {
             sent.attempts = sent.attempts.saturating_sub(1);
             if sent.attempts == 0 && !sent.payload.is_empty() {
-                self.output = [&std::mem::take(&mut sent.payload)[..], &self.output].concat();
+                // The payload moves to the front of the output, so a repeated request gets an empty response.
+                let undelivered = std::mem::take(&mut sent.payload);
+                self.output = [&undelivered[..], &self.output].concat();
                 sent.response = body::build_response([], &[]);
                 self.flush(now);
             }
@@ -205,35 +206,51 @@ impl Session {
 
     /// Handles the next request in order: answers the held one, holds this one, and passes its payload to the stream.
     fn process_request(&mut self, body: &Body, request: Request, now: Instant) {
-        let last_sent = self.sent_responses.back().map_or(0, |sent| sent.rid);
-        // XEP-0124 §9.2: a request without the `ack` attribute means that the client has received all responses.
-        self.last_acked_rid = self.last_acked_rid.map(|_| body.numeric_attribute("ack").unwrap_or(last_sent));
+        self.record_client_ack(body);
         // If the client lacks a response that was sent, it gets a report at once, so that it can ask for it again.
-        let missing = self
-            .last_acked_rid
-            .and_then(|acked| self.sent_responses.iter().find(|sent| Some(sent.rid) == acked.checked_add(1)));
-        let report = missing
-            .map(|sent| vec![("report", sent.rid.to_string()), ("time", (now - sent.sent_at).as_millis().to_string())]);
+        let report = self.missing_response_report(now);
         self.next_rid += 1;
         let pause = body.numeric_attribute("pause").map(|seconds| Duration::from_secs(seconds).min(PAUSE_MAX));
         // XEP-0124 §10: the responses to a pause have no payload.
-        let kept = if pause.is_some() { std::mem::take(&mut self.output) } else { Vec::new() };
+        let withheld_output = if pause.is_some() { std::mem::take(&mut self.output) } else { Vec::new() };
         self.respond(Vec::new(), now);
         self.held_request = Some((request, now + self.wait_timeout));
+        self.queue_input(body);
+        match (pause, report) {
+            (Some(pause), _) => {
+                self.respond(Vec::new(), now);
+                self.output = withheld_output;
+                self.inactivity_timeout = pause;
+            }
+            (None, Some(report)) => self.respond(report, now),
+            (None, None) => self.flush(now),
+        }
+    }
+
+    /// Records the last response that the client has received, if the client sends acks.
+    fn record_client_ack(&mut self, body: &Body) {
+        let last_sent_rid = self.sent_responses.back().map_or(0, |sent| sent.rid);
+        if let Some(last_acked_rid) = &mut self.last_acked_rid {
+            // XEP-0124 §9.2: a request without the `ack` attribute means that the client has received all responses.
+            *last_acked_rid = body.numeric_attribute("ack").unwrap_or(last_sent_rid);
+        }
+    }
+
+    /// The attributes that report the first response that was sent but not acked (XEP-0124 §9.2), if there is one.
+    fn missing_response_report(&self, now: Instant) -> Option<Vec<(&'static str, String)>> {
+        let missing_rid = self.last_acked_rid?.checked_add(1)?;
+        let missing = self.sent_responses.iter().find(|sent| sent.rid == missing_rid)?;
+        let age = now - missing.sent_at;
+        Some(vec![("report", missing.rid.to_string()), ("time", age.as_millis().to_string())])
+    }
+
+    /// Queues the bytes that a request stands for in the XMPP stream.
+    fn queue_input(&mut self, body: &Body) {
         // The space makes an empty request reset the stream's idle timeout.
         self.input.extend_from_slice(b" ");
         self.input.extend_from_slice(if body.is_restart() { &self.stream_start } else { &body.payload });
         if body.attribute("type") == Some("terminate") {
             self.input.extend_from_slice(framing::STREAM_END);
-        }
-        match (pause, report) {
-            (Some(pause), _) => {
-                self.respond(Vec::new(), now);
-                self.output = kept;
-                self.inactivity_timeout = pause;
-            }
-            (None, Some(report)) => self.respond(report, now),
-            (None, None) => self.flush(now),
         }
     }
 
@@ -242,11 +259,16 @@ impl Session {
         let mut rest = bytes;
         while let Some(part) = framing::next_part(&mut rest) {
             match part {
+                // The creation response is not sent yet, and takes two attributes from the stream header.
                 Part::Open(_) if !self.creation_attributes.is_empty() => {
                     let header = part.header();
                     let value = |name| header.as_ref()?.attribute(name).map(str::to_owned);
-                    self.creation_attributes.extend(value("from").map(|from| ("from", from)));
-                    self.creation_attributes.extend(value("id").map(|id| ("authid", id)));
+                    if let Some(from) = value("from") {
+                        self.creation_attributes.push(("from", from));
+                    }
+                    if let Some(id) = value("id") {
+                        self.creation_attributes.push(("authid", id));
+                    }
                 }
                 Part::Element(element) => {
                     if element.starts_with(b"<stream:error") {
@@ -269,6 +291,7 @@ impl Session {
         self.flush(now);
     }
 
+    /// Answers the held request now, if its connection is open and there is output or the stream has ended.
     fn flush(&mut self, now: Instant) {
         let is_connected = self.held_request.as_ref().is_some_and(|(request, _)| request.is_connected());
         if is_connected && (self.has_stream_ended || !self.output.is_empty()) {
@@ -294,8 +317,13 @@ impl Session {
             self.is_finished = true;
         }
         let response = body::build_response(attributes.iter().map(|(name, value)| (*name, value.as_str())), &payload);
+        self.send_and_keep(request, response, payload.len(), now);
+    }
+
+    /// Sends a response, and keeps it for retransmission. `payload_length` is the length of the elements inside it.
+    fn send_and_keep(&mut self, request: Request, response: Bytes, payload_length: usize, now: Instant) {
         let Request { rid, reply, attempts } = request;
-        let payload = body::payload_of(&response, payload.len());
+        let payload = body::payload_of(&response, payload_length);
         self.sent_responses.push_back(SentResponse {
             rid,
             response: response.clone(),
@@ -321,14 +349,42 @@ impl Session {
         }
     }
 
+    /// Ends the session, and answers all unanswered requests with `condition`.
     fn fail(&mut self, condition: Condition) {
-        let pending = [
-            self.held_request.take().map(|(request, _)| request),
-            self.out_of_order_request.take().map(|(_, request)| request),
-        ];
-        pending.into_iter().flatten().for_each(|request| send_response(request.reply, condition.to_response()));
+        if let Some((request, _)) = self.held_request.take() {
+            send_response(request.reply, condition.to_response());
+        }
+        if let Some((_, request)) = self.out_of_order_request.take() {
+            send_response(request.reply, condition.to_response());
+        }
         self.is_finished = true;
     }
+}
+
+/// The attributes of the response to the session creation request `rid` (XEP-0124 §7.2).
+fn creation_attributes(sid: &str, rid: u64, wait: Duration, hold: u64) -> Vec<(&'static str, String)> {
+    vec![
+        ("xmlns:xmpp", ns::XBOSH.to_owned()),
+        ("sid", sid.to_owned()),
+        ("wait", wait.as_secs().to_string()),
+        ("hold", hold.to_string()),
+        ("requests", CONCURRENT_REQUESTS_MAX.to_string()),
+        ("inactivity", INACTIVITY_TIMEOUT.as_secs().to_string()),
+        ("maxpause", PAUSE_MAX.as_secs().to_string()),
+        ("ack", rid.to_string()),
+        ("polling", "2".into()),
+        ("ver", "1.11".into()),
+        ("xmpp:version", "1.0".into()),
+        ("xmpp:restartlogic", "true".into()),
+    ]
+}
+
+/// The XMPP stream header that stands for a session creation request.
+fn stream_header(body: &Body) -> Vec<u8> {
+    let mut stream_start = Vec::new();
+    let header = framing::header_attributes(&body.start_tag).filter(|(name, _)| matches!(*name, "to" | "xml:lang"));
+    framing::write_stream_start(header.chain([("version", "1.0")]), &mut stream_start);
+    stream_start
 }
 
 fn send_response(reply: ReplySender, response: Bytes) {
