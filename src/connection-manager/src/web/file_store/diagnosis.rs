@@ -35,7 +35,7 @@ impl Operation {
     /// Describes a failure of this operation. It omits most of an S3 error document, which can repeat the request's
     /// session token.
     pub fn explain(self, error: &(dyn Error + 'static)) -> String {
-        let root = std::iter::successors(Some(error), |&it| it.source()).last().unwrap_or(error);
+        let root = root_cause(error);
         let text = root.to_string();
         let (detail, remedy) = if let Some(OtherRegion(region)) = root.downcast_ref() {
             ("redirected".into(), region_remedy(region))
@@ -51,8 +51,9 @@ impl Operation {
         format!("cannot {verb} files ({detail}). {remedy}")
     }
 
+    /// The remedy for an S3 error `document` with this `code`.
     fn s3_remedy(self, code: &str, document: &str) -> String {
-        match code {
+        let remedy = match code {
             "AuthorizationHeaderMalformed" | "InvalidRegion" | "IllegalLocationConstraintException" => {
                 return element_text(document, "Region").map_or_else(|| WRONG_REGION.into(), region_remedy);
             }
@@ -78,9 +79,18 @@ impl Operation {
             "NoSuchKey" | "InvalidBucketName" | "InvalidURI" | "MethodNotAllowed" | "NotImplemented" => ADDRESSING,
             _ if document.contains("Object Lock") => "Use a bucket without a retention period, because files expire",
             _ => "Check the S3 server's state, and the bucket's settings",
-        }
-        .into()
+        };
+        remedy.into()
     }
+}
+
+/// The last error in the chain of sources.
+fn root_cause<'a>(error: &'a (dyn Error + 'static)) -> &'a (dyn Error + 'static) {
+    let mut root = error;
+    while let Some(source) = root.source() {
+        root = source;
+    }
+    root
 }
 
 fn region_remedy(region: &str) -> String {
@@ -92,35 +102,42 @@ fn region_remedy(region: &str) -> String {
 /// The remedy for an error without an S3 error document.
 fn transport_remedy(text: &str, kind: Option<ErrorKind>) -> &'static str {
     let has = |part| text.contains(part);
-    match kind {
-        Some(ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => FULL,
-        _ if has("LocalFileSystem") => "Check that files.directory is mounted, and that Vesta's user may write to it",
-        _ if has("/latest/api/token") || has("/latest/meta-data/") => {
-            "No credentials were found. Set files.s3_access_key_id and files.s3_secret_file, or give the machine a role"
-        }
-        _ if has("Failed to read token file") => "Correct AWS_WEB_IDENTITY_TOKEN_FILE, or the file's permissions",
+    if matches!(kind, Some(ErrorKind::StorageFull | ErrorKind::QuotaExceeded)) {
+        FULL
+    } else if has("LocalFileSystem") {
+        "Check that files.directory is mounted, and that Vesta's user may write to it"
+    } else if has("/latest/api/token") || has("/latest/meta-data/") {
+        "No credentials were found. Set files.s3_access_key_id and files.s3_secret_file, or give the machine a role"
+    } else if has("Failed to read token file") {
+        "Correct AWS_WEB_IDENTITY_TOKEN_FILE, or the file's permissions"
+    } else if has("POST REDACTED") {
         // The client hides only the URL of STS, because that contains the token.
-        _ if has("POST REDACTED") => "STS is unavailable. Check the network, and AWS_ENDPOINT_URL_STS if it is set",
-        _ if has("redirect without LOCATION") => WRONG_REGION,
-        _ if has("UnsupportedCertVersion") || has("CaUsedAsEndEntity") => {
-            "Reissue the server's certificate as X.509 version 3, with a subjectAltName and CA:FALSE"
-        }
-        _ if has("UnknownIssuer") => "The server's certificate is not trusted. Set files.s3_ca to the file of its CA",
-        _ if has("invalid peer certificate") => {
-            "The certificate must be current, and name the host in files.s3_endpoint"
-        }
-        _ if has("corrupt message") => "The server does not use TLS on this port. Correct files.s3_endpoint",
-        _ if has("status code: 413") => "Let the proxy in front of the S3 server pass requests of 5 MiB",
-        _ if has("status code: 401") || has("status code: 403") => "Check the access key and its permissions",
-        _ if has("status code: 5") || has("status code: 429") || has("HTTP error") => {
-            "The S3 server is unavailable. If that lasts, check files.s3_endpoint and the network"
-        }
-        _ => ADDRESSING,
+        "STS is unavailable. Check the network, and AWS_ENDPOINT_URL_STS if it is set"
+    } else if has("redirect without LOCATION") {
+        WRONG_REGION
+    } else if has("UnsupportedCertVersion") || has("CaUsedAsEndEntity") {
+        "Reissue the server's certificate as X.509 version 3, with a subjectAltName and CA:FALSE"
+    } else if has("UnknownIssuer") {
+        "The server's certificate is not trusted. Set files.s3_ca to the file of its CA"
+    } else if has("invalid peer certificate") {
+        "The certificate must be current, and name the host in files.s3_endpoint"
+    } else if has("corrupt message") {
+        "The server does not use TLS on this port. Correct files.s3_endpoint"
+    } else if has("status code: 413") {
+        "Let the proxy in front of the S3 server pass requests of 5 MiB"
+    } else if has("status code: 401") || has("status code: 403") {
+        "Check the access key and its permissions"
+    } else if has("status code: 5") || has("status code: 429") || has("HTTP error") {
+        "The S3 server is unavailable. If that lasts, check files.s3_endpoint and the network"
+    } else {
+        ADDRESSING
     }
 }
 
+/// The text of the first element `name` in an XML document, unless that text is empty.
 fn element_text<'a>(document: &'a str, name: &str) -> Option<&'a str> {
-    document.split_once(&format!("<{name}>"))?.1.split('<').next().filter(|text| !text.is_empty())
+    let (_, after_start_tag) = document.split_once(&format!("<{name}>"))?;
+    after_start_tag.split('<').next().filter(|text| !text.is_empty())
 }
 
 fn unescape_quotes(xml: &str) -> String {

@@ -1,7 +1,7 @@
 //! Checks the file store at start-up, periodically, and after a failed request.
 //!
-//! A failure does not affect readiness. All managers share the store, so it would take them all out of service, and
-//! chat with them.
+//! A failure does not affect readiness. All managers share the store, so a failing store would take all of them out
+//! of service, and messaging would stop too.
 
 use std::time::Duration;
 
@@ -22,13 +22,15 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(20);
 /// The shortest time between checks. It doubles while they fail.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_INTERVAL: Duration = Duration::from_secs(60);
-/// No virtual host has this name.
+/// The start of the probe object's path. No virtual host has this name, so it cannot collide with an upload.
 const PROBE_PREFIX: &str = ".vesta-check";
 const PROBE_CONTENT: &str = "Vesta checks its file store with this object. It can be deleted.\n";
 
+/// The state of the checks of the file store.
 #[derive(Debug)]
 pub(crate) struct Health {
-    /// The same for all checks, so that a store that refuses deletions does not fill up.
+    /// The path of the object that the checks write. It is the same for all checks,
+    /// so that a store that refuses deletions does not fill up.
     probe: Path,
     problem: Mutex<Option<String>>,
     check_requested: Notify,
@@ -47,7 +49,7 @@ impl Health {
         self.problem.lock().clone()
     }
 
-    /// Brings the next check forward. That check tells one refused object from a failing store.
+    /// Brings the next check forward. That check shows whether the whole store fails, or only one request did.
     pub fn request_check(&self) {
         self.check_requested.notify_one();
     }
@@ -57,18 +59,17 @@ impl Health {
         let mut backoff = Backoff::new(2 * MIN_INTERVAL, MAX_INTERVAL);
         loop {
             let problem = self.check(store).await.err();
-            metrics.file_store_failing.set(problem.is_some().into());
-            let previous = std::mem::replace(&mut *self.problem.lock(), problem.clone());
-            match &problem {
-                _ if problem == previous => {}
-                Some(problem) => tracing::error!(%problem, "{FILE_STORE_FAILING}"),
-                None => tracing::info!("the file store works again"),
-            }
+            let is_failing = problem.is_some();
+            metrics.file_store_failing.set(is_failing.into());
+            self.record_outcome(problem);
             self.checked.cancel();
-            if problem.is_none() {
+            let interval = if is_failing {
+                backoff.next_delay()
+            } else {
                 backoff.reset();
-            }
-            let interval = if problem.is_some() { backoff.next_delay() } else { MAX_INTERVAL };
+                MAX_INTERVAL
+            };
+            // A requested check shortens the pause, but not below `MIN_INTERVAL`.
             sleep(MIN_INTERVAL).await;
             tokio::select! {
                 () = sleep(interval - MIN_INTERVAL) => {}
@@ -77,12 +78,26 @@ impl Health {
         }
     }
 
-    /// Writes, reads, lists and deletes.
+    /// Stores the outcome of a check, and logs it if it differs from the previous outcome.
+    fn record_outcome(&self, problem: Option<String>) {
+        let previous = std::mem::replace(&mut *self.problem.lock(), problem.clone());
+        if problem == previous {
+            return;
+        }
+        match &problem {
+            Some(problem) => tracing::error!(%problem, "{FILE_STORE_FAILING}"),
+            None => tracing::info!("the file store works again"),
+        }
+    }
+
+    /// Writes, reads, lists and deletes the probe object. The error gives the cause of a failure and its remedy.
     pub async fn check(&self, store: &dyn ObjectStore) -> Result<(), String> {
         let steps = async {
             store.put(&self.probe, PROBE_CONTENT.into()).await.map_err(|error| Operation::Write.explain(&error))?;
             let read = self.read_and_list(store).await;
-            read.and(store.delete(&self.probe).await.map_err(|error| Operation::Delete.explain(&error)))
+            // The probe is deleted even if reading it has failed.
+            let deleted = store.delete(&self.probe).await.map_err(|error| Operation::Delete.explain(&error));
+            read.and(deleted)
         };
         timeout(CHECK_TIMEOUT, steps).await.map_err(|_| {
             format!(

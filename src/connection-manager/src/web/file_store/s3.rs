@@ -11,6 +11,7 @@ use url::Url;
 use super::STALL_TIMEOUT;
 use crate::config::web::S3Config;
 
+/// Builds the client. Settings that `config` leaves out come from the `AWS_*` environment variables.
 pub(super) fn open(config: &S3Config) -> Result<AmazonS3, String> {
     let mut builder = AmazonS3Builder::from_env()
         .with_bucket_name(&config.bucket)
@@ -23,7 +24,7 @@ pub(super) fn open(config: &S3Config) -> Result<AmazonS3, String> {
         builder = builder.with_virtual_hosted_style_request(true);
     }
     if let Some(endpoint) = &config.endpoint {
-        // `with_endpoint` would yield to the variable AWS_ENDPOINT_URL_S3.
+        // `with_endpoint` would be overridden by the variable AWS_ENDPOINT_URL_S3.
         builder = builder.with_config(AmazonS3ConfigKey::S3Endpoint, endpoint_url(config, endpoint)?);
     }
     if let Some(region) = &config.region {
@@ -45,7 +46,8 @@ fn client_options(config: &S3Config) -> Result<ClientOptions, String> {
     Ok(roots.into_iter().fold(options, ClientOptions::with_root_certificate))
 }
 
-/// For virtual-hosted requests, the client expects the bucket in the endpoint's host name.
+/// The endpoint to give to the client. For virtual-hosted requests, the client expects the bucket
+/// in the endpoint's host name.
 fn endpoint_url(config: &S3Config, endpoint: &str) -> Result<String, String> {
     let invalid = |error| format!("files.s3_endpoint: {error}");
     let mut url = Url::parse(endpoint).map_err(invalid)?;
@@ -63,6 +65,7 @@ fn endpoint_url(config: &S3Config, endpoint: &str) -> Result<String, String> {
 #[error("the bucket is in the region {0}")]
 pub(super) struct OtherRegion(pub String);
 
+/// Creates the default HTTP client, wrapped in a `RegionReporter`.
 #[derive(Debug)]
 struct Connector;
 
