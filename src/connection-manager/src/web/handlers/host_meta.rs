@@ -19,6 +19,14 @@ const WEBSOCKET_PRIORITY: i32 = 10;
 const BOSH_PRIORITY: i32 = 20;
 const LINK_WEIGHT: i32 = 50;
 
+/// A way to connect to the server.
+struct Link {
+    rel: &'static str,
+    href: String,
+    priority: i32,
+}
+
+/// Serves the host-meta document, as JSON or as XML.
 pub(crate) fn respond(
     web: &WebServer,
     connection: &Connection,
@@ -28,27 +36,44 @@ pub(crate) fn respond(
     let base = Option::clone(&web.shared.public_url.load()).or_else(|| requested_url(web, connection, request));
     let base = base.ok_or_else(|| HttpError::new(StatusCode::BAD_REQUEST, "The request has no valid Host header."))?;
     let http = base.as_str().trim_end_matches('/');
-    let links = [
-        ("urn:xmpp:alt-connections:websocket", format!("{}/ws", http.replacen("http", "ws", 1))),
-        ("urn:xmpp:alt-connections:xbosh", format!("{http}/http-bind")),
-    ];
-    if !is_json {
-        let links = links.map(|(rel, href)| Element::new(XRD_NAMESPACE, "Link").with("rel", rel).with("href", href));
-        let mut xml = b"<?xml version='1.0' encoding='utf-8'?>".to_vec();
-        Element::new(XRD_NAMESPACE, "XRD").with_children(links).write(&mut xml, "");
-        return Ok(([(header::CONTENT_TYPE, "application/xrd+xml")], xml).into_response());
+    let websocket = Link {
+        rel: "urn:xmpp:alt-connections:websocket",
+        href: format!("{}/ws", http.replacen("http", "ws", 1)),
+        priority: WEBSOCKET_PRIORITY,
+    };
+    let bosh =
+        Link { rel: "urn:xmpp:alt-connections:xbosh", href: format!("{http}/http-bind"), priority: BOSH_PRIORITY };
+    let links = [websocket, bosh];
+    if is_json { Ok(json_response(web, &base, links)) } else { Ok(xml_response(links)) }
+}
+
+fn xml_response(links: [Link; 2]) -> Response {
+    let links = links.map(|link| Element::new(XRD_NAMESPACE, "Link").with("rel", link.rel).with("href", link.href));
+    let mut xml = b"<?xml version='1.0' encoding='utf-8'?>".to_vec();
+    Element::new(XRD_NAMESPACE, "XRD").with_children(links).write(&mut xml, "");
+    ([(header::CONTENT_TYPE, "application/xrd+xml")], xml).into_response()
+}
+
+/// The JSON document. It has the additions of XEP-0487 only if the public addresses are configured.
+fn json_response(web: &WebServer, base: &Url, links: [Link; 2]) -> Response {
+    let has_public_ips = !web.config.public_ips.is_empty();
+    let mut objects = Vec::new();
+    for Link { rel, href, priority } in links {
+        let mut object = json!({ "rel": rel, "href": href });
+        if has_public_ips {
+            object["ips"] = web.config.public_ips.iter().map(|ip| Value::from(ip.to_string())).collect();
+            object["sni"] = base.host_str().into();
+            object["priority"] = priority.into();
+            object["weight"] = LINK_WEIGHT.into();
+        }
+        objects.push(object);
     }
-    let mut links = links.map(|(rel, href)| json!({ "rel": rel, "href": href }));
-    if web.config.public_ips.is_empty() {
-        return Ok(axum::Json(json!({ "links": links })).into_response());
-    }
-    for (link, priority) in links.iter_mut().zip([WEBSOCKET_PRIORITY, BOSH_PRIORITY]) {
-        link["ips"] = web.config.public_ips.iter().map(|ip| Value::from(ip.to_string())).collect();
-        link["sni"] = base.host_str().into();
-        link["priority"] = priority.into();
-        link["weight"] = LINK_WEIGHT.into();
-    }
-    Ok(axum::Json(json!({ "xmpp": { "ttl": TTL_SECONDS }, "links": links })).into_response())
+    let document = if has_public_ips {
+        json!({ "xmpp": { "ttl": TTL_SECONDS }, "links": objects })
+    } else {
+        json!({ "links": objects })
+    };
+    axum::Json(document).into_response()
 }
 
 /// The base URL at which the client has reached this server, according to its request.

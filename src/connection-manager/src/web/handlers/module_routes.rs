@@ -1,8 +1,10 @@
 //! Forwards HTTP requests below `/modules/HOST/` to the modules on the routers that declare those routes.
 
 use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
 use http::{HeaderValue, StatusCode, header};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
+use hyper::body::Incoming;
 use tokio::time::timeout;
 use vesta_requests::http::{Forward, Reply};
 use vesta_xmpp::BareJid;
@@ -17,6 +19,7 @@ const REQUEST_TARGET_BYTES_MAX: usize = 4 * 1024;
 const CONTENT_SECURITY_POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; img-src data:; sandbox allow-forms";
 
+/// Checks a request, forwards it to the virtual host that its path names, and returns the module's response.
 pub(crate) async fn respond(web: &WebServer, request: Request) -> Result<Response, HttpError> {
     let (head, body) = request.into_parts();
     let target = &head.uri.path()[PATH_PREFIX.len()..];
@@ -28,23 +31,33 @@ pub(crate) async fn respond(web: &WebServer, request: Request) -> Result<Respons
         return Err(HttpError::new(StatusCode::BAD_REQUEST, "The URL has characters that are not percent-encoded."));
     }
     let (host, path) = target.split_at(target.find('/').ok_or_else(HttpError::not_found)?);
-    let host = BareJid::parse(&percent_encoding::percent_decode_str(host).decode_utf8_lossy()).ok();
-    let is_served = |host: &BareJid| web.shared.feature_offer().hosts.iter().any(|known| known == host.as_str());
-    let host = host.filter(is_served).ok_or_else(HttpError::not_found)?;
-    let body =
-        match timeout(web.shared.limits.authentication_timeout, Limited::new(body, BODY_BYTES_MAX).collect()).await {
-            Ok(Ok(body)) => body.to_bytes(),
-            Ok(Err(error)) if error.is::<LengthLimitError>() => {
-                return Err(HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "The request is larger than 16 KiB."));
-            }
-            _ => return Err(HttpError::new(StatusCode::BAD_REQUEST, "The request is incomplete.")),
-        };
+    let host = virtual_host(web, host).ok_or_else(HttpError::not_found)?;
+    let body = read_body(web, body).await?;
     let request =
         Forward { method: head.method.to_string(), path: path.into(), query: query.into(), body: body.into() };
     to_response(web.shared.uplink.call_entity(host, request).await?)
         .ok_or_else(|| HttpError::new(StatusCode::BAD_GATEWAY, "The module's response is invalid."))
 }
 
+/// The virtual host that a percent-encoded path segment names, if this server has that host.
+fn virtual_host(web: &WebServer, segment: &str) -> Option<BareJid> {
+    let host = BareJid::parse(&percent_encoding::percent_decode_str(segment).decode_utf8_lossy()).ok()?;
+    let is_served = web.shared.feature_offer().hosts.iter().any(|known| known == host.as_str());
+    is_served.then_some(host)
+}
+
+/// Reads the whole body, within the limits on its size and on the time that it takes.
+async fn read_body(web: &WebServer, body: Incoming) -> Result<Bytes, HttpError> {
+    match timeout(web.shared.limits.authentication_timeout, Limited::new(body, BODY_BYTES_MAX).collect()).await {
+        Ok(Ok(body)) => Ok(body.to_bytes()),
+        Ok(Err(error)) if error.is::<LengthLimitError>() => {
+            Err(HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "The request is larger than 16 KiB."))
+        }
+        _ => Err(HttpError::new(StatusCode::BAD_REQUEST, "The request is incomplete.")),
+    }
+}
+
+/// `None` if the reply's media type or status is not valid in HTTP.
 fn to_response(reply: Reply) -> Option<Response> {
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_str(&reply.media_type).ok()?),

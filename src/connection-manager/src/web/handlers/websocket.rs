@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::response::{IntoResponse, Response};
-use http::{HeaderName, StatusCode, header};
+use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use hyper_util::rt::TokioIo;
 use tokio::time::Instant;
 use vesta_xmpp::framing::SUBPROTOCOL;
@@ -15,27 +15,20 @@ use crate::metrics::TransportLabel;
 use crate::web::error::HttpError;
 use crate::web::state::{Connection, Request, WebServer};
 
+/// Answers the handshake, and spawns the task that serves the socket once hyper has handed it over.
 pub(crate) fn upgrade(
     web: &Arc<WebServer>,
     connection: &Connection,
     client: IpAddr,
     request: Request,
 ) -> Result<Response, HttpError> {
-    let header_contains = |name: HeaderName, token: &str| {
-        let values = request.headers().get_all(name).iter().filter_map(|value| value.to_str().ok());
-        values.flat_map(|value| value.split(',')).any(|item| item.trim().eq_ignore_ascii_case(token))
-    };
-    let is_upgrade = header_contains(header::UPGRADE, "websocket") && header_contains(header::CONNECTION, "upgrade");
-    let key = request.headers().get(header::SEC_WEBSOCKET_KEY);
-    let is_supported = is_upgrade && header_contains(header::SEC_WEBSOCKET_VERSION, "13");
-    let key = if is_supported { key } else { None };
-    let Some(key) = key else {
+    let Some(key) = websocket_key(request.headers()) else {
         let headers = [(header::UPGRADE, "websocket"), (header::SEC_WEBSOCKET_VERSION, "13")];
         return Ok(
             (StatusCode::UPGRADE_REQUIRED, headers, "This URL accepts only XMPP over WebSocket.\n").into_response()
         );
     };
-    if !header_contains(header::SEC_WEBSOCKET_PROTOCOL, SUBPROTOCOL) {
+    if !header_contains(request.headers(), header::SEC_WEBSOCKET_PROTOCOL, SUBPROTOCOL) {
         return Err(HttpError::new(StatusCode::BAD_REQUEST, "The WebSocket subprotocol must be \"xmpp\"."));
     }
     let accept = tungstenite::handshake::derive_accept_key(key.as_bytes());
@@ -61,4 +54,18 @@ pub(crate) fn upgrade(
         (header::SEC_WEBSOCKET_ACCEPT, &accept),
     ];
     Ok((StatusCode::SWITCHING_PROTOCOLS, headers).into_response())
+}
+
+/// The `Sec-WebSocket-Key` of a request to upgrade to WebSocket version 13. `None` for any other request.
+fn websocket_key(headers: &HeaderMap) -> Option<&HeaderValue> {
+    let is_upgrade = header_contains(headers, header::UPGRADE, "websocket")
+        && header_contains(headers, header::CONNECTION, "upgrade");
+    let is_supported = is_upgrade && header_contains(headers, header::SEC_WEBSOCKET_VERSION, "13");
+    if is_supported { headers.get(header::SEC_WEBSOCKET_KEY) } else { None }
+}
+
+/// Whether one of the comma-separated values of the header `name` is `token`, in any case.
+fn header_contains(headers: &HeaderMap, name: HeaderName, token: &str) -> bool {
+    let values = headers.get_all(name).iter().filter_map(|value| value.to_str().ok());
+    values.flat_map(|value| value.split(',')).any(|item| item.trim().eq_ignore_ascii_case(token))
 }

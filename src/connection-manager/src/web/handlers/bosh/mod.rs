@@ -59,24 +59,31 @@ struct AbandonGuard<'a> {
 impl Drop for AbandonGuard<'_> {
     fn drop(&mut self) {
         let Some(sid) = self.sid.take() else { return };
-        let Some(manager) = remote_manager_of(self.web, &sid) else { return abandon_request(self.web, &sid, self.rid) };
-        let uplink = self.web.shared.uplink.clone();
-        let notice = [&[ABANDON_REQUEST_TAG][..], &self.rid.to_be_bytes(), sid.as_bytes()].concat();
-        self.web.spawn(async move {
-            if !matches!(timeout(RESPONSE_TIMEOUT, uplink.relay(manager, notice.into())).await, Ok(Ok(_))) {
-                tracing::debug!("cannot tell another connection manager that a BOSH request was closed");
-            }
-        });
+        match remote_manager_of(self.web, &sid) {
+            Some(manager) => abandon_remote_request(self.web, manager, &sid, self.rid),
+            None => abandon_request(self.web, &sid, self.rid),
+        }
     }
 }
 
+/// Tells a session of another manager, in the background, that the HTTP connection of the request `rid` has closed.
+fn abandon_remote_request(web: &WebServer, manager: u64, sid: &str, rid: u64) {
+    let uplink = web.shared.uplink.clone();
+    let notice = [&[ABANDON_REQUEST_TAG][..], &rid.to_be_bytes(), sid.as_bytes()].concat();
+    web.spawn(async move {
+        let outcome = timeout(RESPONSE_TIMEOUT, uplink.relay(manager, notice.into())).await;
+        if !matches!(outcome, Ok(Ok(_))) {
+            tracing::debug!("cannot tell another connection manager that a BOSH request was closed");
+        }
+    });
+}
+
+/// Tells a session of this manager that the HTTP connection of the request `rid` has closed.
 fn abandon_request(web: &WebServer, sid: &str, rid: u64) {
-    let is_refused = web
-        .bosh_sessions
-        .0
-        .lock()
-        .get(sid)
-        .is_some_and(|session| session.requests.try_send(Event::Abandoned(rid)).is_err());
+    let sessions = web.bosh_sessions.0.lock();
+    let Some(session) = sessions.get(sid) else { return };
+    let is_refused = session.requests.try_send(Event::Abandoned(rid)).is_err();
+    drop(sessions);
     if is_refused {
         tracing::debug!("cannot tell a BOSH session that its request was closed: it has too many requests");
     }
@@ -84,13 +91,16 @@ fn abandon_request(web: &WebServer, sid: &str, rid: u64) {
 
 /// Whether a session has logged in.
 enum LoginState {
+    /// The session has logged in to this account.
     LoggedIn(String),
+    /// The session exists, but has not logged in yet.
     Pending,
     NoSession,
     /// The session's manager runs an earlier release, or is unreachable.
     Unknown,
 }
 
+/// Reads a BOSH request, passes it to its session, and returns the session's response.
 pub(crate) async fn respond(web: &Arc<WebServer>, client: IpAddr, request: Request) -> Result<Response, HttpError> {
     let ConnectionClosed(closed) = request.extensions().get().cloned().unwrap_or_default();
     let bytes =
@@ -100,6 +110,7 @@ pub(crate) async fn respond(web: &Arc<WebServer>, client: IpAddr, request: Reque
             // The first poll submits the request, even if its connection has already closed.
             biased;
             response = timeout(RESPONSE_TIMEOUT, route_request(web, client, bytes)) => response.ok().flatten(),
+            // Nobody reads this response. Dropping the other future tells the session, through `AbandonGuard`.
             () = closed.cancelled() => Some(Bytes::new()),
         },
         Err(Refusal::Terminal(condition)) => Some(condition.to_response()),
@@ -124,21 +135,33 @@ async fn route_request(web: &Arc<WebServer>, client: IpAddr, bytes: Bytes) -> Op
     let response = match remote_manager_of(web, sid) {
         None => submit_to_session(web, body).await,
         Some(manager) => match web.shared.uplink.relay(manager, bytes).await {
-            Ok(response) => (!response.is_empty()).then_some(response),
+            // The other manager sends an empty response if the client must repeat the request.
+            Ok(response) if response.is_empty() => None,
+            Ok(response) => Some(response),
             Err(RelayError::UnknownPeer) => Some(Condition::ItemNotFound.to_response()),
             Err(RelayError::NoRouter) => None,
         },
     };
+    // The request was not abandoned, so the guard has nothing to report.
     unanswered.sid = None;
     response
 }
 
-/// The id of the manager that owns the BOSH session `sid`, or `None` if the session is local.
-fn remote_manager_of(web: &WebServer, sid: &str) -> Option<u64> {
-    let manager = u64::from_str_radix(sid.get(..SID_MANAGER_ID_LENGTH)?, 16).ok();
-    manager.filter(|manager| ![web.shared.uplink.incarnation(), Relay::ROUTER_PEER].contains(manager))
+/// A session id: the id of `manager`, followed by 128 random bits.
+fn new_session_id(manager: u64) -> String {
+    format!("{:0SID_MANAGER_ID_LENGTH$x}{}", manager, random::encode_hex(&random::bytes::<16>()))
 }
 
+/// The id of the manager that owns the BOSH session `sid`, or `None` if the session is local.
+fn remote_manager_of(web: &WebServer, sid: &str) -> Option<u64> {
+    let manager = u64::from_str_radix(sid.get(..SID_MANAGER_ID_LENGTH)?, 16).ok()?;
+    let is_own = manager == web.shared.uplink.incarnation();
+    // The client supplies the session id, and must not be able to address a router with it.
+    let is_router = manager == Relay::ROUTER_PEER;
+    if is_own || is_router { None } else { Some(manager) }
+}
+
+/// Asks the manager that owns the session `sid` whether that session has logged in.
 async fn login_state(web: &WebServer, sid: &str) -> LoginState {
     let answer = match remote_manager_of(web, sid) {
         None => Ok(answer_login_query(web, sid)),
@@ -152,10 +175,12 @@ async fn login_state(web: &WebServer, sid: &str) -> LoginState {
     }
 }
 
+/// The response to a login query, in the format that `LOGIN_QUERY_TAG` describes.
 fn answer_login_query(web: &WebServer, sid: &str) -> Bytes {
-    let account =
-        |session: &Handle| [&[LOGIN_QUERY_TAG], session.account.get().map_or("", |it| it.as_str()).as_bytes()].concat();
-    web.bosh_sessions.0.lock().get(sid).map(account).unwrap_or_default().into()
+    let sessions = web.bosh_sessions.0.lock();
+    let Some(session) = sessions.get(sid) else { return Bytes::new() };
+    let account = session.account.get().map_or("", |account| account.as_str());
+    [&[LOGIN_QUERY_TAG], account.as_bytes()].concat().into()
 }
 
 /// Answers a request that another manager has relayed for a session of this manager.
@@ -163,14 +188,18 @@ pub(crate) async fn answer_relayed_request(web: &Arc<WebServer>, request: &Bytes
     if let [LOGIN_QUERY_TAG, sid @ ..] = &request[..] {
         return answer_login_query(web, &String::from_utf8_lossy(sid));
     }
-    if let Some((rid, sid)) = request.strip_prefix(&[ABANDON_REQUEST_TAG]).and_then(<[u8]>::split_first_chunk) {
+    if let [ABANDON_REQUEST_TAG, notice @ ..] = &request[..]
+        && let Some((rid, sid)) = notice.split_first_chunk()
+    {
         abandon_request(web, &String::from_utf8_lossy(sid), u64::from_be_bytes(*rid));
         return Bytes::new();
     }
-    match Body::parse(request) {
-        Some(body) => timeout(RESPONSE_TIMEOUT, submit_to_session(web, body)).await.ok().flatten().unwrap_or_default(),
-        None => Condition::BadRequest.to_response(),
-    }
+    let Some(body) = Body::parse(request) else { return Condition::BadRequest.to_response() };
+    let Ok(Some(response)) = timeout(RESPONSE_TIMEOUT, submit_to_session(web, body)).await else {
+        // The empty response makes the other manager ask the client to repeat the request.
+        return Bytes::new();
+    };
+    response
 }
 
 /// Passes a request to its session and awaits the response. `None` if the session's queue is full, or a retransmission
@@ -183,24 +212,22 @@ async fn submit_to_session(web: &WebServer, body: Body) -> Option<Bytes> {
     response.await.ok()
 }
 
+/// Starts a BOSH session with its XMPP stream, and awaits the response to the creation request.
 async fn create_session(web: &Arc<WebServer>, client: IpAddr, body: Body) -> Option<Bytes> {
     let shared = &web.shared;
     let Some(to) = body.attribute("to") else { return Some(Condition::ImproperAddressing.to_response()) };
     let to = vesta_xmpp::jid::prepare_domain(to).ok();
     let domain = to.as_deref();
     if !shared.feature_offer().hosts.iter().any(|host| Some(host.as_str()) == domain) {
-        // Unlike the line for a stream, this is a rate limited warning, because one connection can repeat the request.
+        // An XMPP stream logs this failure too. Here it is a warning, which is rate limited, because one HTTP
+        // connection can repeat the request.
         tracing::warn!(address = %client, domain, reason = "BOSH error host-unknown", "login failed");
         return Some(Condition::HostUnknown.to_response());
     }
     let Some(admitted) = shared.admission.admit(client, TransportLabel::Bosh, Instant::now()) else {
         return Some(Condition::PolicyViolation.to_response());
     };
-    let sid = format!(
-        "{:0SID_MANAGER_ID_LENGTH$x}{}",
-        shared.uplink.incarnation(),
-        random::encode_hex(&random::bytes::<16>())
-    );
+    let sid = new_session_id(shared.uplink.incarnation());
     let (reply, response) = oneshot::channel();
     let session = Session::new(&sid, &body, reply, Instant::now());
     let (session_end, stream_end) = tokio::io::duplex(PIPE_CAPACITY_BYTES);

@@ -21,7 +21,8 @@ pub fn is_installed(directory: &Path) -> bool {
     directory.join("dist/converse.min.js").exists()
 }
 
-pub(crate) async fn respond(web: &WebServer, mut request: Request) -> Result<Response, HttpError> {
+/// Serves the chat page, its start script, and the files of Converse.js.
+pub(crate) async fn respond(web: &WebServer, request: Request) -> Result<Response, HttpError> {
     let chat = web.config.chat.as_ref().ok_or_else(HttpError::not_found)?;
     match request.uri().path() {
         // The redirect is relative, so that it also works under a proxy's path prefix.
@@ -41,29 +42,43 @@ pub(crate) async fn respond(web: &WebServer, mut request: Request) -> Result<Res
             Ok((headers, Html(page)).into_response())
         }
         "/chat/start.js" => Ok(([(header::CONTENT_TYPE, "text/javascript")], include_str!("start.js")).into_response()),
-        path => {
-            // The OMEMO library looks for this file beside the page.
-            let path =
-                if path == "/chat/curve25519_compiled.wasm" { "/chat/dist/curve25519_compiled.wasm" } else { path };
-            *request.uri_mut() = path["/chat".len()..].parse().map_err(|_| HttpError::not_found())?;
-            let file = ServeDir::new(&chat.directory).append_index_html_on_directories(false).try_call(request).await;
-            Ok(file.map_err(|_| HttpError::not_found())?.map(Body::new))
-        }
+        _ => serve_file(&chat.directory, request).await,
     }
 }
 
-/// The virtual host in the query, or else the most specific one that equals the requested host name or is a parent of
-/// it, or else the first.
+/// Serves the file below `directory` that the request names below `/chat`.
+async fn serve_file(directory: &Path, mut request: Request) -> Result<Response, HttpError> {
+    let path = match request.uri().path() {
+        // The OMEMO library looks for this file beside the page.
+        "/chat/curve25519_compiled.wasm" => "/chat/dist/curve25519_compiled.wasm",
+        path => path,
+    };
+    *request.uri_mut() = path["/chat".len()..].parse().map_err(|_| HttpError::not_found())?;
+    let file = ServeDir::new(directory).append_index_html_on_directories(false).try_call(request).await;
+    Ok(file.map_err(|_| HttpError::not_found())?.map(Body::new))
+}
+
+/// The virtual host that the page logs in to: the one in the query, or else the one that matches the requested host
+/// name, or else the first.
 fn domain(web: &WebServer, request: &Request) -> String {
-    let requested = caller::authority(request).map(|it| format!(".{}", it.host().to_ascii_lowercase()));
     let hosts = &web.shared.feature_offer().hosts;
-    let matching = hosts.iter().filter(|host| {
-        requested.as_ref().is_some_and(|requested| requested.ends_with(&format!(".{}", server_name(host))))
-    });
+    let host = host_in_query(hosts, request).or_else(|| host_matching_authority(hosts, request));
+    host.unwrap_or(&hosts[0]).clone()
+}
+
+/// The virtual host that the query parameter `domain` names.
+fn host_in_query<'a>(hosts: &'a [String], request: &Request) -> Option<&'a String> {
     let mut query = url::form_urlencoded::parse(request.uri().query().unwrap_or_default().as_bytes());
-    let named =
-        query.find(|(name, _)| name == "domain").and_then(|(_, value)| hosts.iter().find(|host| **host == value));
-    named.or(matching.max_by_key(|host| host.len())).unwrap_or(&hosts[0]).clone()
+    let (_, value) = query.find(|(name, _)| name == "domain")?;
+    hosts.iter().find(|host| **host == value)
+}
+
+/// The most specific virtual host that equals the requested host name or is a parent of it.
+fn host_matching_authority<'a>(hosts: &'a [String], request: &Request) -> Option<&'a String> {
+    // The leading dots make only whole labels match.
+    let requested = format!(".{}", caller::authority(request)?.host().to_ascii_lowercase());
+    let matching = hosts.iter().filter(|host| requested.ends_with(&format!(".{}", server_name(host))));
+    matching.max_by_key(|host| host.len())
 }
 
 fn escape_html(text: &str) -> String {

@@ -25,8 +25,10 @@ use crate::web::state::WebServer;
 
 pub(crate) const PATH_PREFIX: &str = "/upload/";
 
+/// The subdomain of the upload service on each virtual host.
 const SUBDOMAIN: &str = "upload";
 
+/// Runs the periodic check of the file store, if there is a store.
 pub(crate) async fn monitor(web: Arc<WebServer>) {
     if let Some(files) = &web.files {
         files.health.monitor(&*files.store, &web.shared.metrics).await;
@@ -36,6 +38,7 @@ pub(crate) async fn monitor(web: Arc<WebServer>) {
 /// An uploaded file whose URL a router has verified.
 struct File {
     host: String,
+    /// The localpart of the account that has uploaded the file.
     owner: String,
     id: String,
     name: String,
@@ -54,6 +57,7 @@ impl File {
         Ok(Self { host: host.clone(), owner, id, name: name.to_string() })
     }
 
+    /// Sends a request to the owner's entity in the upload service.
     async fn call<R: ShardRequest>(&self, web: &WebServer, request: R) -> Result<R::Response, StanzaError> {
         web.shared.uplink.call_service((Some(&self.owner), SUBDOMAIN, &self.host), request).await
     }
@@ -68,6 +72,7 @@ impl File {
     }
 }
 
+/// Whether `text` can be sent to a router inside XML. Control characters and non-characters cannot.
 fn is_xml_text(text: &str) -> bool {
     !text.contains(|character: char| character.is_control() || matches!(character, '\u{fffe}' | '\u{ffff}'))
 }

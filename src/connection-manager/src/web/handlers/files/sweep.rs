@@ -31,12 +31,16 @@ const LAST_SCAN_KEY: &str = "last file scan";
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
+/// The folders that a job visits. Each account that has uploaded files has one folder.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Folders {
+    /// The folders that the routers name as due (`file-sweep`).
     Due,
+    /// Every folder in the store (`file-scan`).
     All,
 }
 
+/// Runs both jobs until the task is cancelled.
 pub(crate) async fn sweep(web: Arc<WebServer>) {
     let Some(files) = &web.files else { return };
     tokio::join!(run_job(&web, files, "file-sweep", Folders::Due), run_job(&web, files, "file-scan", Folders::All));
@@ -52,21 +56,44 @@ async fn run_job(web: &WebServer, files: &Files, name: &str, folders: Folders) {
     }
 }
 
+/// Sweeps `folders` on all hosts, if the job was requested or this manager has its turn.
 async fn sweep_if_due(web: &WebServer, files: &Files, folders: Folders, trigger: Trigger) -> Result<(), StanzaError> {
     let state = SharedState::new(&web.shared);
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-    let is_due = match folders {
-        _ if trigger == Trigger::Request => true,
-        Folders::Due => state.try_lease("file sweep", files.sweep_interval).await?,
-        Folders::All => {
-            let last_scan = state.get(LAST_SCAN_KEY).await?.and_then(|it| it.parse().ok()).unwrap_or(0);
-            let has_scan_interval_passed = now.abs_diff(last_scan) / SWEEPS_PER_SCAN >= files.sweep_interval.as_secs();
-            has_scan_interval_passed && state.try_lease("file scan", files.sweep_interval).await?
+    if trigger != Trigger::Request {
+        let has_lease = match folders {
+            Folders::Due => state.try_lease("file sweep", files.sweep_interval).await?,
+            Folders::All => {
+                let last_scan = state.get(LAST_SCAN_KEY).await?.and_then(|it| it.parse().ok()).unwrap_or(0);
+                let is_scan_due = now.abs_diff(last_scan) / SWEEPS_PER_SCAN >= files.sweep_interval.as_secs();
+                if !is_scan_due {
+                    return Ok(());
+                }
+                state.try_lease("file scan", files.sweep_interval).await?
+            }
+        };
+        if !has_lease {
+            return Ok(());
         }
-    };
-    if !is_due {
-        return Ok(());
     }
+    let SweepOutcome { has_failed, has_older_router } = sweep_hosts(web, files, folders).await;
+    if has_older_router {
+        // A router of an earlier release schedules no sweeps. Clearing the time of the last scan makes a scan due.
+        state.put(LAST_SCAN_KEY, "").await
+    } else if folders == Folders::All && !has_failed {
+        state.put(LAST_SCAN_KEY, &now.to_string()).await
+    } else {
+        Ok(())
+    }
+}
+
+/// The combined outcome of the passes over all hosts.
+struct SweepOutcome {
+    has_failed: bool,
+    has_older_router: bool,
+}
+
+async fn sweep_hosts(web: &WebServer, files: &Files, folders: Folders) -> SweepOutcome {
     let mut has_failed = false;
     let mut has_older_router = false;
     for host in &web.shared.feature_offer().hosts {
@@ -77,12 +104,7 @@ async fn sweep_if_due(web: &WebServer, files: &Files, folders: Folders, trigger:
         has_older_router |= sweep.has_older_router;
         sweep.report();
     }
-    match folders {
-        // A router of an earlier release schedules no sweeps. Clearing the time of the last scan makes a scan due.
-        _ if has_older_router => state.put(LAST_SCAN_KEY, "").await,
-        Folders::All if !has_failed => state.put(LAST_SCAN_KEY, &now.to_string()).await,
-        _ => Ok(()),
-    }
+    SweepOutcome { has_failed, has_older_router }
 }
 
 /// One pass over a host's files. An object or a folder that fails is counted and skipped.
@@ -116,6 +138,7 @@ impl HostSweep<'_> {
         }
     }
 
+    /// Asks the routers for the due folders, one page at a time, and sweeps them.
     async fn sweep_due_folders(&mut self) -> Result<(), StanzaError> {
         let mut after = None;
         loop {
@@ -137,6 +160,7 @@ impl HostSweep<'_> {
         }
     }
 
+    /// Deletes the objects in one folder that have no metadata record. If none fails, reports the folder as swept.
     async fn sweep_folder(&mut self, folder: &Path) -> Result<(), Error> {
         // List the stored objects before the router's file metadata. Metadata is created before its object, so the
         // second list covers every object that must stay.
@@ -145,7 +169,11 @@ impl HostSweep<'_> {
         let earlier_failures = self.failures;
         let list = self.web.shared.uplink.call_service(owner, List {}).await?;
         let live: HashSet<_> = list.ids.into_iter().collect();
-        for object in objects.iter().filter(|it| it.location.filename().is_some_and(|id| !live.contains(id))) {
+        for object in &objects {
+            let is_orphan = object.location.filename().is_some_and(|id| !live.contains(id));
+            if !is_orphan {
+                continue;
+            }
             match self.files.store.delete(&object.location).await {
                 Ok(()) => self.deleted += 1,
                 Err(error) if is_missing_object(&error) => {}
@@ -155,6 +183,7 @@ impl HostSweep<'_> {
         let is_fully_swept = self.failures == earlier_failures;
         if is_fully_swept {
             match self.web.shared.uplink.call_service(owner, Swept { kept: live.len() as u64 }).await {
+                // A router of an earlier release does not know the request.
                 Err(error) if error.condition == Condition::BadRequest => self.has_older_router = true,
                 outcome => outcome?,
             }

@@ -38,17 +38,15 @@ pub(crate) async fn upload(web: &Arc<WebServer>, request: Request) -> Result<Res
     Ok(StatusCode::CREATED.into_response())
 }
 
+/// Verifies the URL, claims the upload slot, stores the body, and reports the outcome to the router.
 async fn receive_upload(web: &WebServer, request: Request) -> Result<(), HttpError> {
     let files = web.files.as_ref().ok_or_else(HttpError::not_found)?;
     let (head, body) = request.into_parts();
     let value = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
     let size = value(header::CONTENT_LENGTH).and_then(|length| length.parse::<u64>().ok());
     let size = size.ok_or_else(|| HttpError::new(StatusCode::LENGTH_REQUIRED, "The upload needs a Content-Length."))?;
-    let forbidden = |failure: HttpError| match failure.0 {
-        StatusCode::NOT_FOUND => HttpError::new(StatusCode::FORBIDDEN, "The slot is invalid or has expired."),
-        _ => failure,
-    };
-    let file = File::resolve(web, &head.uri, Some(head.uri.query().unwrap_or_default())).await.map_err(forbidden)?;
+    let signature = head.uri.query().unwrap_or_default();
+    let file = File::resolve(web, &head.uri, Some(signature)).await.map_err(not_found_as_forbidden)?;
     let Some(_upload) = web.shared.admission.budgets.uploads.try_take(Some(file.quota_key()), 1) else {
         let text =
             format!("Too many uploads in progress (at most {UPLOADS_PER_ACCOUNT} per account, fewer under load).");
@@ -58,27 +56,43 @@ async fn receive_upload(web: &WebServer, request: Request) -> Result<(), HttpErr
     let id = file.id.clone();
     let media_type = value(header::CONTENT_TYPE).map(Into::into);
     let claim = Claim { id: id.clone(), attempt: attempt.clone(), name: file.name.clone(), size, media_type };
-    file.call(web, claim).await.map_err(|error| forbidden(error.into()))?;
+    file.call(web, claim).await.map_err(|error| not_found_as_forbidden(error.into()))?;
     if let Err(failure) = store_file(web, files, &file, body, size).await {
         if let Err(error) = file.call(web, Release { id, attempt }).await {
             tracing::debug!(%error, "cannot release an upload slot; the client needs a new one");
         }
         return Err(failure);
     }
-    let outcome = file.call(web, Stored { id, attempt }).await;
+    report_stored(web, files, &file, Stored { id, attempt }).await
+}
+
+/// Tells the router that the file is completely stored.
+async fn report_stored(web: &WebServer, files: &Files, file: &File, stored: Stored) -> Result<(), HttpError> {
+    let outcome = file.call(web, stored).await;
     // If the file's metadata record has ended during the upload, its sweep may already have run, so the object is
     // deleted here. After any other error, a sweep deletes the object when the record expires.
     let has_record_ended = outcome.as_ref().is_err_and(|error| error.condition == Condition::ItemNotFound);
     if has_record_ended && let Err(error) = files.store.delete(&file.path()).await {
         tracing::warn!(%error, "cannot delete an upload whose slot has ended; the next scan retries");
     }
-    outcome.map_err(|error| forbidden(error.into()))
+    outcome.map_err(|error| not_found_as_forbidden(error.into()))
 }
 
+/// For an upload, an unknown file means that the slot is invalid. Other errors stay as they are.
+fn not_found_as_forbidden(failure: HttpError) -> HttpError {
+    match failure {
+        HttpError(StatusCode::NOT_FOUND, _) => {
+            HttpError::new(StatusCode::FORBIDDEN, "The slot is invalid or has expired.")
+        }
+        other => other,
+    }
+}
+
+/// Waits for buffer space, and writes the body to the store. After a failure, deletes the parts written so far.
 async fn store_file(web: &WebServer, files: &Files, file: &File, body: Incoming, size: u64) -> Result<(), HttpError> {
     // One part is being filled while another is written.
-    let buffers =
-        web.shared.admission.budgets.upload_buffers.take(Some(file.quota_key()), size.min(2 * files.part_bytes as u64));
+    let buffer_bytes = size.min(2 * files.part_bytes as u64);
+    let buffers = web.shared.admission.budgets.upload_buffers.take(Some(file.quota_key()), buffer_bytes);
     let Ok(_buffers) = timeout(BUFFER_WAIT_TIMEOUT, buffers).await else {
         return Err(HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "Too many uploads are in progress."));
     };
@@ -91,12 +105,14 @@ async fn store_file(web: &WebServer, files: &Files, file: &File, body: Incoming,
         return Err(failure);
     }
     writer.shutdown().await.map_err(|error| files.report_failure(Operation::Write, &error))?;
+    // The last check has failed but this write has succeeded, so the store may have recovered.
     if files.health.problem().is_some() {
         files.health.request_check();
     }
     Ok(())
 }
 
+/// Copies the body to `writer`. Fails if the client stalls, or if the body does not have exactly `size` bytes.
 async fn copy_body(
     web: &WebServer,
     files: &Files,
