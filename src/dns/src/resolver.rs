@@ -11,6 +11,7 @@ use hickory_resolver::net::NetError;
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::{RData, RecordType};
 
+/// The most lookups that follow one chain of CNAME records.
 const CNAME_CHAIN_MAX: usize = 12;
 /// How much later than the previous DNS server each further one is asked.
 const NEXT_SERVER_DELAY: Duration = Duration::from_millis(400);
@@ -59,22 +60,12 @@ impl Resolver {
             options.use_hosts_file = ResolveHosts::Never;
             (ResolverConfig::from_name_servers(addresses.iter().map(name_server).collect()), options)
         };
-        options.positive_max_ttl = Some(Duration::from_secs(3600));
-        options.negative_max_ttl = Some(Duration::from_secs(60));
-        options.ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
-        // Lost datagrams are retransmitted within the timeout.
-        options.timeout = timeout;
-        options.attempts = 0;
-        // Otherwise Hickory can cache a CNAME's target as having no SRV records.
-        options.preserve_intermediates = false;
-        let build = |server: &NameServerConfig| {
-            let mut config = config.clone();
-            config.name_servers = vec![server.clone()];
-            let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
-            *builder.options_mut() = options.clone();
-            builder.build().map_err(|error| format!("cannot create a DNS resolver: {error}"))
-        };
-        Ok(Self { servers: config.name_servers.iter().map(build).collect::<Result<_, _>>()? })
+        adjust_options(&mut options, timeout);
+        let mut servers = Vec::new();
+        for server in &config.name_servers {
+            servers.push(resolver_for(server, &config, &options)?);
+        }
+        Ok(Self { servers })
     }
 
     /// A host's IPv4 and IPv6 addresses. Without a final dot, the system's search list applies.
@@ -105,7 +96,8 @@ impl Resolver {
         Err(LookupError { name, cause: "its CNAME records form a loop, or too long a chain".into() })
     }
 
-    /// A name has at most one of the two types, so the first answer with records decides.
+    /// Looks up the SRV and CNAME records of `name` concurrently. A name has at most one of the two types, so the first
+    /// answer with records decides. A failed lookup is an error only if the other one finds no records.
     async fn srv_or_cname(&self, name: &str) -> Result<Vec<RData>, LookupError> {
         let mut queries =
             FuturesUnordered::from_iter([self.records(name, RecordType::SRV), self.records(name, RecordType::CNAME)]);
@@ -123,12 +115,14 @@ impl Resolver {
     /// The records of exactly this name and type.
     async fn records(&self, name: &str, kind: RecordType) -> Result<Vec<RData>, LookupError> {
         let answer = self.first_answer(name, |server| server.lookup(name.to_owned(), kind)).await?;
-        let records = answer.iter().flat_map(|answer| answer.answers());
+        let Some(answer) = answer else { return Ok(Vec::new()) };
+        let records = answer.answers().iter();
         let own = records.filter(|it| it.record_type() == kind && it.name.to_ascii().eq_ignore_ascii_case(name));
         Ok(own.map(|record| record.data.clone()).collect())
     }
 
-    /// Asks the servers in turn until one answers. `None` if it says that there are no records.
+    /// Asks the DNS servers, each `NEXT_SERVER_DELAY` after the previous one, and returns the first answer. Returns
+    /// `None` if that answer says that there are no records.
     async fn first_answer<'a, T, F: Future<Output = Result<T, NetError>>>(
         &'a self,
         name: &str,
@@ -154,9 +148,36 @@ impl Resolver {
     }
 }
 
+/// Sets the options that apply to every DNS server, whether it comes from the system or from the caller.
+fn adjust_options(options: &mut ResolverOpts, timeout: Duration) {
+    options.positive_max_ttl = Some(Duration::from_secs(3600));
+    options.negative_max_ttl = Some(Duration::from_secs(60));
+    options.ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
+    // No further attempts are needed, because lost datagrams are retransmitted within the timeout.
+    options.timeout = timeout;
+    options.attempts = 0;
+    // Otherwise Hickory can cache a CNAME's target as having no SRV records.
+    options.preserve_intermediates = false;
+}
+
+/// A Hickory resolver that is like `config`, but asks only `server`.
+fn resolver_for(
+    server: &NameServerConfig,
+    config: &ResolverConfig,
+    options: &ResolverOpts,
+) -> Result<TokioResolver, String> {
+    let mut config = config.clone();
+    config.name_servers = vec![server.clone()];
+    let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
+    *builder.options_mut() = options.clone();
+    builder.build().map_err(|error| format!("cannot create a DNS resolver: {error}"))
+}
+
 fn name_server(address: &SocketAddr) -> NameServerConfig {
     let mut server = NameServerConfig::udp_and_tcp(address.ip());
-    server.connections.iter_mut().for_each(|connection| connection.port = address.port());
+    for connection in &mut server.connections {
+        connection.port = address.port();
+    }
     server
 }
 

@@ -34,6 +34,7 @@ impl Resolver {
             match answer {
                 Ok(records) => {
                     found.uses_fallback &= records.is_empty();
+                    // An empty host stands for the target `.`, which says that the service is not offered.
                     let servers = records.into_iter().filter(|record| !record.host.is_empty());
                     found.targets.extend(servers.map(|record| Target { record, is_direct_tls }));
                 }
