@@ -23,6 +23,7 @@ use crate::data::writes::{DEDUP_ENTRIES_MAX, INITIAL_DEDUP_ENTRIES, MessageStore
 pub struct Account {
     /// The account's JID.
     pub jid: BareJid,
+    /// Whether the account exists. `None` until that is known.
     exists: Option<bool>,
     roster: Option<Roster>,
     /// A roster write failed but may still have been applied, so the roster must be reloaded.
@@ -43,6 +44,7 @@ pub struct Account {
     pub(crate) sender_stamp: SenderStamp,
     /// Whether an import was still writing the account's data when `stored_keys` was loaded.
     is_being_imported: bool,
+    /// Whether `keep_cached` was called.
     retain_caches: bool,
     pub(crate) timers: Timers,
     /// Values cached by modules, one per type.
@@ -104,18 +106,26 @@ impl Account {
     /// The approximate memory use of the caches that remain after [`Account::drop_unsized_values`]. `None` if they must
     /// not be kept while the account is offline: they are empty, or an import may be about to change the data.
     pub fn offline_cache_bytes(&self) -> Option<usize> {
-        let rules = self.filter_rules.iter().flat_map(|rules| &rules.rules).map(|rules| rules.size_bytes());
-        let values = self.module_caches.iter().filter_map(|value| value.size_bytes);
-        let bytes = self.roster.as_ref().map_or(0, |roster| roster.size_bytes)
-            + self.stored_keys.size_bytes()
-            + rules.chain(values).sum::<usize>();
-        let has_data =
-            !self.is_known_missing() && (bytes > 0 || self.exists == Some(true) || self.message_store.is_loaded());
-        let is_worth_keeping = has_data || self.retain_caches;
+        let cached_bytes = self.sized_cache_bytes();
+        let has_loaded_data = cached_bytes > 0 || self.exists == Some(true) || self.message_store.is_loaded();
+        let has_useful_data = has_loaded_data && !self.is_known_missing();
+        let is_worth_keeping = has_useful_data || self.retain_caches;
         if !is_worth_keeping || self.is_being_imported {
             return None;
         }
-        Some(size_of::<Self>() + self.jid.as_str().len() + bytes)
+        Some(size_of::<Self>() + self.jid.as_str().len() + cached_bytes)
+    }
+
+    /// The approximate memory use of the roster, the keys, the filter rules and the module values of known size.
+    fn sized_cache_bytes(&self) -> usize {
+        let mut bytes = self.stored_keys.size_bytes();
+        if let Some(roster) = &self.roster {
+            bytes += roster.size_bytes;
+        }
+        if let Some(rule_set) = &self.filter_rules {
+            bytes += rule_set.rules.iter().map(|rules| rules.size_bytes()).sum::<usize>();
+        }
+        bytes + self.module_caches.iter().filter_map(|entry| entry.size_bytes).sum::<usize>()
     }
 
     /// Whether the account's filter rules are loaded, and no module with a filter has been enabled or disabled since.
@@ -142,7 +152,8 @@ impl Account {
     /// Loads the list of the account's keys, and its id.
     pub(crate) async fn load_keys(&mut self, ports: &dyn Ports) -> Result<(), StoreError> {
         let (keys, id) = ports.store().data_keys_and_id(&self.jid).await?;
-        self.sender_stamp = SenderStamp::new(&self.jid, &id.unwrap_or_else(|| AccountId::from_name(&self.jid)));
+        let id = id.unwrap_or_else(|| AccountId::from_name(&self.jid));
+        self.sender_stamp = SenderStamp::new(&self.jid, &id);
         self.is_being_imported |= keys.iter().any(|it| it == UNFINISHED_IMPORT_KEY);
         self.stored_keys = StoredKeys::new(&keys);
         Ok(())
@@ -151,20 +162,18 @@ impl Account {
     /// Reads a value from the account's key-value data. A missing key costs no query once the account's list of keys is
     /// loaded.
     pub(crate) async fn read_value(&mut self, ports: &dyn Ports, key: &str) -> Result<Option<Bytes>, StoreError> {
-        match self.stored_keys.contains(key) {
-            Some(false) => return Ok(None),
-            Some(true) => {}
-            // The list of keys is not loaded yet.
-            None => {
-                ports.yield_if_fenced(ports.fence_off(&self.jid).await)?;
-                self.load_keys(ports).await?;
-                if self.stored_keys.contains(key) == Some(false) {
-                    return Ok(None);
-                }
-            }
+        if !self.stored_keys.is_loaded() {
+            // The keys will be cached, so no write of an earlier shard leader may arrive after they are read.
+            ports.yield_if_fenced(ports.fence_off(&self.jid).await)?;
+            self.load_keys(ports).await?;
+        }
+        let is_known_absent = self.stored_keys.contains(key) == Some(false);
+        if is_known_absent {
+            return Ok(None);
         }
         let value = ports.store().data(&self.jid, key).await?;
         if value.is_none() {
+            // The key was deleted, or its write failed. Forgetting it saves the query next time.
             self.stored_keys.remove(key);
         }
         Ok(value)
@@ -235,8 +244,8 @@ impl Account {
         }
     }
 
-    /// Whether the account is known not to exist, without asking the store. A removed account's sessions briefly
-    /// remain.
+    /// Whether the account is known not to exist, without asking the store. This can be true for an account with
+    /// sessions, because they remain briefly after the account is removed.
     pub(crate) fn is_known_missing(&self) -> bool {
         self.exists == Some(false)
     }
@@ -247,6 +256,7 @@ impl Account {
     /// The store query failed.
     pub(crate) async fn roster(&mut self, ports: &dyn Ports) -> Result<&mut Roster, StoreError> {
         if self.roster.is_none() || self.is_roster_stale {
+            // The roster will be cached, so no write of an earlier shard leader may arrive after it is read.
             ports.yield_if_fenced(ports.fence_off(&self.jid).await)?;
             self.roster = Some(Roster::from(ports.store().roster(&self.jid).await?));
             self.is_roster_stale = false;
@@ -280,22 +290,27 @@ impl Account {
 impl Account {
     /// Loads the state of the account's message store, unless it is cached.
     pub(crate) async fn load_message_store(&mut self, ports: &dyn Ports) -> Result<(), StoreError> {
-        if !self.message_store.is_loaded() {
-            ports.load_archive_ids().await?;
-            let mut state = ports
-                .yield_if_fenced(ports.store().log_state(ports.fence(), &self.jid, INITIAL_DEDUP_ENTRIES).await)?;
-            let messages = ports.recent().for_account(&self.jid);
-            let since = ports.remembers_since();
-            // The few entries loaded so far nearly always cover the deduplication window. Load more only if all of them
-            // lie inside it.
-            if state.recent.len() == INITIAL_DEDUP_ENTRIES as usize && messages.all_in_window(&state.recent, since) {
-                let first_id = StoredId::first_at_or_after(since);
-                let keys = ports.store().dedup_keys_since(ports.fence(), &self.jid, first_id, DEDUP_ENTRIES_MAX).await;
-                state.recent = ports.yield_if_fenced(keys)?;
-            }
-            messages.insert_from_previous_leader(&state.recent, since);
-            self.message_store.set_loaded(&state);
+        if self.message_store.is_loaded() {
+            return Ok(());
         }
+        ports.load_archive_ids().await?;
+        let loaded = ports.store().log_state(ports.fence(), &self.jid, INITIAL_DEDUP_ENTRIES).await;
+        let mut state = ports.yield_if_fenced(loaded)?;
+
+        // A message that the previous leader stored may be retransmitted to this one, which must recognise it. The few
+        // entries loaded so far nearly always cover the deduplication window. If all of them lie inside the window,
+        // the window may contain more.
+        let recent_messages = ports.recent().for_account(&self.jid);
+        let window_start = ports.remembers_since();
+        let is_full_batch = state.recent.len() == INITIAL_DEDUP_ENTRIES as usize;
+        if is_full_batch && recent_messages.all_in_window(&state.recent, window_start) {
+            let first_id = StoredId::first_at_or_after(window_start);
+            let keys = ports.store().dedup_keys_since(ports.fence(), &self.jid, first_id, DEDUP_ENTRIES_MAX).await;
+            state.recent = ports.yield_if_fenced(keys)?;
+        }
+        recent_messages.insert_from_previous_leader(&state.recent, window_start);
+
+        self.message_store.set_loaded(&state);
         Ok(())
     }
 

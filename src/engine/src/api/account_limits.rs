@@ -12,7 +12,7 @@ use crate::data::store::StoreError;
 pub struct AccountLimits {
     /// The most sessions.
     pub sessions: Option<u32>,
-    /// Whether a login beyond that ends the oldest session, even if it is connected.
+    /// Whether a login beyond the session limit ends the oldest session, even if it is connected.
     pub newest_login_wins: Option<bool>,
     /// The most recipients of directed presence per session, which include its rooms.
     pub joined_rooms: Option<u32>,
@@ -30,7 +30,8 @@ pub trait LimitPolicy: Send + Sync {
 }
 
 impl Context<'_> {
-    /// The limits of `account` on this virtual host. It has none of its own until all routers support them.
+    /// The limits of `account` on this virtual host. During a rolling upgrade, no account has limits of its own until
+    /// all routers support such limits.
     ///
     /// # Errors
     /// The account's groups cannot be read.

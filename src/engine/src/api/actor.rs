@@ -6,6 +6,7 @@ use super::account::Account;
 use super::context::Context;
 use super::filter::{Direction, FilterDecision, FilterScope, RuleSet};
 use super::groups;
+use super::hooks::Hooks;
 use crate::api::features::ClusterFeature;
 use crate::data::account_id::{AccountId, SenderStamp};
 use crate::data::store::StoreError;
@@ -14,19 +15,25 @@ impl Context<'_> {
     /// The permanent id of a local or remote account.
     pub async fn account_id(&self, account: &BareJid) -> Result<AccountId, StoreError> {
         let is_local = self.routes.is_host(account.domain());
-        let owner = if is_local { self.store().name_owner(account).await? } else { None };
-        Ok(owner.map_or_else(|| AccountId::from_name(account), |it| it.id))
+        if is_local && let Some(owner) = self.store().name_owner(account).await? {
+            return Ok(owner.id);
+        }
+        Ok(AccountId::from_name(account))
     }
 
     /// The permanent id of a stanza's sender. A client's presence to a service usually needs no query.
     pub async fn sender_id(&self, sender: &BareJid, stanza: &Envelope) -> Result<AccountId, StoreError> {
-        match SenderStamp::read(stanza, sender) {
-            // The presence carries the id in its sender stamp. The stamp is used for no other kind of stanza.
-            Some(id) if matches!(stanza.kind, StanzaType::Presence(_)) => Ok(id),
-            // Until all routers know permanent ids, every account has the id that is derived from its name.
-            _ if !self.all_routers_support(ClusterFeature::AccountIds) => Ok(AccountId::from_name(sender)),
-            _ => self.account_id(sender).await,
+        // Only presence carries its sender's id in a sender stamp.
+        let stamped_id = SenderStamp::read(stanza, sender);
+        let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
+        if is_presence && let Some(id) = stamped_id {
+            return Ok(id);
         }
+        // Until all routers know permanent ids, every account has the id that is derived from its name.
+        if !self.all_routers_support(ClusterFeature::AccountIds) {
+            return Ok(AccountId::from_name(sender));
+        }
+        self.account_id(sender).await
     }
 
     /// Whether a module is enabled at the virtual host that a host's or a service's domain belongs to.
@@ -49,27 +56,39 @@ impl Context<'_> {
         if !is_sender_admitted {
             return Ok(false);
         }
-        // A filter loads its rules through the context of the account that they belong to. This context belongs to the
-        // service, so the recipient gets a temporary `Account` and a context of its own.
         let mut account = Account::new(recipient.clone());
-        let mut rules = Vec::new();
-        let can_load_rules = !hooks.filters.is_empty() && !self.store().is_away();
-        if can_load_rules && let Some(mut recipient_context) = self.deployment.context(&mut account, None, self.ports) {
-            // The temporary account is not cached, so its reads need not wait for the fence.
-            recipient_context.account.load_keys(self.ports).await?;
-            for filter in &hooks.filters {
-                if let Some(loaded) = filter.load(&mut recipient_context).await? {
-                    rules.push(loaded);
-                }
-            }
-        }
-        let mut rules = RuleSet::new(rules);
+        let mut rules = self.load_rules_of(&mut account, hooks).await?;
         let mut roster = None;
         if rules.uses_roster() {
             roster = Some(self.store().roster(recipient).await?.into());
             rules.groups = groups::load_for_account(self, recipient).await?;
         }
-        let scope = FilterScope { roster: roster.as_ref(), ..rules.scope(&account, None) };
-        Ok(matches!(rules.evaluate_in(scope, Direction::Inbound, stanza), FilterDecision::Pass))
+        let unknown_resource = None;
+        let scope = FilterScope { roster: roster.as_ref(), ..rules.scope(&account, unknown_resource) };
+        let decision = rules.evaluate_in(scope, Direction::Inbound, stanza);
+        Ok(matches!(decision, FilterDecision::Pass))
+    }
+
+    /// Loads the filter rules of `account`, a temporary `Account` of the host with these `hooks`. The result is empty
+    /// while the database is known to be unavailable.
+    async fn load_rules_of(&self, account: &mut Account, hooks: &Hooks) -> Result<RuleSet, StoreError> {
+        if hooks.filters.is_empty() || self.store().is_away() {
+            return Ok(RuleSet::default());
+        }
+        // A filter loads its rules through the context of the account that they belong to. `self` belongs to the
+        // service, so the account gets a context of its own.
+        let no_session = None;
+        let Some(mut account_context) = self.deployment.context(account, no_session, self.ports) else {
+            return Ok(RuleSet::default());
+        };
+        // The temporary account is not cached, so its reads need not wait for the fence.
+        account_context.account.load_keys(self.ports).await?;
+        let mut rules = Vec::new();
+        for filter in &hooks.filters {
+            if let Some(loaded) = filter.load(&mut account_context).await? {
+                rules.push(loaded);
+            }
+        }
+        Ok(RuleSet::new(rules))
     }
 }

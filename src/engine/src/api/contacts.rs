@@ -31,8 +31,8 @@ impl Contacts<'_> {
             || self.groups.is_viewer(entity)
     }
 
-    /// Whether `entity` has approved or requested a subscription, or shares a group. The account cannot bring that
-    /// about alone.
+    /// Whether `entity` has approved or requested a subscription, or shares a group. Unlike a roster item, which
+    /// the account can add by itself, each of these needs an action by `entity` or an administrator.
     pub fn has_consented(&self, entity: &Jid) -> bool {
         self.roster.is_subscribed_to(entity)
             || self.is_presence_subscriber(entity)
@@ -55,10 +55,14 @@ impl Contacts<'_> {
     /// domain](Contacts::is_visible_to_domain), accounts that its roster does not show may be missing.
     pub fn subscribers(&self) -> Vec<Jid> {
         let viewers = self.groups.listed_viewers(&self.account);
-        // `viewers` is sorted. It is appended below, so its members are left out of the personal contacts.
-        let personal = self.roster.items.keys().filter(|contact| viewers.binary_search(contact).is_err());
-        let mut subscribers =
-            Vec::from_iter(personal.filter(|it| !it.is_full() && self.is_presence_subscriber(it)).cloned());
+        let mut subscribers = Vec::new();
+        for contact in self.roster.items.keys() {
+            // `viewers` is sorted. It is appended below, so its members are skipped here.
+            let is_listed_viewer = viewers.binary_search(contact).is_ok();
+            if !is_listed_viewer && !contact.is_full() && self.is_presence_subscriber(contact) {
+                subscribers.push(contact.clone());
+            }
+        }
         subscribers.extend(viewers);
         subscribers
     }
@@ -66,9 +70,10 @@ impl Contacts<'_> {
     /// The contacts whose presence the account is subscribed to, in two lists: through the roster, and only through
     /// shared groups.
     pub fn subscriptions(&self) -> (Vec<Jid>, Vec<Jid>) {
-        let mut members = self.groups.shown_members(&self.account);
-        members.retain(|member| !self.roster.is_subscribed_to(member));
-        (self.roster.subscriptions().cloned().collect(), members)
+        let mut only_through_groups = self.groups.shown_members(&self.account);
+        only_through_groups.retain(|member| !self.roster.is_subscribed_to(member));
+        let through_roster = self.roster.subscriptions().cloned().collect();
+        (through_roster, only_through_groups)
     }
 }
 

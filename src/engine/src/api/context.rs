@@ -55,8 +55,8 @@ pub struct Context<'a> {
 }
 
 impl<'a> Context<'a> {
-    /// Returns the English text for an error. If that error ends an administrator's command, the administrator gets the
-    /// whole notice.
+    /// Returns a notice's English text, for use in an error. During an administrator's command, this also records the
+    /// first such notice, so that the administrator gets the whole notice if the error ends the command.
     pub fn explain(&self, notice: Notice) -> String {
         if let Some(explanation) = self.explanation {
             explanation.get_or_init(|| notice.clone());
@@ -66,8 +66,13 @@ impl<'a> Context<'a> {
 
     /// An error's text, with the code of the notice that has [explained](Context::explain) it, if any.
     pub fn notice_of(&self, text: String) -> Notice {
-        let explanation = self.explanation.and_then(OnceLock::get).filter(|it| text.ends_with(it.english()));
-        explanation.cloned().unwrap_or_default().reworded(|_| text)
+        let recorded = self.explanation.and_then(OnceLock::get);
+        // The recorded notice belongs to this error only if the error's text ends with the notice's text.
+        let notice = match recorded {
+            Some(notice) if text.ends_with(notice.english()) => notice.clone(),
+            _ => Notice::default(),
+        };
+        notice.reworded(|_| text)
     }
 
     /// A stanza error whose text is [explained](Context::explain).
@@ -86,9 +91,12 @@ impl<'a> Context<'a> {
     }
 
     /// An identifier of the stanza being handled, which stays the same if the stanza is retransmitted to another shard
-    /// leader.
+    /// leader. An event without an ingress id gets a random identifier.
     pub fn stanza_key(&self) -> String {
-        self.ports.ingress().map_or_else(|| self.random_id(), |DedupHash(ingress)| ingress.to_string())
+        match self.ports.ingress() {
+            Some(DedupHash(ingress)) => ingress.to_string(),
+            None => self.random_id(),
+        }
     }
 
     /// Hashes a value with a secret key, so that clients cannot predict the result. The hash is valid until the shard's
@@ -215,9 +223,11 @@ impl<'a> Context<'a> {
     pub async fn offline_message_count_from(&self, sender: &BareJid) -> Result<u64, StoreError> {
         let pending = self.account.message_store.offline_writes_from(sender) as u64;
         let peer = Some(sender.clone().into());
+        // Counting ignores the query's `limit` and direction.
         let query =
             StoredQuery { view: View::Waiting, peer, after: None, before: None, ids: None, limit: 0, backwards: false };
-        Ok(pending + self.store().log_count(&self.account.jid, &query).await?)
+        let stored = self.store().log_count(&self.account.jid, &query).await?;
+        Ok(pending + stored)
     }
 
     /// How many sessions the account has. Cheaper than [`Context::sessions`].
@@ -234,7 +244,8 @@ impl<'a> Context<'a> {
         if value.as_ref().is_some_and(|value| value.len() > Slot::BYTES_MAX) {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text("The value is too large."));
         }
-        if session.slots.get(slot) != value.as_ref() {
+        let is_changed = session.slots.get(slot) != value.as_ref();
+        if is_changed {
             self.ports.change(&self.account.jid, session.key, SessionChange::Slot(slot, value)).await?;
         }
         Ok(())
@@ -243,7 +254,8 @@ impl<'a> Context<'a> {
     /// Records that a session's client has read the archive up to `newest`, and does not need those messages from
     /// offline storage.
     pub async fn record_archive_read(&self, session: SessionKey, newest: StoredId) -> Result<(), OutcomeUnknown> {
-        self.ports.change(&self.account.jid, session, SessionChange::ReadsArchive(newest)).await.map(drop)
+        self.ports.change(&self.account.jid, session, SessionChange::ReadsArchive(newest)).await?;
+        Ok(())
     }
 
     /// The account's bound sessions.
@@ -270,6 +282,7 @@ impl<'a> Context<'a> {
     /// The store failed. Nothing is changed.
     pub async fn write(&self, changes: Vec<Change>) -> Result<(), StoreError> {
         self.account.record_added_keys(&changes);
-        self.ports.yield_if_fenced(self.ports.store().write(self.ports.fence(), &self.account.jid, changes).await)
+        let result = self.ports.store().write(self.ports.fence(), &self.account.jid, changes).await;
+        self.ports.yield_if_fenced(result)
     }
 }

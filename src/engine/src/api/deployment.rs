@@ -26,6 +26,7 @@ pub(crate) struct Deployment {
     /// The deployment secret from which salts for unknown accounts are derived. Set on first read.
     pub(crate) decoy_secret: OnceLock<Secret>,
     pub(crate) routes: Arc<RouteTable>,
+    /// The domains that are claimed more than once.
     pub(crate) collisions: Vec<DomainCollision>,
     /// Each privileged account, with the hosts at which it has its privileges.
     pub(crate) privileges: HashMap<BareJid, Vec<(String, Privilege)>>,
@@ -37,36 +38,16 @@ pub(crate) struct Deployment {
 }
 
 impl Deployment {
+    /// Combines the hooks of all virtual hosts, and derives the services, privileges and routes from them.
     pub(crate) fn new(settings: Settings, hooks_by_host: impl Iterator<Item = Hooks>) -> Self {
         let settings = Settings { scram_iterations: settings.scram_iterations.max(SCRAM_ITERATIONS_MIN), ..settings };
         let hooks_by_host: HashMap<String, Hooks> =
             hooks_by_host.map(|hooks| (hooks.host().domain.clone(), hooks)).collect();
-        let claims = hooks_by_host.iter().flat_map(|(host, hooks)| {
-            hooks.services.iter().map(move |(domain, service)| (domain.as_str(), host.as_str(), service.clone()))
-        });
-        let host_names = hooks_by_host.keys().map(String::as_str);
-        let components = settings.peers.components.keys();
-        let (services, collisions) = assign_domains(host_names, components.map(String::as_str), claims);
-        let services: BTreeMap<_, _> =
-            services.into_iter().map(|(domain, (host, service))| (domain, HostedService { host, service })).collect();
-        let mut privileges: HashMap<_, Vec<_>> = HashMap::default();
-        for (host, hooks) in &hooks_by_host {
-            for (account, privilege) in &hooks.privileges {
-                privileges.entry(account.clone()).or_default().push((host.clone(), *privilege));
-            }
-        }
+        let (services, collisions) = assign_services(&settings, &hooks_by_host);
+        let privileges = privileges_by_account(&hooks_by_host);
         let filter_count =
             hooks_by_host.values().map(|hooks| (hooks.filters.len() + hooks.watchers.len()) as u32).sum();
-        let mut routes = RouteTable::new(settings.peers.federation.clone());
-        for domain in hooks_by_host.keys() {
-            routes.add(domain, DomainKind::Host);
-        }
-        for domain in settings.peers.components.keys() {
-            routes.add(domain, DomainKind::Component);
-        }
-        for domain in services.keys() {
-            routes.add(domain, DomainKind::Service);
-        }
+        let routes = route_table(&settings, &hooks_by_host, &services);
         Self {
             settings,
             limits: Limits::default(),
@@ -84,15 +65,21 @@ impl Deployment {
     /// Maps each host and service domain to the virtual host that owns its data
     /// ([`Engine::owning_hosts_by_domain`](crate::Engine::owning_hosts_by_domain)).
     pub(crate) fn owning_hosts_by_domain(&self) -> BTreeMap<String, String> {
+        // Only the owner of each domain matters here, so the claims carry `()` instead of a service.
         let claims = self.hooks_by_host.iter().flat_map(|(host, hooks)| {
             let domains = hooks.services.iter().map(|(domain, _)| domain).chain(&hooks.reserved_domains);
             domains.map(move |domain| (domain.as_str(), host.as_str(), ()))
         });
-        let (services, _) = assign_domains(self.hooks_by_host.keys().map(String::as_str), std::iter::empty(), claims);
-        let hosts = self.hooks_by_host.keys().map(|host| (host.clone(), host.clone()));
-        services.into_iter().map(|(domain, (host, ()))| (domain, host)).chain(hosts).collect()
+        let host_names = self.hooks_by_host.keys().map(String::as_str);
+        let no_components = std::iter::empty();
+        let (assigned, _collisions) = assign_domains(host_names, no_components, claims);
+        let service_owners = assigned.into_iter().map(|(domain, (host, ()))| (domain, host));
+        // Each virtual host owns its own domain.
+        let host_owners = self.hooks_by_host.keys().map(|host| (host.clone(), host.clone()));
+        service_owners.chain(host_owners).collect()
     }
 
+    /// Whether the account has a privilege at any host.
     pub(crate) fn is_privileged(&self, account: &BareJid) -> bool {
         self.privileges.contains_key(account)
     }
@@ -104,8 +91,11 @@ impl Deployment {
 
     /// The hooks of the virtual host `domain`, or of the host that owns the service at `domain`.
     pub(crate) fn hooks_for(&self, domain: &str) -> Option<&Hooks> {
-        let of_service = || self.hooks_by_host.get(&self.services.get(domain)?.host);
-        self.hooks_by_host.get(domain).or_else(of_service)
+        if let Some(hooks) = self.hooks_by_host.get(domain) {
+            return Some(hooks);
+        }
+        let service = self.services.get(domain)?;
+        self.hooks_by_host.get(&service.host)
     }
 
     /// Like [`Deployment::hooks_for`], but also for the domain of a disabled service.
@@ -139,4 +129,50 @@ impl Deployment {
             explanation: None,
         })
     }
+}
+
+/// Assigns each service domain to one of the virtual hosts that claim it. Also returns the conflicting claims.
+fn assign_services(
+    settings: &Settings,
+    hooks_by_host: &HashMap<String, Hooks>,
+) -> (BTreeMap<String, HostedService>, Vec<DomainCollision>) {
+    let claims = hooks_by_host.iter().flat_map(|(host, hooks)| {
+        hooks.services.iter().map(move |(domain, service)| (domain.as_str(), host.as_str(), service.clone()))
+    });
+    let host_names = hooks_by_host.keys().map(String::as_str);
+    let component_names = settings.peers.components.keys().map(String::as_str);
+    let (assigned, collisions) = assign_domains(host_names, component_names, claims);
+    let services =
+        assigned.into_iter().map(|(domain, (host, service))| (domain, HostedService { host, service })).collect();
+    (services, collisions)
+}
+
+/// Maps each privileged account to its hosts and its privilege at each.
+fn privileges_by_account(hooks_by_host: &HashMap<String, Hooks>) -> HashMap<BareJid, Vec<(String, Privilege)>> {
+    let mut privileges: HashMap<_, Vec<_>> = HashMap::default();
+    for (host, hooks) in hooks_by_host {
+        for (account, privilege) in &hooks.privileges {
+            privileges.entry(account.clone()).or_default().push((host.clone(), *privilege));
+        }
+    }
+    privileges
+}
+
+/// Builds the routes to all virtual hosts, components and services.
+fn route_table(
+    settings: &Settings,
+    hooks_by_host: &HashMap<String, Hooks>,
+    services: &BTreeMap<String, HostedService>,
+) -> RouteTable {
+    let mut routes = RouteTable::new(settings.peers.federation.clone());
+    for domain in hooks_by_host.keys() {
+        routes.add(domain, DomainKind::Host);
+    }
+    for domain in settings.peers.components.keys() {
+        routes.add(domain, DomainKind::Component);
+    }
+    for domain in services.keys() {
+        routes.add(domain, DomainKind::Service);
+    }
+    routes
 }

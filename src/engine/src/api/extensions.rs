@@ -13,8 +13,8 @@ impl Context<'_> {
         self.settings.emit(kind, data);
     }
 
-    /// Whether the operator's rules would pass a stanza that a request implies, and let a service pass it on to
-    /// `relayed_to`.
+    /// Whether the operator's rules allow a request that has the same effect as sending `stanza`. The rules must pass
+    /// the stanza itself, and must also let a service relay it to each address in `relayed_to`.
     pub fn allows_implied_stanza(&self, stanza: Envelope, relayed_to: &[Jid]) -> bool {
         let Some(inspector) = &self.settings.inspector else { return true };
         let Decision::Pass(stanza) = inspector.inspect_implied(Arc::new(stanza), relayed_to) else { return false };

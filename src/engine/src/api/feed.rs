@@ -1,4 +1,4 @@
-//! The API for a module that delivers the feed messages which a subscriber has missed.
+//! The API for a module that delivers the feed messages which a subscriber has missed. `data::feed` explains feeds.
 
 use std::sync::Arc;
 
@@ -14,8 +14,8 @@ use crate::data::session::Session;
 #[async_trait]
 pub trait FeedReader: Send + Sync {
     /// Delivers the messages that `session` lacks before the stored feed message `stanza`, and returns whether `stanza`
-    /// is due now. Otherwise the session has it already, or the reader delivers it later. Not called if the router sees
-    /// that there is no gap.
+    /// is to be delivered now. `false` means that the session has `stanza` already, or that the reader will deliver it
+    /// later. Not called if the router sees that there is no gap.
     async fn fill_gap(&self, context: &mut Context<'_>, session: &Session, stanza: &Envelope) -> bool;
 }
 

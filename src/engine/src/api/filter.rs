@@ -56,8 +56,8 @@ impl FilterScope<'_> {
     /// [`Rules::uses_roster`].
     pub fn contact(&self, peer: &Jid) -> Item {
         let peer = Jid::from(peer.to_bare());
-        let own = self.roster.and_then(|it| it.get(&peer)).and_then(RosterItem::to_client_item);
-        let item = own.unwrap_or_else(|| Item::new(peer.clone()));
+        let personal_item = self.roster.and_then(|roster| roster.get(&peer)).and_then(RosterItem::to_client_item);
+        let item = personal_item.unwrap_or_else(|| Item::new(peer.clone()));
         self.groups.merge_roster_item(&peer, Some(item)).unwrap_or_else(|| Item::new(peer))
     }
 }
@@ -67,7 +67,7 @@ pub trait Rules: Debug + Send + Sync {
     /// Decides on a stanza from or to `peer`. A broadcast has no `to`.
     fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision;
 
-    /// The check that the engine calls. Rules that depend on the session or the roster replace it.
+    /// The check that the engine calls. Rules that depend on the session or the roster override this method.
     fn check_in(&self, _scope: FilterScope<'_>, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision {
         self.check(direction, peer, stanza)
     }
@@ -132,10 +132,12 @@ impl RuleSet {
         if self.rules.is_empty() {
             return FilterDecision::Pass;
         }
-        let own = if direction == Direction::Inbound { &stanza.to } else { &stanza.from };
-        self.evaluate_in(self.scope(account, own.as_ref().and_then(Jid::resource)), direction, stanza)
+        let own_address = if direction == Direction::Inbound { &stanza.to } else { &stanza.from };
+        let resource = own_address.as_ref().and_then(Jid::resource);
+        self.evaluate_in(self.scope(account, resource), direction, stanza)
     }
 
+    /// The scope for one of the account's resources, or for an unknown one if `resource` is `None`.
     pub(crate) fn scope<'a>(&'a self, account: &'a Account, resource: Option<&'a str>) -> FilterScope<'a> {
         let groups = account.groups.as_ref().unwrap_or(&self.groups);
         FilterScope { resource, account: &account.jid, roster: account.last_known_roster(), groups }
@@ -167,10 +169,16 @@ impl RuleSet {
     /// The local accounts that any of the rules may treat differently from the rest of their domain. `None` if some
     /// rules cannot list theirs.
     pub(crate) fn named_accounts(&self, account: &Account) -> Option<Vec<Jid>> {
-        let mut named = self.rules.iter().map(|rules| rules.named_accounts()).collect::<Option<Vec<_>>>()?.concat();
+        let mut named: Vec<Jid> = Vec::new();
+        for rules in &self.rules {
+            named.extend(rules.named_accounts()?);
+        }
+        // Rules that use the roster may treat any contact differently from a stranger.
         if self.uses_roster() {
             let FilterScope { roster, groups, .. } = self.scope(account, None);
-            named.extend(roster.into_iter().flat_map(Roster::items).map(|it| it.contact.to_bare().into()));
+            if let Some(roster) = roster {
+                named.extend(roster.items().map(|item| Jid::from(item.contact.to_bare())));
+            }
             named.extend(groups.shown_members(&account.jid));
         }
         named.sort();
@@ -178,26 +186,28 @@ impl RuleSet {
         Some(named)
     }
 
+    /// Whether the rules let the stanza pass, for the resource that it names.
     pub(crate) fn allows(&self, account: &Account, direction: Direction, stanza: &Envelope) -> bool {
         matches!(self.evaluate(account, direction, stanza), FilterDecision::Pass)
     }
 
     /// Whether an inbound stanza may reach a resource, whatever its `to` says.
     pub(crate) fn allows_resource(&self, account: &Account, resource: &str, stanza: &Envelope) -> bool {
-        matches!(
-            self.evaluate_in(self.scope(account, Some(resource)), Direction::Inbound, stanza),
-            FilterDecision::Pass
-        )
+        let scope = self.scope(account, Some(resource));
+        matches!(self.evaluate_in(scope, Direction::Inbound, stanza), FilterDecision::Pass)
     }
 
+    /// Whether any of the rules need the roster and the shared groups.
     pub(crate) fn uses_roster(&self) -> bool {
         self.rules.iter().any(|it| it.uses_roster())
     }
 
+    /// The resources that have rules of their own.
     pub(crate) fn resources(&self) -> impl Iterator<Item = &str> {
         self.rules.iter().flat_map(|it| it.resources())
     }
 
+    /// Whether the decision on a stanza can depend on the session.
     pub(crate) fn differs_by_session(&self) -> bool {
         !self.rules.is_empty() && self.resources().next().is_some()
     }
@@ -225,10 +235,16 @@ impl Context<'_> {
         }
     }
 
-    /// The [filtered addresses](Rules::filtered_addresses) of all of the account's loaded rules.
+    /// The [filtered addresses](Rules::filtered_addresses) of all of the account's loaded rules. `None` if some rules
+    /// cannot list theirs.
     pub fn filtered_addresses(&self) -> Option<Vec<&str>> {
-        let rules = self.account.filter_rules.iter().flat_map(|rules| &rules.rules);
-        rules.map(|rules| rules.filtered_addresses()).collect::<Option<Vec<_>>>().map(|lists| lists.concat())
+        let mut addresses = Vec::new();
+        if let Some(rule_set) = &self.account.filter_rules {
+            for rules in &rule_set.rules {
+                addresses.extend(rules.filtered_addresses()?);
+            }
+        }
+        Some(addresses)
     }
 }
 

@@ -65,9 +65,13 @@ pub trait GroupSource: Send + Sync {
 /// The groups that concern one account. Accounts with the same memberships can share a view.
 #[derive(Debug, Default)]
 pub struct GroupView {
+    /// The groups that the account's roster shows.
     shown: Vec<Arc<Group>>,
+    /// The groups whose members see the account.
     viewers: Vec<Arc<Group>>,
+    /// The domain whose accounts all see the account, if there is one.
     viewer_domain: Option<String>,
+    /// A hash of the groups' versions and of the domain.
     version: u64,
 }
 
@@ -83,6 +87,7 @@ impl GroupView {
         Self { version: digest128(&parts) as u64, shown, viewers, viewer_domain }
     }
 
+    /// Whether the account's roster shows no group.
     pub(crate) fn is_empty(&self) -> bool {
         self.shown.is_empty()
     }
@@ -99,10 +104,11 @@ impl GroupView {
 
     /// Whether `entity` sees the account in a group.
     pub fn is_viewer(&self, entity: &Jid) -> bool {
-        (entity.local().is_some() && self.viewer_domain.as_deref() == Some(entity.domain()))
-            || self.viewers.iter().any(|group| group.members.contains(entity.bare_str()))
+        let is_in_viewer_domain = entity.local().is_some() && self.viewer_domain.as_deref() == Some(entity.domain());
+        is_in_viewer_domain || self.viewers.iter().any(|group| group.members.contains(entity.bare_str()))
     }
 
+    /// Whether all accounts of a domain see the account.
     pub(crate) fn is_public(&self) -> bool {
         self.viewer_domain.is_some()
     }
@@ -111,7 +117,8 @@ impl GroupView {
     pub(crate) fn audience(&self, account: &BareJid) -> Audience {
         let mut audience = Audience { domain: self.viewer_domain.clone(), ..Audience::default() };
         audience.extend(self.viewers.iter().flat_map(|group| &group.members));
-        audience.set(account, false);
+        let includes_itself = false;
+        audience.set(account, includes_itself);
         audience
     }
 
@@ -141,12 +148,15 @@ impl GroupView {
     }
 
     /// Merges the user's own roster item for `contact` with the shared groups, and returns the item that the client
-    /// sees. A viewer whom the account does not see gets no item for that.
+    /// sees. `None` if `contact` has no item of its own and is in no shown group, even if it is a viewer.
     pub(crate) fn merge_roster_item(&self, contact: &Jid, mut item: Option<Item>) -> Option<Item> {
         for group in self.shown.iter().filter(|group| group.members.contains(contact)) {
-            show_in_group(item.get_or_insert_with(|| Item::new(contact.clone())), group);
+            let shown_item = item.get_or_insert_with(|| Item::new(contact.clone()));
+            show_in_group(shown_item, group);
         }
-        item.map(|item| if !contact.is_full() && self.is_viewer(contact) { as_subscriber(item) } else { item })
+        let item = item?;
+        let is_subscriber = !contact.is_full() && self.is_viewer(contact);
+        Some(if is_subscriber { as_subscriber(item) } else { item })
     }
 
     /// Like [`GroupView::merge_roster_item`] for a whole roster, in time proportional to its size.
@@ -157,21 +167,24 @@ impl GroupView {
         let mut items: BTreeMap<_, _> = personal.map(|item| (item.jid.clone(), item)).collect();
         for group in &self.shown {
             for member in group.members.iter().filter(|it| it.as_str() != account.as_str()) {
-                show_in_group(items.entry(member.clone()).or_insert_with(|| Item::new(member.clone())), group);
+                let item = items.entry(member.clone()).or_insert_with(|| Item::new(member.clone()));
+                show_in_group(item, group);
             }
         }
         let audience = self.audience(account);
-        items
-            .into_values()
-            .map(|it| if !it.jid.is_full() && audience.contains(&it.jid) { as_subscriber(it) } else { it })
-            .collect()
+        let mut merged = Vec::with_capacity(items.len());
+        for item in items.into_values() {
+            let is_subscriber = !item.jid.is_full() && audience.contains(&item.jid);
+            merged.push(if is_subscriber { as_subscriber(item) } else { item });
+        }
+        merged
     }
 }
 
 /// The members of `groups` except `account`, sorted and without duplicates.
 fn other_members<'a>(groups: impl Iterator<Item = &'a Arc<Group>>, account: &BareJid) -> Vec<Jid> {
-    let mut members =
-        Vec::from_iter(groups.flat_map(|group| &group.members).filter(|it| it.as_str() != account.as_str()).cloned());
+    let all_members = groups.flat_map(|group| &group.members);
+    let mut members: Vec<Jid> = all_members.filter(|member| member.as_str() != account.as_str()).cloned().collect();
     members.sort();
     members.dedup();
     members
@@ -221,23 +234,29 @@ pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
 
 /// The account's groups, whether or not it has sessions.
 pub(crate) async fn get_or_load(context: &mut Context<'_>) -> Result<Groups, StoreError> {
-    let is_cheap = context.hooks.group_source.as_ref().is_some_and(|source| source.is_cached());
-    // A source that answers from memory is asked at each use, except during an outage of the database, for which
-    // presence must not wait.
-    if let Some(groups) = context.account.groups.as_ref()
-        && (!is_cheap || context.store().is_away())
-    {
-        return Ok(groups.clone());
+    let is_source_in_memory = context.hooks.group_source.as_ref().is_some_and(|source| source.is_cached());
+    if let Some(cached) = context.account.groups.as_ref() {
+        // A source that answers from memory is asked at each use. The exception is an outage of the database, because
+        // presence must not wait for the database to return.
+        let should_ask_source = is_source_in_memory && !context.store().is_away();
+        if !should_ask_source {
+            return Ok(cached.clone());
+        }
     }
     let groups = load_for_account(context, &context.account.jid).await?;
-    context.account.groups = (context.session_count() > 0).then(|| groups.clone());
+    // An account without sessions is not told when its groups change, so it must not cache them.
+    let has_sessions = context.session_count() > 0;
+    context.account.groups = if has_sessions { Some(groups.clone()) } else { None };
     Ok(groups)
 }
 
 /// Any local account's groups, from their source.
 pub(crate) async fn load_for_account(context: &Context<'_>, account: &BareJid) -> Result<Groups, StoreError> {
-    match context.deployment.hooks_by_host.get(account.domain()).and_then(|hooks| hooks.group_source.as_ref()) {
-        Some(source) => Ok(Groups(Some(source.view_of(context, account).await?).filter(|view| !view.is_empty()))),
-        None => Ok(Groups::default()),
+    let Some(hooks) = context.deployment.hooks_by_host.get(account.domain()) else { return Ok(Groups::default()) };
+    let Some(source) = &hooks.group_source else { return Ok(Groups::default()) };
+    let view = source.view_of(context, account).await?;
+    if view.is_empty() {
+        return Ok(Groups::default());
     }
+    Ok(Groups(Some(view)))
 }

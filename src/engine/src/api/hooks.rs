@@ -107,7 +107,7 @@ pub enum Privilege {
     Administrator,
 }
 
-/// Keeps what settings grant to an account from passing to the next owner of its name.
+/// Prevents the next owner of an account's name from inheriting the rights that settings grant to that name.
 #[async_trait]
 pub trait NameGuard: Send + Sync {
     /// Revokes the grants to the name of a removed or renamed account. It must be idempotent. The name stays taken
@@ -134,6 +134,7 @@ impl<E> Default for HookPoint<E> {
 }
 
 impl<E: Send> HookPoint<E> {
+    /// Adds a handler after all those of the same or an earlier phase.
     fn add(&mut self, order: Order, handler: Arc<dyn Hook<E>>) {
         let at = self.handlers.partition_point(|(other, _)| *other <= order);
         self.handlers.insert(at, (order, handler));
@@ -151,13 +152,22 @@ impl<E: Send> HookPoint<E> {
             }
             match handler.on(context, event).await {
                 Flow::Continue => {}
-                end => return end,
+                stop => return stop,
             }
         }
         Flow::Continue
     }
 }
 
+/// A module of the host, enabled or not.
+struct ModuleEntry {
+    name: &'static str,
+    is_enabled: bool,
+    /// The domains that the module claims for its services.
+    service_domains: Vec<String>,
+}
+
+/// An IQ handler, with the requests in its namespace that it answers.
 struct IqEntry {
     kind: IqType,
     name: &'static str,
@@ -185,11 +195,13 @@ pub struct Hooks {
     /// per-session module state (`Slot`) that it sets.
     pub bind_features: Vec<(&'static str, crate::data::session::Slot)>,
     stream_features: Vec<Element>,
+    /// The IQ handlers, by the payload's namespace.
     iq_handlers: HashMap<&'static str, Vec<IqEntry>>,
     registration_handler: Option<Arc<dyn RegistrationHandler>>,
+    /// Each service, with the domain that it claims.
     pub(crate) services: Vec<(String, Arc<dyn Service>)>,
-    /// Each module's name, whether it is enabled, and the domains of its services.
-    modules: Vec<(&'static str, bool, Vec<String>)>,
+    modules: Vec<ModuleEntry>,
+    /// Each route's method, path and handler.
     pub(crate) http_routes: Vec<(&'static str, &'static str, Arc<dyn HttpHandler>)>,
     /// The domains of disabled modules' services.
     pub(crate) reserved_domains: Vec<String>,
@@ -199,9 +211,13 @@ pub struct Hooks {
     pub(crate) indexers: Vec<Arc<dyn Indexer>>,
     pub(crate) watchers: Vec<Arc<dyn Watcher>>,
     pub(crate) feed_reader: Option<Arc<dyn super::feed::FeedReader>>,
+    /// Each responder, with its namespace.
     pub(crate) iq_responders: Vec<(&'static str, Arc<dyn IqResponder>)>,
+    /// Each handler of administrators' requests, with its namespace.
     pub(crate) admin_handlers: Vec<(&'static str, Arc<dyn IqHandler>)>,
+    /// Each extension's service domain, namespace and responder.
     pub(crate) service_extensions: Vec<(String, &'static str, Arc<dyn IqResponder>)>,
+    /// Each handler, with the name of its signal.
     pub(crate) signal_handlers: Vec<(&'static str, Arc<dyn Hook<Signal>>)>,
     pub(crate) group_source: Option<Arc<dyn GroupSource>>,
     pub(crate) outbound_presence: HookPoint<OutboundPresence>,
@@ -222,8 +238,10 @@ pub struct Hooks {
     pub(crate) access_revoked: HookPoint<AccessRevoked>,
     pub(crate) grantee_removed: HookPoint<GranteeRemoved>,
     pub(crate) account_renamed: HookPoint<Rename>,
+    /// Each rewriter, with the key whose values a rename searches, if there is one.
     pub(crate) rename_rewriters: Vec<(Option<&'static str>, Rewriter)>,
     pub(crate) domains_renaming_only_grants: Vec<String>,
+    /// Each predicate, with the prefix of the keys that it applies to.
     pub(crate) ban_predicates: Vec<(&'static str, BanPredicate)>,
     pub(crate) privileges: Vec<(BareJid, Privilege)>,
     pub(crate) name_guards: Vec<Arc<dyn NameGuard>>,
@@ -502,40 +520,41 @@ impl Hooks {
     /// Registers a disabled module. Its privileges, its bans and the ownership of its services' data stay in force,
     /// because it may be enabled again. None of its handlers runs.
     pub fn add_disabled_module(&mut self, module: Arc<dyn crate::api::module::Module>) {
+        // Let the module register with temporary hooks, and copy only the declarations that stay in force.
         let mut declared = Self::new(self.host.clone());
         declared.add_module(module);
-        self.modules.extend(declared.modules.into_iter().map(|(name, _, domains)| (name, false, domains)));
+        self.modules.extend(declared.modules.into_iter().map(|entry| ModuleEntry { is_enabled: false, ..entry }));
         self.privileges.extend(declared.privileges);
         self.ban_predicates.extend(declared.ban_predicates);
         self.rename_rewriters.extend(declared.rename_rewriters);
         self.reserved_domains.extend(declared.services.into_iter().map(|(domain, _)| domain));
     }
 
+    /// Lets an enabled module register its handlers, and records the service domains that it claims.
     pub(crate) fn add_module(&mut self, module: Arc<dyn crate::api::module::Module>) {
         let name = module.name();
         let services_before = self.services.len();
         module.register(self);
-        self.modules.push((
-            name,
-            true,
-            self.services[services_before..].iter().map(|(domain, _)| domain.clone()).collect(),
-        ));
+        let new_services = &self.services[services_before..];
+        let service_domains = new_services.iter().map(|(domain, _)| domain.clone()).collect();
+        self.modules.push(ModuleEntry { name, is_enabled: true, service_domains });
     }
 
     /// Whether a module is enabled.
     pub fn has_module(&self, name: &str) -> bool {
-        self.modules.iter().any(|(module, is_enabled, _)| *module == name && *is_enabled)
+        self.modules.iter().any(|module| module.name == name && module.is_enabled)
     }
 
     /// The service domains that a module claims, even if the module is disabled or the domains have another owner.
     pub fn claimed_domains(&self, module: &str) -> impl Iterator<Item = &str> {
         self.modules
             .iter()
-            .filter(move |(name, ..)| *name == module)
-            .flat_map(|(.., domains)| domains)
+            .filter(move |entry| entry.name == module)
+            .flat_map(|entry| &entry.service_domains)
             .map(String::as_str)
     }
 
+    /// The handler for IQ requests of this type, payload and addressee.
     pub(crate) fn iq_handler(
         &self,
         kind: IqType,

@@ -53,20 +53,22 @@ pub trait HttpHandler: Send + Sync {
     async fn respond(&self, context: &mut Context<'_>, request: HttpRequest) -> Result<HttpResponse, StanzaError>;
 }
 
+/// Whether the stanza carries an HTTP request that a connection manager has forwarded.
 pub(crate) fn is_request(stanza: &Envelope) -> bool {
     stanza.payload.as_ref().is_some_and(|payload| payload.is(NAMESPACE, "request"))
 }
 
+/// Passes a forwarded HTTP request to the handler of its route, and encodes the response as the IQ's result.
 pub(crate) async fn respond(context: &mut Context<'_>, stanza: &Envelope) -> IqAnswer {
     let Ok(Some(request)) = stanza.payload_element() else { return Err(Condition::BadRequest.into()) };
     let Forward { method, path, query, body } = Forward::decode(&request).ok_or(Condition::BadRequest)?;
-    let covers = |route: &str| route == path || (route.ends_with('/') && path.starts_with(route));
-    let route =
-        context.hooks.http_routes.iter().find(|(route_method, route, _)| *route_method == method && covers(route));
     // Only a domain has routes, not its accounts.
     if !context.account.jid.is_domain() {
         return Err(Condition::ItemNotFound.into());
     }
+    let matches_path = |route: &str| route == path || (route.ends_with('/') && path.starts_with(route));
+    let routes = &context.hooks.http_routes;
+    let route = routes.iter().find(|(route_method, route_path, _)| *route_method == method && matches_path(route_path));
     let (.., handler) = route.ok_or(Condition::ItemNotFound)?;
     let response = handler.respond(context, HttpRequest { path, query, body }).await?;
     if response.body.len() > RESPONSE_BYTES_MAX {

@@ -30,8 +30,8 @@ pub struct ArchivedMessage<'a> {
 #[async_trait]
 pub trait Indexer: Send + Sync {
     /// Returns the changes for a message. The writes of earlier messages may be pending, so an indexer works on a
-    /// cache, and calls [`Context::wait_for_writes`] before it fills that. An error refuses the message, except for an
-    /// outage at its sender's copy.
+    /// cache, and calls [`Context::wait_for_writes`] before it fills that. An error refuses the message. The exception
+    /// is a database outage while the sender's own copy is being archived.
     async fn index(&self, context: &mut Context<'_>, message: &ArchivedMessage<'_>) -> Result<Vec<Change>, StoreError>;
 
     /// Returns the changes for a message that has bounced although its write was committed, and is now deleted. The
@@ -55,7 +55,8 @@ impl Context<'_> {
     /// leaders.
     pub async fn wait_for_writes(&self) -> Result<(), StoreError> {
         let messages = &self.account.message_store;
-        if messages.has_pending_writes() || (!messages.is_loaded() && self.store().is_distributed()) {
+        let needs_barrier = messages.has_pending_writes() || (!messages.is_loaded() && self.store().is_distributed());
+        if needs_barrier {
             // An empty write changes nothing. It serves as a barrier behind the account's earlier writes.
             self.write(Vec::new()).await
         } else {
@@ -65,16 +66,28 @@ impl Context<'_> {
 
     /// The id before which the archived messages of a host or service have expired.
     pub fn archive_cutoff(&self, domain: &str) -> StoredId {
-        let retention = self.deployment.hooks_for(domain).and_then(|hooks| hooks.archive_retention_ms);
-        StoredId::first_at_or_after(Timestamp(retention.map_or(0, |ms| self.now().0.saturating_sub(ms))))
+        let retention_ms = self.deployment.hooks_for(domain).and_then(|hooks| hooks.archive_retention_ms);
+        let cutoff_ms = match retention_ms {
+            Some(retention_ms) => self.now().0.saturating_sub(retention_ms),
+            // Messages are kept forever, so the cutoff is the earliest time.
+            None => 0,
+        };
+        StoredId::first_at_or_after(Timestamp(cutoff_ms))
     }
 
+    /// Collects all indexers' changes for a message, which the caller writes together with the message.
     pub(crate) async fn index_message(&mut self, message: ArchivedMessage<'_>) -> Result<Vec<Change>, StoreError> {
         let hooks = self.hooks;
         let mut changes = Vec::new();
         for indexer in &hooks.indexers {
-            let outcome = indexer.index(self, &message).await;
-            changes.extend(outcome.inspect_err(|_| self.discard_indexes())?);
+            match indexer.index(self, &message).await {
+                Ok(indexer_changes) => changes.extend(indexer_changes),
+                Err(error) => {
+                    // The earlier indexers have updated their caches, but their changes will not be written.
+                    self.discard_indexes();
+                    return Err(error);
+                }
+            }
         }
         self.account.record_added_keys(&changes);
         Ok(changes)
@@ -86,11 +99,11 @@ impl Context<'_> {
         for indexer in &hooks.indexers {
             let query = StoredQuery { ids: Some(ids.to_vec()), ..StoredQuery::oldest(View::Archived, u32::MAX) };
             for stored in self.store().log_page(&self.account.jid, &query).await? {
-                let stanza =
-                    &Envelope::read_standalone(&stored.stanza).map_err(|it| StoreError::Broken(it.to_string()))?;
+                let stanza = &Envelope::read_standalone(&stored.stanza)
+                    .map_err(|error| StoreError::Broken(error.to_string()))?;
                 let message = ArchivedMessage { stanza, id: stored.id, direction: Direction::Inbound, sender: None };
                 let changes = indexer.remove(self, &message).await?;
-                self.write(changes).await.inspect_err(|_| indexer.discard(self))?;
+                self.write_index_changes(indexer.as_ref(), changes).await?;
             }
         }
         Ok(())
@@ -104,11 +117,21 @@ impl Context<'_> {
             let message =
                 ArchivedMessage { stanza, id: entry.id, direction: Direction::Outbound, sender: stanza.from.as_ref() };
             let changes = indexer.restore(self, &message).await?;
-            self.write(changes).await.inspect_err(|_| indexer.discard(self))?;
+            self.write_index_changes(indexer.as_ref(), changes).await?;
         }
         Ok(())
     }
 
+    /// Writes an indexer's changes. If that fails, drops the indexer's cache, which already reflects them.
+    async fn write_index_changes(&mut self, indexer: &dyn Indexer, changes: Vec<Change>) -> Result<(), StoreError> {
+        let result = self.write(changes).await;
+        if result.is_err() {
+            indexer.discard(self);
+        }
+        result
+    }
+
+    /// Drops the caches of all indexers.
     pub(crate) fn discard_indexes(&mut self) {
         let hooks = self.hooks;
         for indexer in &hooks.indexers {

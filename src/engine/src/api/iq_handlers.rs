@@ -23,8 +23,8 @@ pub trait IqHandler: Send + Sync {
         false
     }
 
-    /// Whether a request of type `set` changes at most its own session. Any other one waits until the session's changes
-    /// are committed.
+    /// Whether a request of type `set` changes at most its own session. If not, the request waits until the session's
+    /// changes are committed.
     fn stores_nothing(&self) -> bool {
         false
     }

@@ -51,8 +51,10 @@ impl Context<'_> {
         entity: &BareJid,
         request: R,
     ) -> Result<Option<R::Response>, OutcomeUnknown> {
-        let response = self.send_admin_iq(entity, request.to_iq().1).await?;
-        response.map(|it| Encoded::decode(&it).ok_or(OutcomeUnknown)).transpose()
+        let (_, payload) = request.to_iq();
+        let Some(response) = self.send_admin_iq(entity, payload).await? else { return Ok(None) };
+        let decoded = Encoded::decode(&response).ok_or(OutcomeUnknown)?;
+        Ok(Some(decoded))
     }
 
     /// Whether the account's filters let it send a stanza to `to`.
@@ -67,8 +69,12 @@ impl Context<'_> {
     pub fn fan_out(&self, mut stanza: Envelope, to: &[Jid]) {
         let is_allowed = |to: &&Jid| self.may_send(&stanza, to) && self.domain_kind(to.domain()).is_some();
         // A single full JID needs neither the lists below nor a copy of the stanza.
-        if matches!(to, [only] if only.is_full() && is_allowed(&only)) {
-            return self.ports.fan_out(Arc::new(stanza), to);
+        if let [only] = to
+            && only.is_full()
+            && is_allowed(&only)
+        {
+            self.ports.fan_out(Arc::new(stanza), to);
+            return;
         }
         let allowed = to.iter().filter(is_allowed);
         let (full, bare): (Vec<Jid>, Vec<Jid>) = allowed.cloned().partition(Jid::is_full);
@@ -83,31 +89,63 @@ impl Context<'_> {
 
     /// Like [`Context::fan_out`], to an audience that may cover a whole virtual host.
     pub async fn fan_out_to_audience(&self, mut stanza: Envelope, to: &Audience) -> Result<(), StoreError> {
-        let (mut except, mut listed): (Vec<_>, Vec<_>) = to.exceptions.iter().cloned().partition(|it| to.covers(it));
+        // An exception inside the audience's domain is excluded from the audience, and one outside it is included.
+        let (excluded, outside_domain): (Vec<_>, Vec<_>) = to.exceptions.iter().cloned().partition(|it| to.covers(it));
         stanza.flags.set(Flags::TO_BARE);
-        self.fan_out(stanza.clone(), &listed);
+        self.fan_out(stanza.clone(), &outside_domain);
+
         let Some(domain) = &to.domain else { return Ok(()) };
-        // The filters treat all accounts that they do not name alike, so a random address stands for those. The named
-        // accounts are left out of the fan-out to the domain, and are checked one by one.
-        let named =
-            self.account.filter_rules.as_ref().map_or(Some(Vec::new()), |rules| rules.named_accounts(self.account));
-        if let (Some(named), Ok(unnamed)) = (named, Jid::from_parts(Some(&self.random_id()), domain, None)) {
-            listed = named.into_iter().filter(|it| to.covers(it) && to.contains(it)).collect();
-            except.extend_from_slice(&listed);
-            if !self.may_send(&stanza, &unnamed) || self.ports.fan_out_to_domain(&stanza, domain, &except) {
-                self.fan_out(stanza, &listed);
-                return Ok(());
-            }
+        if let Some(remaining) = self.fan_out_to_unnamed_accounts(&stanza, to, domain, excluded) {
+            self.fan_out(stanza, &remaining);
+            return Ok(());
         }
-        // The filters cannot list the accounts that they name, or the fan-out to the domain was not possible. So the
-        // domain's accounts are read from the store, and each one is checked.
+        self.fan_out_to_stored_accounts(&stanza, to, domain).await
+    }
+
+    /// Sends `stanza` in one step to the accounts of `domain` that are neither `excluded` nor named by the sender's
+    /// filters. Returns the named accounts in the audience, to which the caller still has to send.
+    ///
+    /// Returns `None`, and sends nothing, if the filters cannot list the accounts that they name, or if a fan-out to a
+    /// whole domain is not possible.
+    fn fan_out_to_unnamed_accounts(
+        &self,
+        stanza: &Envelope,
+        audience: &Audience,
+        domain: &str,
+        mut excluded: Vec<Jid>,
+    ) -> Option<Vec<Jid>> {
+        let named = match &self.account.filter_rules {
+            Some(rules) => rules.named_accounts(self.account),
+            None => Some(Vec::new()),
+        };
+        // The filters treat all accounts that they do not name alike, so one random address stands for all of those.
+        let unnamed_account = Jid::from_parts(Some(&self.random_id()), domain, None).ok()?;
+        let mut named = named?;
+        named.retain(|account| audience.covers(account) && audience.contains(account));
+        if !self.may_send(stanza, &unnamed_account) {
+            // The filters block every unnamed account, so only the named ones remain.
+            return Some(named);
+        }
+        excluded.extend_from_slice(&named);
+        let is_sent = self.ports.fan_out_to_domain(stanza, domain, &excluded);
+        is_sent.then_some(named)
+    }
+
+    /// Reads all accounts of `domain` from the store, and sends `stanza` to those that are in the audience.
+    async fn fan_out_to_stored_accounts(
+        &self,
+        stanza: &Envelope,
+        audience: &Audience,
+        domain: &str,
+    ) -> Result<(), StoreError> {
         let mut after = None;
         loop {
             let page = self.store().accounts(domain, after.as_ref(), ACCOUNTS_PAGE_SIZE).await?;
             let Some(last) = page.last() else { return Ok(()) };
             after = Some(last.account.clone());
-            listed = page.into_iter().map(|it| it.account.into()).filter(|it| to.contains(it)).collect();
-            self.fan_out(stanza.clone(), &listed);
+            let mut recipients: Vec<Jid> = page.into_iter().map(|row| row.account.into()).collect();
+            recipients.retain(|account| audience.contains(account));
+            self.fan_out(stanza.clone(), &recipients);
         }
     }
 
@@ -120,7 +158,8 @@ impl Context<'_> {
         to: Audience,
     ) -> Result<(), StoreError> {
         let (signal, local) = self.signal_stanza(name, topic, body, &Vec::from_iter(to.exceptions));
-        self.fan_out_to_audience(signal, &Audience { domain: to.domain, exceptions: local.into_iter().collect() }).await
+        let local_audience = Audience { domain: to.domain, exceptions: local.into_iter().collect() };
+        self.fan_out_to_audience(signal, &local_audience).await
     }
 
     /// Sends a [`Signal`] to local accounts or service entities, such as rooms, whether or not they have sessions. The

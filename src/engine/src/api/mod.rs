@@ -10,6 +10,10 @@
 //! - `http`: routes on the web listener
 //! - `deployment`: the virtual hosts with their hooks
 //! - `former_names`: the archive ids of a renamed account
+//! - `account_limits`: the limits that an operator has set for one account
+//! - `features`: the features that wait for the end of a rolling upgrade
+//! - `feed`: delivers the feed messages that a subscriber has missed
+//! - `message_events`: reports accepted messages to webhooks
 
 pub mod account;
 mod account_limits;

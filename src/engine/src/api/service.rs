@@ -59,9 +59,10 @@ pub trait Service: Send + Sync + 'static {
         false
     }
 
-    /// Lets a recipient that is behind read an entity's messages from the store, so that they need not be queued. The
-    /// filter must remove whatever the `stored_form` of [`Context::store_and_send`] has added. Return one only if each
-    /// stored message is for all of the entity's recipients at that time.
+    /// Lets a recipient that is behind read an entity's messages from the store, so that they need not be queued.
+    ///
+    /// The `Replay`'s filter must remove whatever the `stored_form` of [`Context::store_and_send`] has added. Return a
+    /// `Replay` only if each stored message was meant for all recipients that the entity had when it stored it.
     fn replay(&self) -> Option<Replay> {
         None
     }
@@ -115,8 +116,8 @@ impl Context<'_> {
         let no_credentials = Credentials { verifiers: std::collections::BTreeMap::new() };
         let ports = self.ports;
         let entity = self.account.jid.clone();
-        let created = ports
-            .yield_if_fenced(ports.store().create_account(ports.fence(), &entity, &no_credentials, ports.now()).await);
+        let result = ports.store().create_account(ports.fence(), &entity, &no_credentials, ports.now()).await;
+        let created = ports.yield_if_fenced(result);
         // A failed write may still have been applied, so it is then unknown whether the entity exists.
         let exists = if created.is_ok() { Some(true) } else { None };
         self.account.reset(exists);
@@ -128,12 +129,13 @@ impl Context<'_> {
     /// # Errors
     /// The store failed.
     pub async fn remove_entity(&mut self) -> Result<(), StoreError> {
-        let removed =
-            self.ports.yield_if_fenced(self.ports.store().remove_account(self.ports.fence(), &self.account.jid).await);
+        let result = self.ports.store().remove_account(self.ports.fence(), &self.account.jid).await;
+        let removed = self.ports.yield_if_fenced(result);
         // A failed write may still have been applied, so it is then unknown whether the entity exists.
         let exists = if removed.is_ok() { Some(false) } else { None };
         self.account.reset(exists);
-        removed.map(drop)
+        removed?;
+        Ok(())
     }
 
     /// Moves this entity's messages to a new one. See [`Store::move_messages`](crate::Store::move_messages).
@@ -142,7 +144,8 @@ impl Context<'_> {
     /// The store failed.
     pub async fn move_messages(&mut self, new: &BareJid, changes: Vec<Change>) -> Result<bool, StoreError> {
         let moved = self.store().move_messages(self.ports.fence(), &self.account.jid, new, changes).await;
-        self.account.reset(None);
+        let existence_unknown = None;
+        self.account.reset(existence_unknown);
         self.ports.yield_if_fenced(moved)
     }
 
@@ -152,7 +155,8 @@ impl Context<'_> {
     /// The store failed.
     pub async fn replace_entity(&mut self, changes: Vec<Change>) -> Result<(), StoreError> {
         let replaced = self.store().replace_entity(self.ports.fence(), &self.account.jid, changes, self.now()).await;
-        self.account.reset(None);
+        let existence_unknown = None;
+        self.account.reset(existence_unknown);
         self.ports.yield_if_fenced(replaced)
     }
 }

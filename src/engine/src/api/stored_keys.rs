@@ -6,7 +6,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::data::inbox_index::UNLISTED_KEY_PREFIX;
 
-/// The cached set of keys is reloaded each time it has grown by this many keys, because it does not notice removals.
+/// The cached set of keys is reloaded each time it has grown by this many keys, because writes that delete values do
+/// not update it.
 const NEW_KEYS_PER_RELOAD: usize = 256;
 
 /// The sorted hashes of the keys, or `None` until they are loaded. The lock is never contended: it lets a write record
@@ -24,15 +25,16 @@ impl StoredKeys {
     /// Whether the key may have a value. `None` if the keys are not loaded. The list leaves out the keys with
     /// `UNLISTED_KEY_PREFIX`, so any such key may have a value.
     pub(super) fn contains(&self, key: &str) -> Option<bool> {
-        self.hashes()
-            .as_ref()
-            .map(|hashes| key.starts_with(UNLISTED_KEY_PREFIX) || hashes.binary_search(&hash(key)).is_ok())
+        let loaded = self.hashes();
+        let hashes = loaded.as_ref()?;
+        Some(key.starts_with(UNLISTED_KEY_PREFIX) || hashes.binary_search(&hash(key)).is_ok())
     }
 
     pub(super) fn is_loaded(&self) -> bool {
         self.hashes().is_some()
     }
 
+    /// Records that the key may have a value. Does nothing if the keys are not loaded, or if the list leaves it out.
     pub(super) fn insert(&self, key: &str) {
         let mut loaded = self.hashes();
         if key.starts_with(UNLISTED_KEY_PREFIX) {
@@ -43,11 +45,13 @@ impl StoredKeys {
             hashes.insert(at, hash(key));
             let is_reload_due = hashes.len().is_multiple_of(NEW_KEYS_PER_RELOAD);
             if is_reload_due {
+                // The next read loads the keys again, without those whose values have been removed.
                 *loaded = None;
             }
         }
     }
 
+    /// Records that the key has no value.
     pub(super) fn remove(&self, key: &str) {
         let removed = hash(key);
         if let Some(hashes) = self.hashes().as_mut() {

@@ -19,13 +19,12 @@ const TIMERS_PER_ACCOUNT_MAX: usize = 256;
 #[derive(Default)]
 pub(crate) struct Timers(BTreeMap<u64, PendingTimer>);
 
+/// What happens when a timer expires.
 enum PendingTimer {
+    /// The handler is called.
     Timer(Arc<dyn Hook<Timer>>),
-    Request {
-        to: Jid,
-        id: String,
-        handler: Arc<dyn Hook<IqResponse>>,
-    },
+    /// An IQ request times out, unless `to` sends a response with this `id` first.
+    Request { to: Jid, id: String, handler: Arc<dyn Hook<IqResponse>> },
     /// A request that has its response. It keeps its id until its timer expires.
     Answered,
 }
@@ -84,6 +83,7 @@ impl Context<'_> {
         Ok(())
     }
 
+    /// Records `pending` under an id that no running timer has, and starts its timer.
     fn start_timer(&mut self, delay: Duration, pending: PendingTimer) -> Result<(), StanzaError> {
         let timers = &mut self.account.timers.0;
         if timers.len() >= TIMERS_PER_ACCOUNT_MAX {
@@ -109,9 +109,11 @@ pub(crate) async fn deliver_response(context: &mut Context<'_>, stanza: Arc<Enve
 /// Calls the handler of an expired timer, or tells the handler of an unanswered request that it has timed out.
 pub(crate) async fn handle_timer_expiry(context: &mut Context<'_>, id: u64) {
     match context.account.timers.0.remove(&id) {
-        Some(PendingTimer::Timer(handler)) => drop(handler.on(context, &mut Timer).await),
+        Some(PendingTimer::Timer(handler)) => {
+            handler.on(context, &mut Timer).await;
+        }
         Some(PendingTimer::Request { handler, .. }) => {
-            drop(handler.on(context, &mut IqResponse { stanza: None }).await)
+            handler.on(context, &mut IqResponse { stanza: None }).await;
         }
         Some(PendingTimer::Answered) | None => {}
     }
