@@ -36,7 +36,7 @@ impl CredentialGeneration {
     /// since.
     const INITIAL: Self = Self(0);
 
-    /// The credential generation of a new account.
+    /// The credential generation of a new account: its creation time in microseconds.
     pub fn for_new_account(now: Timestamp) -> Self {
         Self(now.0.saturating_mul(1_000))
     }
@@ -70,6 +70,31 @@ impl From<AccessDenial> for StanzaError {
     }
 }
 
+/// The order in which an account's linked providers are considered as its owner.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum OwnerPriority {
+    Internal,
+    Other,
+    Token,
+}
+
+impl OwnerPriority {
+    fn of(provider: &str) -> Self {
+        if provider == INTERNAL_PROVIDER {
+            Self::Internal
+        } else if TOKEN_PROVIDERS.contains(&provider) {
+            Self::Token
+        } else {
+            Self::Other
+        }
+    }
+}
+
+/// Whether a provider can be an account's owner. Links to the certificate and Kerberos providers set no owner.
+fn can_own_account(provider: &str) -> bool {
+    provider != CERTIFICATE_PROVIDER && provider != KERBEROS_PROVIDER
+}
+
 /// The stored facts that decide who may use an account.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
@@ -94,12 +119,9 @@ impl AccountAccess {
     /// release stored the links, to any providers. The owner is then chosen by priority: `internal` first, `jwt` and
     /// `oidc` last, and the others by name.
     pub fn owning_provider(&self) -> Option<&str> {
-        let providers = self.provider_links.iter().filter(|(key, _)| key != SELF_REGISTERED_KEY);
-        let providers = providers
-            .filter_map(|(key, _)| key.strip_prefix(LINK_KEY_PREFIX))
-            .filter(|name| ![CERTIFICATE_PROVIDER, KERBEROS_PROVIDER].contains(name));
-        // `false` sorts before `true`, which gives the priority described above.
-        providers.min_by_key(|name| (*name != INTERNAL_PROVIDER, TOKEN_PROVIDERS.contains(name), *name))
+        let link_keys = self.provider_links.iter().map(|(key, _)| key).filter(|key| *key != SELF_REGISTERED_KEY);
+        let providers = link_keys.filter_map(|key| key.strip_prefix(LINK_KEY_PREFIX));
+        providers.filter(|name| can_own_account(name)).min_by_key(|name| (OwnerPriority::of(name), *name))
     }
 
     /// Whether an external identity provider owns the account.
@@ -137,11 +159,11 @@ impl AccountAccess {
         if self.is_disabled() {
             return Err(AccessDenial::Disabled);
         }
+        let Some(issued) = issued else { return Ok(()) };
         // An account at the initial generation accepts any generation, because an imported account brings credentials
         // that another server issued.
-        let is_current = |issued| issued == self.generation || self.generation == CredentialGeneration::INITIAL;
-        let is_valid = issued.is_none_or(is_current);
-        if !is_valid {
+        let accepts_any_generation = self.generation == CredentialGeneration::INITIAL;
+        if issued != self.generation && !accepts_any_generation {
             return Err(AccessDenial::Revoked);
         }
         Ok(())

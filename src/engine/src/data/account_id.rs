@@ -37,7 +37,8 @@ impl AccountId {
 pub struct NameOwner {
     /// Its permanent id.
     pub id: AccountId,
-    /// Earlier messages from the name are another owner's. 0 for an imported account, which is older than its row.
+    /// The time since which the owner has had the name. Earlier messages from the name are another owner's. The time is
+    /// 0 for an imported account, because the account is older than its database row.
     pub since: Timestamp,
 }
 
@@ -59,24 +60,33 @@ impl SenderStamp {
     /// Stands for an id that is the sender's bare JID. Any other stamp holds the high and the low half of a 128-bit id.
     const OWN_NAME: Self = Self([0, 1]);
 
+    /// The stamp for an account with this id.
     pub(crate) fn new(account: &BareJid, id: &AccountId) -> Self {
-        match u128::from_str_radix(id.as_str(), 16) {
-            Ok(number) if AccountId::from_number(number) == *id => Self([(number >> 64) as u64, number as u64]),
-            _ if id.as_str() == account.as_str() => Self::OWN_NAME,
-            // The id is neither a number nor the current name, so it does not fit into a stamp.
-            _ => Self::default(),
+        if let Ok(number) = u128::from_str_radix(id.as_str(), 16)
+            && AccountId::from_number(number) == *id
+        {
+            let high = (number >> 64) as u64;
+            let low = number as u64;
+            return Self([high, low]);
         }
+        if id.as_str() == account.as_str() {
+            return Self::OWN_NAME;
+        }
+        // The id is neither a number nor the current name, so it does not fit into a stamp.
+        Self::default()
     }
 
+    /// Attaches the stamp to a presence.
     pub(crate) fn apply(self, presence: &mut Envelope) {
         Postmark::SenderAccount(self.0).attach_to(presence);
     }
 
+    /// The id in the stamp of a presence from `account`. `None` if the presence has no stamp.
     pub(crate) fn read(presence: &Envelope, account: &BareJid) -> Option<AccountId> {
         let Postmark::SenderAccount([high, low]) = Postmark::of(presence) else { return None };
-        match Self([high, low]) {
-            Self::OWN_NAME => Some(AccountId::from_name(account)),
-            _ => Some(AccountId::from_number((u128::from(high) << 64) | u128::from(low))),
+        if Self([high, low]) == Self::OWN_NAME {
+            return Some(AccountId::from_name(account));
         }
+        Some(AccountId::from_number((u128::from(high) << 64) | u128::from(low)))
     }
 }

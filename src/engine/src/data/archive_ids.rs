@@ -38,7 +38,8 @@ impl ArchiveIds {
             return id.to_string();
         }
         let tag = self.hash(id.0, owner.as_str());
-        format!("{:032x}", u128::from(tag) << 64 | u128::from(id.0 ^ self.mask_for_tag(tag)))
+        let masked_id = id.0 ^ self.mask_for_tag(tag);
+        format!("{:032x}", u128::from(tag) << 64 | u128::from(masked_id))
     }
 
     /// The inverse of [`ArchiveIds::format`]. `None` for any text that it does not produce for this owner.

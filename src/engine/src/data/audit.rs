@@ -1,5 +1,8 @@
-//! The parts of a stored message that clients do not see: its author in a room and its content before a retraction,
-//! which are for audited reads by administrators, and an arrival time that its id does not tell.
+//! The parts of a stored message that clients do not see:
+//!
+//! - the author of a room's message, and a message's content before its retraction, for audited reads by
+//!   administrators;
+//! - the arrival time, if the time in the message's id differs from it.
 //!
 //! They are children of the stored stanza, so they expire and are erased with it.
 //! [`StoredMessage::read`](super::message_store::StoredMessage::read) removes them.
@@ -22,7 +25,8 @@ pub fn add_author(message: &mut Envelope, author: &AccountId) {
 
 /// The id from [`add_author`]. The last one counts, because the sender may have included another.
 pub fn author(message: &Element) -> Option<AccountId> {
-    message.children().filter(|it| it.is(NAMESPACE, "author")).last()?.attribute("id").map(AccountId::new)
+    let author = message.children().filter(|child| child.is(NAMESPACE, "author")).last()?;
+    author.attribute("id").map(AccountId::new)
 }
 
 /// Takes the author out of a private message from a room, so that only the recipient's stored copy has it.
@@ -49,7 +53,10 @@ fn named_arrival_time(message: &Element) -> Option<Timestamp> {
 /// Like [`named_arrival_time`], for a message's stored form.
 pub(crate) fn stored_arrival_time(stored: &[u8]) -> Option<Timestamp> {
     // A search for the name of the element saves parsing the messages that lack it.
-    memchr::memmem::find(stored, b"arrived")?;
+    let may_have_element = memchr::memmem::find(stored, b"arrived").is_some();
+    if !may_have_element {
+        return None;
+    }
     named_arrival_time(&Element::parse(stored).ok()?)
 }
 
@@ -72,7 +79,9 @@ pub fn body(message: &Element) -> Option<String> {
 
 /// Removes the children in this namespace from a message. Returns `None` if the message is malformed.
 pub fn remove(mut message: Envelope) -> Option<Envelope> {
-    if memchr::memmem::find(&message.content, NAMESPACE.as_bytes()).is_some() {
+    // A search for the namespace saves parsing the messages that lack it.
+    let may_have_children = memchr::memmem::find(&message.content, NAMESPACE.as_bytes()).is_some();
+    if may_have_children {
         message.remove_children(|namespace, _| namespace == NAMESPACE).ok()?;
     }
     Some(message)

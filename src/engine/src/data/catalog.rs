@@ -1,10 +1,12 @@
 //! Catalogs, by which a service's rooms, nodes or groups are paged, sorted, searched and counted without reading them
 //! all.
 //!
-//! A catalog has an entry for each value under one key in one domain. The database's triggers name the keys. They mark
-//! an entry as stale when its value is written, which covers imports and earlier releases, and the module's job then
-//! fills it in. A reader derives the stale entries from their values, so its result is always current. In a store
-//! without catalogs, all entries are stale.
+//! A catalog has an entry for each stored value under one key in one domain.
+//!
+//! Database triggers on those keys mark an entry as stale whenever its value is written, even by an import or by an
+//! earlier release. The module's background job then derives the entry again. Until then, a reader derives the stale
+//! entries from their values itself, so its result is always current. In a store without catalogs, all entries are
+//! stale.
 
 use bytes::Bytes;
 use vesta_xmpp::BareJid;
@@ -66,7 +68,8 @@ pub struct CatalogRow {
 impl CatalogEntry {
     /// The entry's row in an order, if it has one.
     pub fn into_row(self, order: usize) -> Option<CatalogRow> {
-        let position = [self.sort_keys.get(order)?.as_deref()?, self.name.as_str()].concat();
+        let sort_key = self.sort_keys.get(order)?.as_deref()?;
+        let position = [sort_key, self.name.as_str()].concat();
         Some(CatalogRow { position, name: self.name, summary: self.summary })
     }
 }

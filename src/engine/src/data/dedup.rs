@@ -52,13 +52,28 @@ pub struct KeyHash(u64);
 /// [`FROM_PREVIOUS_LEADER_BIT`] set.
 #[derive(Debug, Default)]
 struct KeyWindow {
+    /// The keys recorded since the last rotation.
     current: HashMap<u64, u64>,
+    /// The keys of the period before the last rotation.
     previous: HashMap<u64, u64>,
 }
 
 /// The bit that marks a message id as loaded from a previous leader's writes. The timestamp in an id will not reach
 /// this bit for more than a hundred years.
 const FROM_PREVIOUS_LEADER_BIT: u64 = 1 << 63;
+
+/// The value of a key that is only recorded as seen.
+const NO_NUMBER: u64 = 0;
+
+/// Whether a value of the `KeyWindow` was loaded from a previous leader's writes.
+fn is_from_previous_leader(entry: u64) -> bool {
+    entry & FROM_PREVIOUS_LEADER_BIT != 0
+}
+
+/// The message id in a value of the `KeyWindow`.
+fn message_id_of(entry: u64) -> StoredId {
+    StoredId(entry & !FROM_PREVIOUS_LEADER_BIT)
+}
 
 impl KeyWindow {
     fn get(&self, KeyHash(key): KeyHash) -> Option<u64> {
@@ -99,7 +114,7 @@ impl DedupTable {
 
     /// Records the key as seen.
     pub fn insert(&self, key: KeyHash) {
-        self.record_latest_number(key, 0);
+        self.record_latest_number(key, NO_NUMBER);
     }
 
     /// Records `number` as the latest value seen for the key, such as a session's newest sequence number.
@@ -141,6 +156,7 @@ pub(crate) struct AccountDedup<'a> {
 }
 
 impl AccountDedup<'_> {
+    /// The table's keys for a message of this account: one for each deduplication key that the message has.
     fn key_hashes(self, hashes: DedupHashes) -> impl Iterator<Item = KeyHash> {
         let hashes = [hashes.server_key, hashes.origin_id_hash].into_iter().flatten();
         hashes.map(move |hash| self.table.hash_key((self.account, hash)))
@@ -162,8 +178,12 @@ impl AccountDedup<'_> {
         stored: &[(StoredId, Option<DedupHash>, Option<DedupHash>)],
         since: Timestamp,
     ) {
-        for (id, ingress, origin) in stored.iter().filter(|(id, ..)| *id >= StoredId::first_at_or_after(since)) {
-            for key in self.key_hashes(DedupHashes { server_key: *ingress, origin_id_hash: *origin }) {
+        let first_id_in_window = StoredId::first_at_or_after(since);
+        for &(id, server_key, origin_id_hash) in stored {
+            if id < first_id_in_window {
+                continue;
+            }
+            for key in self.key_hashes(DedupHashes { server_key, origin_id_hash }) {
                 let mut keys = self.table.keys();
                 if keys.get(key).is_none() {
                     keys.insert(key, id.0 | FROM_PREVIOUS_LEADER_BIT);
@@ -175,9 +195,7 @@ impl AccountDedup<'_> {
     /// The id of an earlier message with one of these keys, if there is one. The id is 0 if that message was not
     /// stored.
     pub(crate) fn find(self, hashes: DedupHashes) -> Option<StoredId> {
-        self.key_hashes(hashes)
-            .find_map(|key| self.table.keys().get(key))
-            .map(|entry| StoredId(entry & !FROM_PREVIOUS_LEADER_BIT))
+        self.key_hashes(hashes).find_map(|key| self.table.keys().get(key)).map(message_id_of)
     }
 
     /// Returns whether the message's keys were loaded from an earlier leader's writes, and clears that flag. The caller
@@ -186,7 +204,9 @@ impl AccountDedup<'_> {
         let mut is_inherited = false;
         for key in self.key_hashes(hashes) {
             let mut keys = self.table.keys();
-            if let Some(entry) = keys.get(key).filter(|entry| entry & FROM_PREVIOUS_LEADER_BIT != 0) {
+            if let Some(entry) = keys.get(key)
+                && is_from_previous_leader(entry)
+            {
                 keys.insert(key, entry & !FROM_PREVIOUS_LEADER_BIT);
                 is_inherited = true;
             }
@@ -205,7 +225,8 @@ impl AccountDedup<'_> {
     pub(crate) fn forget(self, id: StoredId, hashes: DedupHashes) {
         for key in self.key_hashes(hashes) {
             let mut keys = self.table.keys();
-            if keys.get(key).is_some_and(|entry| entry & !FROM_PREVIOUS_LEADER_BIT == id.0) {
+            let belongs_to_message = keys.get(key).map(message_id_of) == Some(id);
+            if belongs_to_message {
                 keys.remove(key);
             }
         }

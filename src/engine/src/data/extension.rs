@@ -179,18 +179,30 @@ pub fn file_url_of(message: &Element) -> Option<String> {
 /// invitees.
 pub fn relay_targets(stanza: &Envelope) -> Vec<Jid> {
     use vesta_xmpp::{MessageType, StanzaType};
+    let has_no_single_target = matches!(
+        stanza.kind,
+        StanzaType::Presence(_) | StanzaType::Message(MessageType::Groupchat | MessageType::Error)
+    );
+    if has_no_single_target {
+        return Vec::new();
+    }
+    if let Some(occupant) = &stanza.to
+        && occupant.is_full()
+    {
+        return vec![occupant.clone()];
+    }
+    let may_invite = matches!(stanza.kind, StanzaType::Message(_)) && stanza.flags.has(vesta_xmpp::Flags::MUC_USER);
+    if may_invite { invitation_recipients(stanza) } else { Vec::new() }
+}
+
+/// The users whom a message to a room invites, and the user whose invitation it declines.
+fn invitation_recipients(message: &Envelope) -> Vec<Jid> {
     /// The maximum number of invitees to check. Rooms have a lower limit on the invitations in one message.
     const INVITEES_MAX: usize = 256;
-    match (stanza.kind, &stanza.to) {
-        (StanzaType::Presence(_) | StanzaType::Message(MessageType::Groupchat | MessageType::Error), _) => Vec::new(),
-        (_, Some(to)) if to.is_full() => vec![to.clone()],
-        (StanzaType::Message(_), _) if stanza.flags.has(vesta_xmpp::Flags::MUC_USER) => {
-            let user = stanza.to_element().ok().as_ref().and_then(vesta_xmpp::payload::muc::user::User::from_stanza);
-            let user = user.unwrap_or_default();
-            user.invitations.into_iter().take(INVITEES_MAX).chain(user.decline).filter_map(|it| it.to).collect()
-        }
-        _ => Vec::new(),
-    }
+    let Ok(element) = message.to_element() else { return Vec::new() };
+    let Some(user) = vesta_xmpp::payload::muc::user::User::from_stanza(&element) else { return Vec::new() };
+    let invitations = user.invitations.into_iter().take(INVITEES_MAX);
+    invitations.chain(user.decline).filter_map(|it| it.to).collect()
 }
 
 /// The text of a message's first body.

@@ -13,6 +13,9 @@ use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Flags, Jid, MessageType, 
 
 use super::message_store::StoredId;
 
+/// The author's hash in a feed message that names no author.
+const NO_AUTHOR: u64 = 0;
+
 /// The bare JIDs that get a feed. Clones share the list and its grouping by shard, so a source keeps the value until
 /// the list changes.
 #[derive(Clone, Debug, Default)]
@@ -77,12 +80,13 @@ pub struct Publication<'a> {
     pub except: Vec<Jid>,
     /// The account that wrote the message. Its watchers are not notified.
     pub author: Option<BareJid>,
-    /// Wraps the stanza in a message, of which the id, payload name and content are used.
+    /// Wraps the stanza in a message. Only that message's id, payload name and content are used.
     pub wrap: &'a (dyn Fn(&Envelope) -> Envelope + Sync),
 }
 
 impl Publication<'_> {
-    /// Wraps `inner` for the subscribers, if there are any.
+    /// Wraps `inner` for the subscribers. `None` if there are none. `previous` is the id of the source's previous
+    /// stored message, if it is known.
     pub(crate) fn into_broadcast(
         self,
         source: &BareJid,
@@ -96,7 +100,7 @@ impl Publication<'_> {
         let postmark = Postmark::ForSubscribers {
             mark_key: feed_key(source),
             previous_id: previous.unwrap_or(previous_id(&stanza)).0,
-            author_hash: self.author.as_ref().map_or(0, address_hash),
+            author_hash: self.author.as_ref().map_or(NO_AUTHOR, address_hash),
         };
         postmark.attach_to(&mut stanza);
         Some(Box::new(FeedBroadcast { stanza: Arc::new(stanza), subscribers: self.subscribers, except: self.except }))
@@ -120,12 +124,14 @@ impl FeedBroadcast {
     pub fn plain_copies(&self, kind: MessageType, to: &[Jid]) -> impl Iterator<Item = Arc<Envelope>> {
         let mut plain = to_plain_message(&self.stanza, kind);
         // The wrapper has no body, so another server may not keep it for an offline user without this hint (XEP-0334).
-        if kind == MessageType::Normal && self.stanza.stored_id() > 0 {
+        if kind == MessageType::Normal && is_stored(&self.stanza) {
             plain.append(&Element::new(ns::HINTS, "store"));
             plain.flags.set(Flags::STORE);
         }
-        let is_recipient =
-            |to: &&Jid| !is_announcement(&self.stanza) && !self.except.iter().any(|it| it.bare_str() == to.as_str());
+        let is_recipient = |account: &&Jid| {
+            let gets_stanza_itself = self.except.iter().any(|session| session.bare_str() == account.as_str());
+            !gets_stanza_itself && !is_announcement(&self.stanza)
+        };
         to.iter().filter(is_recipient).map(move |to| Arc::new(plain.clone().with_to(to.clone())))
     }
 }
@@ -133,14 +139,15 @@ impl FeedBroadcast {
 /// A session's high-water marks: the id of its newest message from each source, by the source's key.
 #[derive(Clone, Debug, Default)]
 pub struct FeedMarks {
-    /// Counts the messages that have entered the session's outbox.
+    /// The marks for the messages that have entered the session's outbox.
     pub queued: BTreeMap<u64, u64>,
-    /// Counts only the messages that the client is known to have.
+    /// The marks for the messages that the client is known to have.
     pub confirmed: BTreeMap<u64, u64>,
 }
 
 impl FeedMarks {
-    /// The key of the mark for a source's own `groupchat` messages. The mark for its feed has the complement.
+    /// The key of the mark for a source's own `groupchat` messages. The key of the mark for its feed is the bitwise
+    /// complement.
     pub fn direct_key(source: &BareJid) -> u64 {
         address_hash(source)
     }
@@ -156,16 +163,21 @@ impl FeedMarks {
     }
 }
 
+/// The higher of a source's two marks: the one for its own `groupchat` messages, and the one for its feed.
 fn newest_id(marks: &BTreeMap<u64, u64>, source: &BareJid) -> Option<StoredId> {
-    let key = FeedMarks::direct_key(source);
-    let newest_direct = marks.get(&key);
-    let newest_in_feed = marks.get(&!key);
+    let newest_direct = marks.get(&FeedMarks::direct_key(source));
+    let newest_in_feed = marks.get(&feed_key(source));
     newest_direct.max(newest_in_feed).copied().map(StoredId)
 }
 
 /// The key of the high-water mark for a source's feed: the complement of the key for its own `groupchat` messages.
 fn feed_key(source: &BareJid) -> u64 {
     !address_hash(source)
+}
+
+/// Whether the source has stored the message. Any other stanza has the stored id 0.
+fn is_stored(stanza: &Envelope) -> bool {
+    stanza.stored_id() > 0
 }
 
 fn address_hash(address: &BareJid) -> u64 {
@@ -193,8 +205,10 @@ pub(crate) fn feed_message(source: &BareJid, inner: &Envelope, wrapper: Envelope
         logged: inner.stored_id(),
         ..wrapper
     };
+    // The source's previous message is unknown here. The next lower id is always valid, because no id lies in between.
     let previous_id = inner.stored_id().saturating_sub(1);
-    Postmark::ForSubscribers { mark_key: feed_key(source), previous_id, author_hash: 0 }.attach_to(&mut message);
+    let postmark = Postmark::ForSubscribers { mark_key: feed_key(source), previous_id, author_hash: NO_AUTHOR };
+    postmark.attach_to(&mut message);
     message
 }
 
@@ -208,6 +222,7 @@ pub fn previous_id(stanza: &Envelope) -> StoredId {
 
 /// Names the [previous id](previous_id) in a stored `groupchat` message for occupants.
 pub fn set_direct_previous_id(stanza: &mut Envelope, previous: StoredId) {
+    // A postmark cannot carry the previous id 0, so 1 stands for a room that has no previous message.
     Postmark::ForOccupants { previous_id: previous.0.max(1) }.attach_to(stanza);
 }
 
@@ -226,7 +241,7 @@ pub fn is_announcement(stanza: &Envelope) -> bool {
 
 /// Whether a stanza is a feed message with an occupant's presence, which need not wake an inactive client.
 pub fn wraps_presence(stanza: &Envelope) -> bool {
-    stanza.flags.has(Flags::FEED | Flags::MUC_USER) && stanza.stored_id() == 0
+    stanza.flags.has(Flags::FEED | Flags::MUC_USER) && !is_stored(stanza)
 }
 
 /// Whether a stanza is a feed message that `account` wrote.

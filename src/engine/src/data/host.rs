@@ -97,6 +97,8 @@ pub enum DomainOwner {
 
 /// Gives each claimed domain to at most one service. A claim is a domain, the claiming host and its service. Every
 /// router gets the same result, whatever the order of the hosts.
+///
+/// Returns the host and the service of each assigned domain, and the claims that failed.
 pub(crate) fn assign_domains<'a, S>(
     hosts: impl Iterator<Item = &'a str>,
     components: impl Iterator<Item = &'a str>,
@@ -109,21 +111,49 @@ pub(crate) fn assign_domains<'a, S>(
     let mut collisions = Vec::new();
     claims.sort_by_key(|(_, host, _)| *host);
     for (domain, host, service) in claims {
-        // The domain itself, followed by its parent domains.
-        let mut parents = std::iter::successors(Some(domain), |domain| Some(domain.split_once('.')?.1));
-        let (host, owner) = match parents.find(|parent| hosts.contains(parent)) {
-            Some(nearest) if nearest == domain => (host.to_owned(), DomainOwner::Host),
-            _ if components.contains(domain) => (host.to_owned(), DomainOwner::Component),
-            Some(nearest) if nearest != host => (host.to_owned(), DomainOwner::OtherHost(nearest.into())),
-            _ => match services.insert(domain.to_owned(), (host.to_owned(), service)) {
-                // The later claim replaces the earlier one, so the collision names the earlier host.
-                Some((earlier, _)) => (earlier, DomainOwner::Service),
-                None => continue,
-            },
-        };
-        collisions.push(DomainCollision { domain: domain.into(), host, owner });
+        if let Some(owner) = other_owner(domain, host, &hosts, &components) {
+            collisions.push(DomainCollision { domain: domain.into(), host: host.to_owned(), owner });
+            continue;
+        }
+        // A later claim replaces an earlier one, so the collision names the earlier host.
+        let replaced = services.insert(domain.to_owned(), (host.to_owned(), service));
+        if let Some((earlier_host, _)) = replaced {
+            collisions.push(DomainCollision { domain: domain.into(), host: earlier_host, owner: DomainOwner::Service });
+        }
     }
     (services, collisions)
+}
+
+/// The virtual host or component that keeps `claiming_host` from having a service at `domain`, if there is one.
+fn other_owner(
+    domain: &str,
+    claiming_host: &str,
+    hosts: &BTreeSet<&str>,
+    components: &BTreeSet<&str>,
+) -> Option<DomainOwner> {
+    if hosts.contains(domain) {
+        return Some(DomainOwner::Host);
+    }
+    if components.contains(domain) {
+        return Some(DomainOwner::Component);
+    }
+    let nearest_host = nearest_parent_host(domain, hosts)?;
+    if nearest_host == claiming_host {
+        return None;
+    }
+    Some(DomainOwner::OtherHost(nearest_host.into()))
+}
+
+/// The longest parent domain of `domain` that is a virtual host.
+fn nearest_parent_host<'a>(domain: &'a str, hosts: &BTreeSet<&str>) -> Option<&'a str> {
+    let mut current = domain;
+    while let Some((_label, parent)) = current.split_once('.') {
+        if hosts.contains(parent) {
+            return Some(parent);
+        }
+        current = parent;
+    }
+    None
 }
 
 impl RouteTable {

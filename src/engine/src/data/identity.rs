@@ -12,26 +12,35 @@ use super::provider::Outcome;
 /// The namespace of administrators' account requests, such as `<provision/>`.
 pub const NAMESPACE: &str = "urn:vesta:account";
 pub(crate) const LINK_KEY_PREFIX: &str = "identity:";
-/// Precedes the second value in [`Identity::subject`] and [`Identity::password_stamp`], because the released struct
-/// cannot gain fields. XML cannot hold this character, so no stored value contains it.
+/// `Identity::subject` and `Identity::password_stamp` can each hold two values, because the released struct cannot gain
+/// fields. This character separates the two. XML cannot hold it, so no stored value contains it.
 const SEPARATOR: char = '\0';
+/// How many bytes of the profile's hash a provider link stores.
+const PROFILE_HASH_BYTES: usize = 12;
 
 /// Splits a field into its first value and its optional second one.
 fn split_values(field: &str) -> (&str, Option<&str>) {
-    field.split_once(SEPARATOR).map_or((field, None), |(first, second)| (first, Some(second)))
+    match field.split_once(SEPARATOR) {
+        Some((first, second)) => (first, Some(second)),
+        None => (field, None),
+    }
 }
 
+/// Sets a field's second value. `None` leaves the field unchanged.
 fn set_second_value(field: &mut String, value: Option<&str>) {
     if let Some(value) = value {
-        *field = format!("{}{SEPARATOR}{value}", split_values(field).0);
+        let (first, _) = split_values(field);
+        *field = format!("{first}{SEPARATOR}{value}");
     }
 }
 
 /// Whether the difference between two provider links shows that the user has a new password.
 pub(crate) fn has_password_changed(before: &Element, after: &Element) -> bool {
-    // A key stamp that only one of the links has is no change.
-    let key_stamps = before.attribute("keys").zip(after.attribute("keys"));
-    let have_keys_changed = key_stamps.is_some_and(|(before, after)| before != after);
+    let have_keys_changed = match (before.attribute("keys"), after.attribute("keys")) {
+        (Some(old_stamp), Some(new_stamp)) => old_stamp != new_stamp,
+        // A key stamp that only one of the links has is no change.
+        _ => false,
+    };
     before.attribute("password") != after.attribute("password") || have_keys_changed
 }
 
@@ -84,8 +93,8 @@ impl Identity {
         self
     }
 
-    /// Adds a value that changes with the user's Kerberos keys. Its appearance ends no sessions, because release 0.1.1
-    /// omits it.
+    /// Adds a value that changes with the user's Kerberos keys. Release 0.1.1 omits this value, so a link that
+    /// gets it for the first time ends no sessions.
     #[must_use]
     pub fn with_key_stamp(mut self, stamp: Option<&str>) -> Self {
         set_second_value(&mut self.password_stamp, stamp);
@@ -93,23 +102,33 @@ impl Identity {
     }
 
     fn is_stamp_withheld(&self) -> bool {
-        split_values(&self.password_stamp).0 == Self::WITHHELD_STAMP
+        let (password_stamp, _) = split_values(&self.password_stamp);
+        password_stamp == Self::WITHHELD_STAMP
     }
 
-    fn add_ids_and_stamps_to(&self, element: Element) -> Element {
-        let (subject, id) = split_values(&self.subject);
-        let (password, keys) = split_values(&self.password_stamp);
-        let password = if self.is_stamp_withheld() { "" } else { password };
-        [("subject", Some(subject)), ("shared-id", id), ("password", Some(password)), ("keys", keys)]
-            .into_iter()
-            .filter_map(|(name, value)| Some((name, value?)))
-            .fold(element, |element, (name, value)| element.with(name, value))
+    /// Adds the user's ids and stamps to a provider link or a request, as attributes.
+    fn add_ids_and_stamps_to(&self, mut element: Element) -> Element {
+        let (subject, shared_id) = split_values(&self.subject);
+        let (password_stamp, key_stamp) = split_values(&self.password_stamp);
+        let password_stamp = if self.is_stamp_withheld() { "" } else { password_stamp };
+        element = element.with("subject", subject);
+        if let Some(shared_id) = shared_id {
+            element = element.with("shared-id", shared_id);
+        }
+        element = element.with("password", password_stamp);
+        if let Some(key_stamp) = key_stamp {
+            element = element.with("keys", key_stamp);
+        }
+        element
     }
 
     /// Whether provisioning would leave an account's stored provider link as it is.
     pub fn is_stored_as(&self, link: &[u8]) -> bool {
-        self.to_stored_bytes() == link
-            || Element::parse(link).is_ok_and(|link| self.updated_link(&link).is_some_and(|it| it == link))
+        if self.to_stored_bytes() == link {
+            return true;
+        }
+        let Ok(stored) = Element::parse(link) else { return false };
+        self.updated_link(&stored).is_some_and(|updated| updated == stored)
     }
 
     /// Whether an account's stored provider link is for this user, or for nobody yet.
@@ -120,25 +139,38 @@ impl Identity {
     /// The link that replaces `link`, or `None` if that is another user's. The stored subject never changes, because
     /// routers of earlier releases compare nothing else.
     pub(crate) fn updated_link(&self, link: &Element) -> Option<Element> {
+        let merged = self.with_missing_stamps_from(link);
+        // A link without a subject is for nobody yet, so this user gets it.
+        let Some(stored_subject) = link.attribute("subject").filter(|it| !it.is_empty()) else {
+            return Some(merged.to_stored_element());
+        };
+        let stored_shared_id = link.attribute("shared-id");
+        if !self.is_same_user(stored_subject, stored_shared_id) {
+            return None;
+        }
+        let (_, shared_id) = split_values(&self.subject);
+        let updated = Self { subject: stored_subject.into(), ..merged }.with_shared_id(shared_id.or(stored_shared_id));
+        Some(updated.to_stored_element())
+    }
+
+    /// A copy of this identity that takes from `link` the stamps which the provider has withheld or omitted.
+    fn with_missing_stamps_from(&self, link: &Element) -> Self {
         let mut merged = self.clone();
         if self.is_stamp_withheld() {
             merged.password_stamp = link.attribute("password").unwrap_or_default().into();
         }
         let (_, key_stamp) = split_values(&self.password_stamp);
-        let merged = merged.with_key_stamp(key_stamp.or(link.attribute("keys")));
-        // A link without a subject is for nobody yet, so this user gets it.
-        let Some(stored_subject) = link.attribute("subject").filter(|it| !it.is_empty()) else {
-            return Some(merged.to_stored_element());
-        };
-        let (subject, id) = split_values(&self.subject);
-        let stored_id = link.attribute("shared-id");
-        let is_same_user = match (id, stored_id) {
-            (Some(id), Some(stored_id)) => id == stored_id,
-            // At most one side has a shared id. It may equal the other side's subject.
-            _ => subject == stored_subject || id == Some(stored_subject) || stored_id == Some(subject),
-        };
-        let merged = Self { subject: stored_subject.into(), ..merged }.with_shared_id(id.or(stored_id));
-        is_same_user.then(|| merged.to_stored_element())
+        merged.with_key_stamp(key_stamp.or(link.attribute("keys")))
+    }
+
+    /// Whether the ids in a stored link identify this user.
+    fn is_same_user(&self, stored_subject: &str, stored_shared_id: Option<&str>) -> bool {
+        let (subject, shared_id) = split_values(&self.subject);
+        if let (Some(shared_id), Some(stored_shared_id)) = (shared_id, stored_shared_id) {
+            return shared_id == stored_shared_id;
+        }
+        // At most one side has a shared id. It may equal the other side's subject.
+        subject == stored_subject || shared_id == Some(stored_subject) || stored_shared_id == Some(subject)
     }
 
     /// Serializes the provider link that is stored with the account. If the stored link equals the result, the account
@@ -147,10 +179,12 @@ impl Identity {
         self.to_stored_element().to_bytes("")
     }
 
+    /// The provider link. It holds only a hash of the profile, which is enough to notice a change.
     pub(crate) fn to_stored_element(&self) -> Element {
         let profile: String = self.profile.iter().map(|(path, value)| format!("{path}\0{value}\0")).collect();
         let record = self.add_ids_and_stamps_to(Element::new("", "identity"));
-        record.with("profile", encode_base64(&Hash::Sha256.compute_digest(profile.as_bytes())[..12]))
+        let profile_hash = Hash::Sha256.compute_digest(profile.as_bytes());
+        record.with("profile", encode_base64(&profile_hash[..PROFILE_HASH_BYTES]))
     }
 
     /// Whether an account's stored provider link says that the provider has disabled or removed the user.
@@ -169,19 +203,18 @@ impl Identity {
         request.with_children(fields)
     }
 
+    /// The inverse of `to_request`.
     pub(crate) fn from_request(account: BareJid, request: &Element) -> Self {
-        let text = |element: &Element, name| element.attribute(name).unwrap_or_default().to_owned();
-        let [provider, subject, password_stamp] = ["provider", "subject", "password"].map(|name| text(request, name));
+        let attribute_of = |element: &Element, name| element.attribute(name).unwrap_or_default().to_owned();
         let is_withheld = request.attribute("stamp-withheld").is_some();
-        Self {
-            provider,
+        let identity = Self {
+            provider: attribute_of(request, "provider"),
             account,
-            subject,
-            password_stamp: if is_withheld { Self::WITHHELD_STAMP.into() } else { password_stamp },
-            profile: request.children().map(|it| (text(it, "path"), it.text())).collect(),
-        }
-        .with_shared_id(request.attribute("shared-id"))
-        .with_key_stamp(request.attribute("keys"))
+            subject: attribute_of(request, "subject"),
+            password_stamp: if is_withheld { Self::WITHHELD_STAMP.into() } else { attribute_of(request, "password") },
+            profile: request.children().map(|field| (attribute_of(field, "path"), field.text())).collect(),
+        };
+        identity.with_shared_id(request.attribute("shared-id")).with_key_stamp(request.attribute("keys"))
     }
 }
 
@@ -207,6 +240,7 @@ impl DirectoryLookup {
         request.with("directory", &self.provider).with("status", status)
     }
 
+    /// Reads the answer that `add_to` has added. `None` if the request has none.
     pub(crate) fn from_request(request: &Element) -> Option<Self> {
         let outcome = match request.attribute("status")? {
             "enabled" => Outcome::Accepted(None),
@@ -217,19 +251,22 @@ impl DirectoryLookup {
         Some(Self { provider: request.attribute("directory")?.into(), outcome })
     }
 
-    /// Whether the directory's answer allows a login to the account through `provider`.
+    /// Whether the directory's answer allows a login through `provider`. `access` is `None` if the account does not
+    /// exist. Fails if the directory is unavailable and the login cannot be decided without it.
     pub(crate) fn allows_login(&self, provider: &str, access: Option<&AccountAccess>) -> Result<bool, OutcomeUnknown> {
         let owner = access.and_then(AccountAccess::owning_provider);
-        Ok(match self.outcome {
-            Outcome::Accepted(_) => true,
+        match self.outcome {
+            Outcome::Accepted(_) => Ok(true),
             // The directory has disabled a user of this name, which concerns every account but an internal one.
-            Outcome::Rejected => owner == Some(INTERNAL_PROVIDER),
+            Outcome::Rejected => Ok(owner == Some(INTERNAL_PROVIDER)),
             // The directory does not know the user, which concerns only an account that it owns.
-            Outcome::Unknown => owner != Some(&self.provider),
-            // The directory is unavailable. If a provider owns the account, the last directory synchronization decides.
-            // An account without an owner may belong to the directory.
-            Outcome::Unavailable if owner.is_some() || (access.is_some() && provider == CERTIFICATE_PROVIDER) => true,
-            Outcome::Unavailable => return Err(OutcomeUnknown),
-        })
+            Outcome::Unknown => Ok(owner != Some(&self.provider)),
+            Outcome::Unavailable => {
+                // If a provider owns the account, the last directory synchronization decides. An account without an
+                // owner may belong to the directory, so it can log in only if it exists and uses a certificate.
+                let is_certificate_of_existing_account = access.is_some() && provider == CERTIFICATE_PROVIDER;
+                if owner.is_some() || is_certificate_of_existing_account { Ok(true) } else { Err(OutcomeUnknown) }
+            }
+        }
     }
 }

@@ -68,36 +68,54 @@ pub struct IndexedChat {
     pub value: Bytes,
 }
 
-/// A conversation's last id, unread count and whether it is accepted.
-fn parse(value: &[u8]) -> Option<(u64, u64, bool)> {
+/// How many numbers of a conversation's value come before the counters of retracted messages.
+const LEADING_NUMBERS: usize = 10;
+/// The place of the last message's id, counted from the end of a conversation's value.
+const LAST_ID_PLACE_FROM_END: usize = 4;
+
+/// The facts that the index derives from a conversation's value. The default stands for a corrupt value.
+#[derive(Default)]
+struct ChatSummary {
+    last_id: u64,
+    unread: u64,
+    is_accepted: bool,
+}
+
+/// Parses a conversation's value, in the format that the module's documentation describes. `None` if it is corrupt.
+fn parse(value: &[u8]) -> Option<ChatSummary> {
     let words = str::from_utf8(value).ok()?.split(' ');
     let numbers: Vec<_> = words.map(|word| u64::from_str_radix(word, 16).ok()).collect::<Option<_>>()?;
-    let (&[accepted, _, read, _, count, _, _, retracted, ..], rest) = numbers.split_first_chunk::<10>()?;
-    let retracted_counters = rest.iter().take(retracted as usize);
-    let retracted_since_read = retracted_counters.filter(|counter| **counter > read).count() as u64;
-    let &[last_id, ..] = rest.last_chunk::<4>()?;
-    let unread = count.saturating_sub(read + retracted_since_read);
-    Some((last_id, unread, accepted != 0))
+    let (leading, rest) = numbers.split_first_chunk::<LEADING_NUMBERS>()?;
+    let &[accepted, _, read_counter, _, message_counter, _, _, retracted_count, ..] = leading;
+    let &[last_id, ..] = rest.last_chunk::<LAST_ID_PLACE_FROM_END>()?;
+
+    let retracted_counters = rest.iter().take(retracted_count as usize);
+    let retracted_since_read = retracted_counters.filter(|counter| **counter > read_counter).count() as u64;
+    let unread = message_counter.saturating_sub(read_counter + retracted_since_read);
+    Some(ChatSummary { last_id, unread, is_accepted: accepted != 0 })
 }
 
 /// Computes the totals from all values under [`KEY_PREFIX`], for a store without an index.
 pub fn totals(values: &[(String, Bytes)]) -> Totals {
     let mut totals = Totals { chats: values.len() as u64, ..Totals::default() };
-    for (_, unread, is_accepted) in values.iter().filter_map(|(_, value)| parse(value)) {
-        totals.accepted += u64::from(is_accepted);
-        totals.unread_chats += unread.min(1);
-        totals.unread += unread;
+    for summary in values.iter().filter_map(|(_, value)| parse(value)) {
+        totals.accepted += u64::from(summary.is_accepted);
+        totals.unread_chats += u64::from(summary.unread > 0);
+        totals.unread += summary.unread;
     }
     totals
 }
 
 /// Computes [`Store::inbox_chats`](crate::Store::inbox_chats) from all values, for a store without an index.
 pub fn select(values: Vec<(String, Bytes)>, selection: &Selection, end: End, limit: u64) -> Vec<IndexedChat> {
-    let mut chats = Vec::from_iter(values.into_iter().filter_map(|(key, value)| {
-        let (last_id, unread, _) = parse(&value).unwrap_or_default();
-        let is_selected = selection.last_ids.contains(&last_id) && (unread > 0 || !selection.is_unread_only);
-        is_selected.then_some(IndexedChat { last_id, key, value })
-    }));
+    let mut chats = Vec::new();
+    for (key, value) in values {
+        let ChatSummary { last_id, unread, .. } = parse(&value).unwrap_or_default();
+        let matches_unread_filter = unread > 0 || !selection.is_unread_only;
+        if selection.last_ids.contains(&last_id) && matches_unread_filter {
+            chats.push(IndexedChat { last_id, key, value });
+        }
+    }
     chats.sort_by_key(|chat| chat.last_id);
     if end == End::Newest {
         chats.reverse();
@@ -107,24 +125,38 @@ pub fn select(values: Vec<(String, Bytes)>, selection: &Selection, end: End, lim
 }
 
 /// Computes [`Store::inbox_displaced_chat`](crate::Store::inbox_displaced_chat) from all values, for a store without
-/// an index.
+/// an index: the conversation that a full inbox drops to make room for a new one. `stranger_domain` is the domain of
+/// the new conversation's peer if that is a stranger, and `None` if the new conversation is accepted.
 pub fn displaced(values: Vec<(String, Bytes)>, stranger_domain: Option<&str>) -> Option<IndexedChat> {
-    let chats = select(values, &Selection { last_ids: 0..=u64::MAX, is_unread_only: false }, End::Oldest, u64::MAX);
+    let everything = Selection { last_ids: 0..=u64::MAX, is_unread_only: false };
+    let no_limit = u64::MAX;
+    let chats = select(values, &everything, End::Oldest, no_limit);
+
     // Strangers are grouped by their domain, and all accepted conversations under `None`. Each group is oldest first.
-    let mut by_domain = BTreeMap::<_, Vec<_>>::new();
+    let mut groups = BTreeMap::<Option<&str>, Vec<&IndexedChat>>::new();
     for chat in &chats {
-        let (.., is_accepted) = parse(&chat.value).unwrap_or_default();
-        let domain = chat.key.strip_prefix(KEY_PREFIX)?.split('/').next()?.rsplit('@').next();
-        let domain = if is_accepted { None } else { domain };
-        by_domain.entry(domain).or_default().push(chat);
+        let summary = parse(&chat.value).unwrap_or_default();
+        let domain = peer_domain(&chat.key)?;
+        let group_key = if summary.is_accepted { None } else { Some(domain) };
+        groups.entry(group_key).or_default().push(chat);
     }
-    // A stranger displaces only a stranger, and an accepted conversation only an accepted one. The largest group loses
-    // its oldest conversation. The new one counts towards its own group, and the older conversation breaks a tie.
-    by_domain
-        .into_iter()
-        .filter(|(domain, _)| domain.is_some() == stranger_domain.is_some())
-        .max_by_key(|(domain, chats)| {
-            (chats.len() + usize::from(*domain == stranger_domain), Reverse(chats[0].last_id))
-        })
-        .map(|(_, chats)| chats[0].clone())
+
+    // A stranger displaces only a stranger, and an accepted conversation only an accepted one.
+    let candidates = groups.into_iter().filter(|(domain, _)| domain.is_some() == stranger_domain.is_some());
+    // The largest group loses its oldest conversation. The new conversation counts towards its own group. Of two groups
+    // of equal size, the one with the older conversation loses.
+    let (_, largest_group) = candidates.max_by_key(|(domain, group)| {
+        let gets_new_chat = *domain == stranger_domain;
+        let size = group.len() + usize::from(gets_new_chat);
+        let oldest = group[0];
+        (size, Reverse(oldest.last_id))
+    })?;
+    Some(largest_group[0].clone())
+}
+
+/// The domain of the peer's JID in a conversation's key. `None` if the key is not a conversation's.
+fn peer_domain(key: &str) -> Option<&str> {
+    let peer = key.strip_prefix(KEY_PREFIX)?;
+    let bare_jid = peer.split('/').next()?;
+    bare_jid.rsplit('@').next()
 }

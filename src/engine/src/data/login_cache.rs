@@ -44,10 +44,13 @@ pub(crate) struct LoginCache {
 
 #[derive(Debug, Default)]
 struct State {
+    /// The newer half of the verifiers, each with the fence under which it was cached.
     current: HashMap<Key, (Fence, LoginVerifier)>,
+    /// The older half, which is dropped when `current` is full.
     previous: HashMap<Key, (Fence, LoginVerifier)>,
     /// The credential generations of accepted logins: the current half of the cache, then the previous half.
     accepted_logins: [HashMap<BareJid, (Fence, CredentialGeneration)>; 2],
+    /// How often an account's entries have been invalidated.
     change_count: u64,
 }
 
@@ -86,8 +89,9 @@ impl LoginCache {
     pub(crate) fn take(&self, fence: Fence, account: &BareJid, hash: Hash) -> Option<LoginVerifier> {
         let key = (account.clone(), hash);
         let mut state = self.state();
-        let old = state.previous.remove(&key);
-        let (cached_fence, found) = state.current.remove(&key).or(old)?;
+        let older = state.previous.remove(&key);
+        let newer = state.current.remove(&key);
+        let (cached_fence, found) = newer.or(older)?;
         (cached_fence == fence).then_some(found)
     }
 
@@ -113,7 +117,9 @@ impl LoginCache {
 
     /// The credential generation of the account's latest login, if its access has not changed since.
     pub(crate) fn accepted_generation(&self, fence: Fence, account: &BareJid) -> Option<CredentialGeneration> {
-        let (cached_fence, generation) = *self.state().accepted_logins.iter().find_map(|half| half.get(account))?;
+        let state = self.state();
+        let [current, previous] = &state.accepted_logins;
+        let &(cached_fence, generation) = current.get(account).or_else(|| previous.get(account))?;
         (cached_fence == fence).then_some(generation)
     }
 

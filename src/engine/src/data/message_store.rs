@@ -63,17 +63,24 @@ impl StoredId {
     }
 }
 
+/// Adds a delay stamp (XEP-0203) from the owner's domain, unless the stanza already has one from that domain.
 pub(crate) fn add_delay_stamp(time: Timestamp, stanza: &mut Envelope, owner: &BareJid, reason: Option<&str>) {
     let domain: Jid = owner.to_domain().into();
-    let has_own_delay = |element: Element| {
-        element.children().filter_map(|child| Delay::parse(child).ok()).any(|it| it.from.as_ref() == Some(&domain))
-    };
-    let is_stamped = stanza.flags.has(Flags::DELAY) && stanza.to_element().is_ok_and(has_own_delay);
-    if !is_stamped {
-        let delay = Delay { from: Some(domain), stamp: DateTime::from_unix_ms(time.0), reason: reason.map(Into::into) };
-        stanza.append(&delay.to_element());
-        stanza.flags.set(Flags::DELAY);
+    if has_delay_stamp_from(stanza, &domain) {
+        return;
     }
+    let delay = Delay { from: Some(domain), stamp: DateTime::from_unix_ms(time.0), reason: reason.map(Into::into) };
+    stanza.append(&delay.to_element());
+    stanza.flags.set(Flags::DELAY);
+}
+
+fn has_delay_stamp_from(stanza: &Envelope, domain: &Jid) -> bool {
+    if !stanza.flags.has(Flags::DELAY) {
+        return false;
+    }
+    let Ok(element) = stanza.to_element() else { return false };
+    let mut delays = element.children().filter_map(|child| Delay::parse(child).ok());
+    delays.any(|delay| delay.from.as_ref() == Some(domain))
 }
 
 impl fmt::Display for StoredId {
@@ -103,24 +110,32 @@ impl DedupHash {
             return None;
         }
         let mut element = message.to_element().ok()?;
-        OriginId::parse(element.child(ns::STANZA_ID, "origin-id")?).ok()?;
+        // A malformed origin id counts as none.
+        let origin_id = element.child(ns::STANZA_ID, "origin-id")?;
+        OriginId::parse(origin_id).ok()?;
+
         let is_added = |child: &Element| child.is(ns::STANZA_ID, "stanza-id") || child.is(ns::DELAY, "delay");
-        let mut content = Vec::with_capacity(message.content.len());
         element.retain_children(|child| !is_added(child));
-        // If the stanza has extra attributes, serialize the children together. Otherwise each would repeat the stanza's
-        // namespace prefix declarations.
-        if message.attributes.is_empty() {
-            for child in element.children() {
-                child.write(&mut content, ns::CLIENT);
-            }
-        } else {
-            Element::new(ns::CLIENT, "message")
-                .with_children(element.children().cloned())
-                .write(&mut content, ns::CLIENT);
-        }
+        let content = serialize_children(message, &element);
         let kind = message.kind.attribute().unwrap_or_default();
         Some(Self(digest128(&[b"origin", sender.as_bytes(), recipient.as_bytes(), kind.as_bytes(), &content])))
     }
+}
+
+/// Serializes the children of `element`, which was parsed from `message`, as the input of a hash.
+fn serialize_children(message: &Envelope, element: &Element) -> Vec<u8> {
+    let mut content = Vec::with_capacity(message.content.len());
+    if message.attributes.is_empty() {
+        for child in element.children() {
+            child.write(&mut content, ns::CLIENT);
+        }
+    } else {
+        // The stanza's extra attributes may declare namespace prefixes. Each child would repeat those declarations if
+        // it were written alone, so the children are written inside one parent.
+        let parent = Element::new(ns::CLIENT, "message").with_children(element.children().cloned());
+        parent.write(&mut content, ns::CLIENT);
+    }
+    content
 }
 
 /// A message in an account's message store.
@@ -150,7 +165,8 @@ pub struct MessageStoreState {
     pub last: StoredId,
     /// The number of offline messages.
     pub waiting: u64,
-    /// The ids and deduplication keys of the newest entries, newest first.
+    /// The newest entries, newest first: each one's id, and its deduplication keys from the ingress id and from the
+    /// origin id.
     pub recent: Vec<(StoredId, Option<DedupHash>, Option<DedupHash>)>,
 }
 
@@ -215,7 +231,8 @@ impl StoredMessage {
     /// The stanza as its owner may see it, with its archive id if it is archived (XEP-0313 §3.2). `None` if the stored
     /// bytes are not a stanza.
     pub fn read(&self, owner: &BareJid, ids: ArchiveIds) -> Option<Envelope> {
-        let mut stanza = super::audit::remove(Envelope::read_standalone(&self.stanza).ok()?)?;
+        let stored = Envelope::read_standalone(&self.stanza).ok()?;
+        let mut stanza = super::audit::remove(stored)?;
         attach_stanza_id(&mut stanza, owner, ids, self.id, self.archived);
         Some(stanza)
     }
@@ -224,9 +241,10 @@ impl StoredMessage {
     /// would end every session that gets it. Earlier releases have stored such messages.
     pub fn parse_with_size_limit(&self, owner: &BareJid, ids: ArchiveIds, limits: Limits) -> Option<Envelope> {
         const ID_ATTRIBUTE_BYTES_MAX: usize = 256;
+        /// The allowance for the addresses, and for the elements that the server added after its size check.
+        const ADDED_BYTES_MAX: usize = 32 * 1024;
         let stanza = self.read(owner, ids)?;
-        // Allow 32 KiB for the addresses, and for the elements that the server added after its size check.
-        if self.stanza.len() <= limits.message_bytes_max() + (32 << 10) {
+        if self.stanza.len() <= limits.message_bytes_max() + ADDED_BYTES_MAX {
             return Some(stanza);
         }
         let Envelope { kind, from, to, id, .. } = stanza;

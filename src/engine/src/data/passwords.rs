@@ -43,8 +43,12 @@ impl Credentials {
     /// The verifiers of a password that is already in use, so that no rule for new passwords applies. Takes
     /// milliseconds.
     pub fn from_existing_password(password: &Secret, salts: [Vec<u8>; 3], iterations: u32) -> Self {
-        let as_typed = |_| PasswordForms { primary: password.clone(), alternatives: Vec::new() };
-        password_forms(password).unwrap_or_else(as_typed).derive_credentials(salts, iterations)
+        let forms = match password_forms(password) {
+            Ok(forms) => forms,
+            // The password would be refused today, so only the bytes as typed are accepted.
+            Err(_) => PasswordForms { primary: password.clone(), alternatives: Vec::new() },
+        };
+        forms.derive_credentials(salts, iterations)
     }
 }
 
@@ -69,17 +73,18 @@ pub(crate) fn password_forms(typed: &Secret) -> Result<PasswordForms, Notice> {
     let primary = prepare_password(typed).ok_or_else(|| {
         notice!("password-malformed", "it is empty, too long, or has characters that are not allowed")
     })?;
-    // A SASLprep client may also send its form by PLAIN, which applies OpaqueString to it.
+    // A client may send the SASLprep form by PLAIN. The server then applies OpaqueString to that form, so the form must
+    // be valid for OpaqueString too.
     let prepared = saslprep(typed).filter(|prepared| prepare_password(prepared).is_some()).ok_or_else(|| {
         notice!(
             "password-prohibited-characters",
             "it has characters that SASLprep (RFC 4013) prohibits, or mixes right-to-left text with other characters"
         )
     })?;
-    let mut alternatives = Vec::new();
+    let mut alternatives: Vec<Secret> = Vec::new();
     for form in [prepared, typed.clone()] {
         let is_duplicate =
-            std::iter::once(&primary).chain(&alternatives).any(|known: &Secret| known.matches(form.expose()));
+            primary.matches(form.expose()) || alternatives.iter().any(|known| known.matches(form.expose()));
         if !is_duplicate {
             alternatives.push(form);
         }
@@ -102,6 +107,7 @@ pub(crate) fn saslprep(password: &Secret) -> Option<Secret> {
     let known: String =
         text.chars().map(|character| if unassigned_code_point(character) { '?' } else { character }).collect();
     stringprep::saslprep(&known).ok()?;
+    // The library's result has the placeholders, so apply SASLprep's mapping and normalization to the real text.
     let mapped = text.chars().map(|character| if non_ascii_space_character(character) { ' ' } else { character });
     let normalized: String = mapped.filter(|character| !commonly_mapped_to_nothing(*character)).nfkc().collect();
     Some(Secret::from(normalized.as_str()))

@@ -105,7 +105,7 @@ pub trait SessionPorts {
 /// Routing to other accounts, and deduplication of incoming stanzas.
 #[async_trait]
 pub trait RoutingPorts {
-    /// The domain's owner in the route table. Without one, a stanza's sender gets `remote-server-not-found`.
+    /// The kind of the domain's owner in the route table. For `None`, a stanza's sender gets `remote-server-not-found`.
     fn domain_kind(&self, domain: &str) -> Option<DomainKind>;
 
     /// Routes a stanza to its `to`. Stanzas to one address arrive in the order of the calls. One that cannot be routed
@@ -225,8 +225,8 @@ pub trait OfflinePorts {
     }
 
     /// Whether each message has reached the connection manager of at least one of its sessions. `delivered_to` lists
-    /// the sessions per message. If they are all detached and no manager holds them, one of the `recipients` must be
-    /// connected instead.
+    /// the sessions per message. If all sessions of a message are detached and no manager holds them, the message
+    /// counts as taken only if one of the `recipients` is connected.
     async fn have_taken(&self, recipients: &[SessionKey], delivered_to: &[Vec<SessionKey>]) -> bool;
 
     /// Calls [`Engine::flush_offline`](crate::Engine::flush_offline) when the sessions in `delivered_to` have received

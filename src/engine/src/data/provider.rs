@@ -76,7 +76,7 @@ pub enum Provider {
     External(Arc<dyn Authenticator>),
 }
 
-/// Kerberos checks no credential on a router.
+/// The Kerberos provider. Connection managers verify the tickets, so on a router the provider has only a name.
 #[derive(Debug)]
 struct Kerberos;
 
@@ -117,6 +117,7 @@ pub struct PasswordRules {
 }
 
 impl PasswordRules {
+    /// Checks a new password's length, and that it is not on the list of refused passwords.
     pub(crate) fn check(&self, password: &Secret) -> Result<(), Notice> {
         let text = String::from_utf8_lossy(password.expose());
         if text.chars().count() < self.length_min {
@@ -181,28 +182,34 @@ impl Policy {
 
     /// Whether `first` is in the list, and `second` does not come before it.
     pub(crate) fn provider_precedes(&self, first: &str, second: &str) -> bool {
-        self.providers.iter().map(Provider::name).find(|name| [first, second].contains(name)) == Some(first)
+        let mut names = self.providers.iter().map(Provider::name);
+        let earlier = names.find(|name| *name == first || *name == second);
+        earlier == Some(first)
     }
 
     /// The only provider whose password is accepted for an account. `None`: the first provider that knows the user
     /// decides.
     pub fn sole_password_provider<'a>(&self, access: &'a AccountAccess, is_privileged: bool) -> Option<&'a str> {
-        match access.owning_provider() {
-            // No external provider may take over an account that has a role or privileges.
-            None if access.has_role || is_privileged => Some(INTERNAL_PROVIDER),
-            owner => owner,
+        if let Some(owner) = access.owning_provider() {
+            return Some(owner);
         }
+        // No external provider may take over an account that has a role or privileges.
+        let is_protected = access.has_role || is_privileged;
+        is_protected.then_some(INTERNAL_PROVIDER)
     }
 
     /// [`Policy::check_password_with_providers`] for an account that no identity provider owns.
     pub async fn check_password(&self, account: &BareJid, password: &Secret, internal: Outcome) -> Outcome {
-        let (outcome, _is_complete) = self.check_password_with_providers(None, account, password, internal).await;
+        let no_owner = None;
+        let (outcome, _is_complete) = self.check_password_with_providers(no_owner, account, password, internal).await;
         outcome
     }
 
-    /// Asks the providers in order. If the account has a [`Policy::sole_password_provider`], only its answer counts.
-    /// The others are still asked, and the caller always computes the stored verifiers' answer `internal`, so that
-    /// timing does not reveal who decided (T14).
+    /// Asks the providers in order. `owner` is the account's [`Policy::sole_password_provider`]: if there is one, only
+    /// its answer counts. `internal` is the result of checking the password against the stored verifiers.
+    ///
+    /// Timing must not reveal which provider decided (T14). Therefore the other providers are still asked, and the
+    /// caller always computes `internal`.
     ///
     /// Also returns whether every provider that was asked has answered.
     pub async fn check_password_with_providers(
@@ -214,7 +221,8 @@ impl Policy {
     ) -> (Outcome, bool) {
         // A directory treats an empty password as an anonymous bind (T52).
         if password.expose().is_empty() || self.is_app_token(password) {
-            return (Outcome::Rejected, true);
+            let is_complete = true;
+            return (Outcome::Rejected, is_complete);
         }
         let internal = &internal;
         Self::first_decision(self.providers.clone(), |provider| async move {
@@ -223,6 +231,7 @@ impl Policy {
                 Provider::External(authenticator) => authenticator.check_password(account, password).await,
                 Provider::Certificate | Provider::Anonymous => Outcome::Unknown,
             };
+            // The answer of a provider other than the owner is ignored, but its outage is still reported.
             let is_authoritative = owner.is_none_or(|owner| owner == provider.name());
             if is_authoritative || matches!(outcome, Outcome::Unavailable) { outcome } else { Outcome::Unknown }
         })
@@ -242,6 +251,7 @@ impl Policy {
         None
     }
 
+    /// Asks the external providers about a bearer token, until one decides.
     pub(crate) async fn check_token(&self, token: &Secret) -> Outcome {
         let query = |provider| async move {
             match provider {
@@ -256,6 +266,8 @@ impl Policy {
         outcome
     }
 
+    /// Asks the provider of this name when it issued a token. `None` if it is not one of the host's external
+    /// providers, or if the token is exempt from revocations.
     pub(crate) fn token_issued_at(&self, provider: &str, token: &Secret) -> Option<Timestamp> {
         match self.providers.iter().find(|it| it.name() == provider)? {
             Provider::External(authenticator) => authenticator.token_issued_at(token),
@@ -278,6 +290,7 @@ impl Policy {
                 Outcome::Unavailable => is_complete = false,
             }
         }
-        (if is_complete { Outcome::Rejected } else { Outcome::Unavailable }, is_complete)
+        let refusal = if is_complete { Outcome::Rejected } else { Outcome::Unavailable };
+        (refusal, is_complete)
     }
 }

@@ -70,19 +70,28 @@ impl RenameStep {
 impl Rename {
     /// The new form of the old bare JID or of one of its full JIDs. `None` for any other address.
     pub fn apply(&self, address: &str) -> Option<Jid> {
-        let resource = address.strip_prefix(self.old.as_str()).filter(|it| it.is_empty() || it.starts_with('/'))?;
-        Jid::from_prepared(&[self.new.as_str(), resource].concat()).ok()
+        let suffix = address.strip_prefix(self.old.as_str())?;
+        let is_old_account = suffix.is_empty() || suffix.starts_with('/');
+        if !is_old_account {
+            return None;
+        }
+        Jid::from_prepared(&[self.new.as_str(), suffix].concat()).ok()
     }
 
     /// A stored stanza with the new address as its sender or recipient. `None` if it has the old address as neither.
     pub fn apply_to_stanza(&self, stored: &[u8]) -> Option<Bytes> {
         let mut stanza = Envelope::read_standalone(stored).ok()?;
-        let [from, to] = [&stanza.from, &stanza.to].map(|address| self.apply(address.as_ref()?.as_str()));
-        if from.is_none() && to.is_none() {
+        let new_from = stanza.from.as_ref().and_then(|from| self.apply(from.as_str()));
+        let new_to = stanza.to.as_ref().and_then(|to| self.apply(to.as_str()));
+        if new_from.is_none() && new_to.is_none() {
             return None;
         }
-        stanza.from = from.or(stanza.from.take());
-        stanza.to = to.or(stanza.to.take());
+        if new_from.is_some() {
+            stanza.from = new_from;
+        }
+        if new_to.is_some() {
+            stanza.to = new_to;
+        }
         let mut bytes = Vec::new();
         stanza.write_standalone(&mut bytes);
         Some(bytes.into())
@@ -94,11 +103,14 @@ impl Rename {
         request.with("old", self.old.as_str()).with("new", self.new.as_str())
     }
 
+    /// The inverse of `request`. `None` unless the request names a step and two different accounts of one domain.
     pub(crate) fn parse_request(request: &Element) -> Option<(Self, RenameStep)> {
-        let address = |name| BareJid::parse(request.attribute(name)?).ok().filter(|it| it.local().is_some());
-        let step = RenameStep::ALL.into_iter().find(|it| request.attribute("step") == Some(it.name()))?;
-        let old = address("old")?;
-        let new = address("new")?;
-        (old != new && old.domain() == new.domain()).then_some((Self { old, new }, step))
+        let step_name = request.attribute("step")?;
+        let step = RenameStep::ALL.into_iter().find(|step| step.name() == step_name)?;
+        let old = BareJid::parse(request.attribute("old")?).ok()?;
+        let new = BareJid::parse(request.attribute("new")?).ok()?;
+        let are_accounts = old.local().is_some() && new.local().is_some();
+        let is_valid = are_accounts && old != new && old.domain() == new.domain();
+        is_valid.then_some((Self { old, new }, step))
     }
 }

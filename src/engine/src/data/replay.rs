@@ -48,6 +48,7 @@ impl Page {
 
     /// The page's first message after `position`.
     pub fn message_after(&self, position: StoredId) -> Option<&Arc<Envelope>> {
-        self.messages.get(self.messages.partition_point(|message| message.stored_id() <= position.0))
+        let index = self.messages.partition_point(|message| StoredId(message.stored_id()) <= position);
+        self.messages.get(index)
     }
 }

@@ -25,21 +25,29 @@ pub fn parse(message: &Envelope) -> Option<(Element, String)> {
 
 /// The id of the message that this one retracts.
 pub fn target(message: &Element) -> Option<&str> {
-    let legacy_form =
-        || message.child(FASTENING_NAMESPACE, "apply-to").filter(|it| it.child(LEGACY_NAMESPACE, "retract").is_some());
-    message.child(ns::RETRACTION, "retract").or_else(legacy_form)?.attribute("id")
+    if let Some(retract) = message.child(ns::RETRACTION, "retract") {
+        return retract.attribute("id");
+    }
+    // In the older form, the id is on the `<apply-to/>` around the `<retract/>`.
+    let apply_to = message.child(FASTENING_NAMESPACE, "apply-to")?;
+    let is_retraction = apply_to.child(LEGACY_NAMESPACE, "retract").is_some();
+    if is_retraction { apply_to.attribute("id") } else { None }
 }
 
 /// Whether a stored stanza has replaced a retracted message.
 pub fn is_tombstone(stanza: &[u8]) -> bool {
-    let is_marked =
-        |it: Element| it.child(ns::RETRACTION, "retracted").is_some() && it.child(ns::CLIENT, "body").is_none();
-    is_mentioned(stanza) && Element::parse(stanza).is_ok_and(is_marked)
+    if !is_mentioned(stanza) {
+        return false;
+    }
+    let Ok(message) = Element::parse(stanza) else { return false };
+    message.child(ns::RETRACTION, "retracted").is_some() && message.child(ns::CLIENT, "body").is_none()
 }
 
 /// The ids that the sender gave a message: its `id` attribute and its origin id.
 pub fn sender_assigned_ids(message: &Element) -> impl Iterator<Item = &str> {
-    [Some(message), message.child(ns::STANZA_ID, "origin-id")].into_iter().filter_map(|it| it?.attribute("id"))
+    let id = message.attribute("id");
+    let origin_id = message.child(ns::STANZA_ID, "origin-id").and_then(|origin| origin.attribute("id"));
+    [id, origin_id].into_iter().flatten()
 }
 
 /// The id of the message that this one corrects (XEP-0308).
@@ -47,13 +55,15 @@ pub fn corrected_id(message: &Element) -> Option<&str> {
     message.child(ns::CORRECTION, "replace")?.attribute("id")
 }
 
-/// Identifies a message's author: the bare JID and, in a room, the occupant id or else the nickname.
+/// Identifies a message's author: the bare JID and, in a room, the occupant id or else the nickname. The second
+/// part is empty if the message has neither.
 pub fn author(message: &Element) -> (&str, &str) {
     let from = message.attribute("from").unwrap_or_default();
     let (bare, resource) = from.split_once('/').unwrap_or((from, ""));
     let is_from_room = message.attribute("type") == Some("groupchat") || message.child(ns::MUC_USER, "x").is_some();
     let occupant_id = message.child(ns::OCCUPANT_ID, "occupant-id").and_then(|it| it.attribute("id"));
-    (bare, occupant_id.unwrap_or(if is_from_room { resource } else { "" }))
+    let nickname = if is_from_room { resource } else { "" };
+    (bare, occupant_id.unwrap_or(nickname))
 }
 
 /// A message as its sender wrote it, without the wrapper of a feed or a carbon copy.
@@ -61,9 +71,20 @@ pub fn inner_message(stanza: &Envelope) -> Option<Element> {
     let StanzaType::Message(_) = stanza.kind else { return None };
     let outer = stanza.to_element().ok()?;
     let is_carbon = stanza.flags.has(Flags::SESSION_COPY) && stanza.from.as_ref().is_some_and(|it| !it.is_full());
-    // The wrappers are nested: each is the first child of the one before.
-    let mut wrappers = std::iter::successors(Some(&outer), |it| it.children().next());
     let is_wrapper = is_carbon || stanza.flags.has(Flags::FEED);
-    let inner = if is_wrapper { wrappers.find_map(|it| it.child(ns::CLIENT, "message")).cloned() } else { None };
-    inner.or(Some(outer))
+    if is_wrapper && let Some(inner) = wrapped_message(&outer) {
+        return Some(inner.clone());
+    }
+    Some(outer)
+}
+
+/// Finds the `<message/>` inside nested wrappers, each of which is the first child of the one before.
+fn wrapped_message(outer: &Element) -> Option<&Element> {
+    let mut wrapper = outer;
+    loop {
+        if let Some(message) = wrapper.child(ns::CLIENT, "message") {
+            return Some(message);
+        }
+        wrapper = wrapper.children().next()?;
+    }
 }

@@ -85,11 +85,12 @@ impl RosterItem {
 
     /// The approximate memory use in a [`Roster`], including the spare capacity of its tree.
     fn size_bytes(&self) -> usize {
-        let texts: usize = self.groups.iter().chain(&self.name).map(|text| size_of::<String>() + text.len()).sum();
-        size_of::<(Jid, Self)>() * 3 / 2
-            + self.contact.as_str().len()
-            + texts
-            + self.pending_in.as_ref().map_or(0, Bytes::len)
+        // Half an entry is added for the tree's spare capacity.
+        let entry_bytes = size_of::<(Jid, Self)>() * 3 / 2;
+        let texts = self.groups.iter().chain(&self.name);
+        let text_bytes: usize = texts.map(|text| size_of::<String>() + text.len()).sum();
+        let request_bytes = self.pending_in.as_ref().map_or(0, Bytes::len);
+        entry_bytes + self.contact.as_str().len() + text_bytes + request_bytes
     }
 
     /// Whether the item holds no state worth storing.
@@ -136,7 +137,10 @@ impl From<StoredRoster> for Roster {
 impl Roster {
     /// Adds or replaces an item, or removes it if it is blank.
     pub(crate) fn save(&mut self, item: RosterItem) {
-        self.size_bytes -= self.items.remove(&item.contact).as_ref().map_or(0, RosterItem::size_bytes);
+        let replaced = self.items.remove(&item.contact);
+        if let Some(replaced) = replaced {
+            self.size_bytes -= replaced.size_bytes();
+        }
         if !item.is_blank() {
             self.size_bytes += item.size_bytes();
             self.items.insert(item.contact.clone(), item);
@@ -184,6 +188,7 @@ impl Roster {
     }
 }
 
+/// Whether the account is subscribed to the presence of the item's contact.
 pub(crate) fn is_subscribed_to_contact(item: &RosterItem) -> bool {
     matches!(item.subscription, Subscription::To | Subscription::Both)
 }
@@ -191,8 +196,10 @@ pub(crate) fn is_subscribed_to_contact(item: &RosterItem) -> bool {
 /// Whether a stanza in a session's queue is a push from the server, such as a roster push. It is dropped if the session
 /// does not get it, because the next session fetches the current state.
 pub fn is_server_push(stanza: &Envelope) -> bool {
+    // A stanza without a sender comes from the server.
     let Some(from) = &stanza.from else { return true };
-    stanza.kind == StanzaType::Iq(IqType::Set)
-        && stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::ROSTER, "query"))
-        && stanza.to.as_ref().is_none_or(|to| to.bare_str() == from.as_str())
+    let is_roster_set = stanza.kind == StanzaType::Iq(IqType::Set)
+        && stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::ROSTER, "query"));
+    let is_from_own_account = stanza.to.as_ref().is_none_or(|to| to.bare_str() == from.as_str());
+    is_roster_set && is_from_own_account
 }

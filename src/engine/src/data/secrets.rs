@@ -9,10 +9,12 @@ use vesta_xmpp::sasl::scram;
 
 /// A secret that all nodes share, created on first use.
 pub(crate) async fn deployment_secret(ports: &dyn Ports, name: &str) -> Result<Secret, StoreError> {
-    let mut fresh = [0; 32];
+    // The store keeps this random candidate only if it has no secret of that name yet. The HMAC turns the text of two
+    // random ids into 32 bytes.
+    let mut candidate = [0; 32];
     let random = format!("{}{}", ports.random_id(), ports.random_id());
-    fresh.copy_from_slice(&hmac(&Secret::from(random.as_str()), name.as_bytes()));
-    ports.store().deployment_secret(name, fresh).await
+    candidate.copy_from_slice(&hmac(&Secret::from(random.as_str()), name.as_bytes()));
+    ports.store().deployment_secret(name, candidate).await
 }
 
 /// HMAC-SHA-256, computed as the ServerSignature of RFC 5802, which is the same function.
@@ -28,11 +30,11 @@ pub(crate) async fn run_blocking<T: Send + 'static>(
 ) -> Result<T, OutcomeUnknown> {
     let result = Arc::new(Mutex::new(None));
     let slot = result.clone();
-    let work = move || {
+    let work_and_save = move || {
         let value = work();
         *slot.lock().unwrap_or_else(|poisoned| poisoned.into_inner()) = Some(value);
     };
-    ports.run_blocking(Box::new(work)).await;
+    ports.run_blocking(Box::new(work_and_save)).await;
     let value = result.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).take();
     value.ok_or(OutcomeUnknown)
 }

@@ -56,7 +56,7 @@ pub struct Session {
 
 /// The maximum number of directed presence recipients per session, unless the account has a limit of its own.
 pub const DIRECTED_PRESENCE_RECIPIENTS_MAX: usize = 1000;
-/// The highest such limit.
+/// The highest limit on directed presence recipients that an account can have.
 pub const DIRECTED_PRESENCE_RECIPIENTS_CEILING: usize = 10_000;
 
 /// An available presence.
@@ -121,9 +121,12 @@ impl Slots {
 
     /// Sets or clears the session's value under the key `slot`.
     pub fn set(&mut self, slot: Slot, value: Option<Bytes>) {
-        let others = self.0.iter().filter(|(it, _)| *it != slot).cloned();
-        self.0 = others.chain(value.map(|value| (slot, value))).collect();
-        self.0.sort_by_key(|(slot, _)| *slot);
+        let mut entries: Vec<(Slot, Bytes)> = self.0.iter().filter(|(key, _)| *key != slot).cloned().collect();
+        if let Some(value) = value {
+            entries.push((slot, value));
+        }
+        entries.sort_by_key(|(key, _)| *key);
+        self.0 = entries.into_boxed_slice();
     }
 
     /// Iterates over the keys that are set, with their values.
@@ -158,7 +161,10 @@ impl Session {
             }
             SessionChange::Interested => self.interested = true,
             SessionChange::Slot(slot, value) => self.slots.set(slot, value),
-            SessionChange::ReadsArchive(newest) => self.reads_archive = self.reads_archive.max(Some(newest)),
+            SessionChange::ReadsArchive(newest) => {
+                // The position never moves backwards. `None` is less than any id.
+                self.reads_archive = self.reads_archive.max(Some(newest));
+            }
             SessionChange::AddDirected(to) => {
                 if self.directed.len() < DIRECTED_PRESENCE_RECIPIENTS_CEILING {
                     self.directed.insert(to);

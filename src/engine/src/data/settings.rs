@@ -29,6 +29,7 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// The login policy of a virtual host, or the default policy if the domain has none.
     pub(crate) fn login_policy(&self, domain: &str) -> &Policy {
         static DEFAULT: LazyLock<Policy> = LazyLock::new(Policy::default);
         self.logins.get(domain).unwrap_or(&DEFAULT)
@@ -88,7 +89,9 @@ impl Limits {
     /// messages of an ordinary size.
     pub fn message_bytes_max(&self) -> usize {
         const SERVER_ADDED_BYTES: usize = 64 << 10;
-        (self.stanza_bytes_max + SERVER_ADDED_BYTES).max((1 << 20) - SERVER_ADDED_BYTES)
+        const CLIENT_READ_BYTES_MAX: usize = 1 << 20;
+        let lower_bound = CLIENT_READ_BYTES_MAX - SERVER_ADDED_BYTES;
+        (self.stanza_bytes_max + SERVER_ADDED_BYTES).max(lower_bound)
     }
 
     /// Checks a message's size.
@@ -97,9 +100,9 @@ impl Limits {
     /// `policy-violation` if the message is larger than [`Limits::message_bytes_max`].
     pub fn check_message_size(&self, message: &Envelope) -> Result<(), StanzaError> {
         let limit = self.message_bytes_max();
-        let text = || format!("The stanza would be delivered with more than {limit} bytes.");
         if message.content_size() > limit {
-            return Err(StanzaError::new(Condition::PolicyViolation).with_text(text()));
+            let text = format!("The stanza would be delivered with more than {limit} bytes.");
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         Ok(())
     }

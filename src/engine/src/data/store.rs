@@ -25,8 +25,14 @@ pub use super::store_records::{
     AccountRecord, Grant, GroupChanges, GroupLogPosition, ItemEntry, StoredRoster, ValuesByAccount,
 };
 
+/// The limit of a read that must return all matches.
+const NO_LIMIT: u32 = u32::MAX;
+
 /// The durable data store. Reads may run at any time. The leader of an account's shard is the only writer, so it caches
 /// the data that it reads.
+///
+/// The methods that begin with `log_` concern an account's message store. Those that name `data` concern its key-value
+/// data. A default implementation serves a store that lacks the feature or its index.
 #[async_trait]
 pub trait Store: Send + Sync + 'static {
     /// An account's verifier for a hash function; `None` if the verifier or the account does not exist.
@@ -39,9 +45,15 @@ pub trait Store: Send + Sync + 'static {
         account: &BareJid,
         hash: Hash,
     ) -> Result<Option<(Verifier, CredentialGeneration)>, StoreError> {
-        let access =
-            self.access(account).await?.filter(|access| access.check_credential(None).is_ok() && !access.is_external());
-        Ok(self.verifier(account, hash).await?.zip(access.map(|access| access.generation)))
+        let access = self.access(account).await?;
+        // The verifier is read even if the login cannot use it.
+        let verifier = self.verifier(account, hash).await?;
+        let (Some(access), Some(verifier)) = (access, verifier) else { return Ok(None) };
+        let fresh_login = None;
+        if access.check_credential(fresh_login).is_err() || access.is_external() {
+            return Ok(None);
+        }
+        Ok(Some((verifier, access.generation)))
     }
 
     /// The account's credential generation, lock, roles and provider links. `None` if the account does not exist.
@@ -76,7 +88,7 @@ pub trait Store: Send + Sync + 'static {
         limit: u32,
     ) -> Result<Vec<(BareJid, Bytes)>, StoreError> {
         let wanted = [key_prefix, account.as_str()].concat();
-        let grants = self.grants_to(account, None, u32::MAX).await?;
+        let grants = self.grants_to(account, None, NO_LIMIT).await?;
         let values = grants.into_iter().filter_map(|grant| {
             let (key, value) = grant.value?;
             (key == wanted).then_some((grant.grantor, value))
@@ -120,7 +132,11 @@ pub trait Store: Send + Sync + 'static {
 
     /// The current owner of a name.
     async fn name_owner(&self, name: &BareJid) -> Result<Option<NameOwner>, StoreError> {
-        Ok(self.account_exists(name).await?.then(|| NameOwner { id: AccountId::from_name(name), since: Timestamp(0) }))
+        if !self.account_exists(name).await? {
+            return Ok(None);
+        }
+        // A store without permanent ids knows no earlier owners, so the account has always had the name.
+        Ok(Some(NameOwner { id: AccountId::from_name(name), since: Timestamp(0) }))
     }
 
     /// The account with this stored id. `None` after its erasure, and for an id that is only a name.
@@ -180,8 +196,9 @@ pub trait Store: Send + Sync + 'static {
     async fn accounts(&self, host: &str, after: Option<&BareJid>, limit: u32)
     -> Result<Vec<AccountRecord>, StoreError>;
 
-    /// Like [`Store::accounts`], but may skip each account whose user name, and names and email addresses in its vCard,
-    /// lack a word of `text`. The caller checks the remaining accounts.
+    /// Like [`Store::accounts`], but may skip the accounts that do not match `text`. An account matches if each word of
+    /// `text` occurs in its user name, or in the names or email addresses of its vCard. The caller checks the remaining
+    /// accounts.
     async fn search_accounts(
         &self,
         host: &str,
@@ -200,12 +217,14 @@ pub trait Store: Send + Sync + 'static {
     /// the newest `recent` entries. The read is fenced: no write of an older leader can commit after it.
     async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<MessageStoreState, StoreError>;
 
-    /// Makes the store reject the writes of a shard's earlier leaders. This needs no account's part of a
-    /// [distributed](Store::is_distributed) store.
+    /// Makes the store reject the writes of a shard's earlier leaders. In a
+    /// [distributed](Store::is_distributed) store, this works even if the part that holds an account is unavailable.
     async fn advance_fence(&self, fence: Fence) -> Result<(), StoreError> {
         // Reading the state of any message store advances the fence, so this reads that of an unused address.
         let nobody = BareJid::parse("fence.invalid").expect("a valid domain");
-        self.log_state(fence, &nobody, 0).await.map(drop)
+        let recent_entries = 0;
+        self.log_state(fence, &nobody, recent_entries).await?;
+        Ok(())
     }
 
     /// The newest `limit` entries of [`MessageStoreState::recent`] from the id `since` on. Call [`Store::log_state`]
@@ -304,8 +323,9 @@ pub trait Store: Send + Sync + 'static {
         Ok(Vec::new())
     }
 
-    /// The indexed conversation that a new one displaces from a full inbox. An accepted one displaces the oldest
-    /// accepted one. A stranger displaces the oldest stranger of the domains that have the most, counting the new one.
+    /// The indexed conversation that a new one displaces from a full inbox. An accepted conversation
+    /// (`stranger_domain` is `None`) displaces the oldest accepted one. A stranger's conversation displaces the oldest
+    /// one of the domain that has the most strangers, where the new conversation counts towards `stranger_domain`.
     async fn inbox_displaced_chat(
         &self,
         _: &BareJid,
@@ -352,11 +372,13 @@ pub trait Store: Send + Sync + 'static {
         keys: Range<&str>,
         limit: usize,
     ) -> Result<Vec<(String, Bytes)>, StoreError> {
-        Ok(self.data_in_range(std::slice::from_ref(account), keys).await?.into_values().flatten().take(limit).collect())
+        let mut by_account = self.data_in_range(std::slice::from_ref(account), keys).await?;
+        let values = by_account.remove(account).unwrap_or_default();
+        Ok(values.into_iter().take(limit).collect())
     }
 
-    /// The groups of a service that have changed since a position. There is no list without a position or a log, or if
-    /// it would be long.
+    /// The groups of a service that have changed since a position. The result's list is `None`, which stands for all
+    /// groups, if `since` is `None`, if the store keeps no log of changes, or if the list would be long.
     async fn group_changes(
         &self,
         _service: &str,
@@ -365,23 +387,24 @@ pub trait Store: Send + Sync + 'static {
         Ok(GroupChanges::default())
     }
 
-    /// Pairs each of these members' keys with the groups of a service that have it.
+    /// Finds the groups of a service that have a value under one of these members' keys. Returns (key, group) pairs.
     async fn groups_with_keys(&self, service: &str, keys: &[String]) -> Result<Vec<(String, BareJid)>, StoreError> {
         let mut found = Vec::new();
         for key in keys {
-            let groups = self.data_by_account(service, key, None, u32::MAX).await?;
+            let groups = self.data_by_account(service, key, None, NO_LIMIT).await?;
             found.extend(groups.into_iter().map(|(group, _)| (key.clone(), group)));
         }
         Ok(found)
     }
 
-    /// Pairs each of these groups' names with the groups that are shared with it, and possibly with others. The empty
-    /// name stands for everybody.
+    /// Finds the groups of a service that are shared with the groups named in `viewers`. The empty name stands for
+    /// everybody. Returns (viewer, shared group) pairs, and may also return pairs that do not apply.
     async fn groups_shown_to(&self, service: &str, viewers: &[String]) -> Result<Vec<(String, BareJid)>, StoreError> {
         let mut found = Vec::new();
         for name in viewers {
+            // Instead of parsing each group's XML header, look for the text that shows that the group is shared.
             let marker = if name.is_empty() { " everybody=" } else { "<viewers " };
-            let mut groups = self.data_by_account(service, "group", None, u32::MAX).await?;
+            let mut groups = self.data_by_account(service, "group", None, NO_LIMIT).await?;
             groups.retain(|(_, header)| String::from_utf8_lossy(header).contains(marker));
             found.extend(groups.into_iter().map(|(group, _)| (name.clone(), group)));
         }
@@ -414,16 +437,12 @@ pub trait Store: Send + Sync + 'static {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<StaleValue>, StoreError> {
-        let values = self.data_by_account(domain, key, after, limit).await?.into_iter();
-        Ok(values
-            .map(|(owner, value)| StaleValue {
-                owner,
-                created_at: Timestamp(0),
-                value,
-                change_id: 0,
-                group: Default::default(),
-            })
-            .collect())
+        // In a store without catalogs every value is stale, and nothing else is known about it.
+        let mut stale = Vec::new();
+        for (owner, value) in self.data_by_account(domain, key, after, limit).await? {
+            stale.push(StaleValue { owner, created_at: Timestamp(0), value, change_id: 0, group: Default::default() });
+        }
+        Ok(stale)
     }
 
     /// Fills in stale entries. Any router may do so: an entry whose value has changed again stays stale.
@@ -444,7 +463,8 @@ pub trait Store: Send + Sync + 'static {
         now: Timestamp,
     ) -> Result<(), StoreError> {
         self.remove_account(fence, entity).await?;
-        self.create_account(fence, entity, &Credentials { verifiers: Default::default() }, now).await?;
+        let no_credentials = Credentials { verifiers: Default::default() };
+        self.create_account(fence, entity, &no_credentials, now).await?;
         self.write(fence, entity, changes).await
     }
 
@@ -465,7 +485,7 @@ pub trait Store: Send + Sync + 'static {
         Ok(false)
     }
 
-    /// Deletes those of these entries that exist.
+    /// Deletes the account's stored messages with these ids. An id without a message is ignored.
     async fn log_delete(&self, _account: &BareJid, _ids: &[StoredId]) -> Result<(), StoreError> {
         Err(StoreError::Broken("this store cannot delete single messages".into()))
     }

@@ -12,7 +12,7 @@
 //!
 //! The sender's copy comes last, so a refused message is stored nowhere.
 
-use vesta_xmpp::{Element, Envelope, StanzaError, ns};
+use vesta_xmpp::{Element, Envelope, Jid, StanzaError, ns};
 
 use super::host::RouteTable;
 
@@ -22,10 +22,12 @@ pub const NAMESPACE: &str = "urn:vesta:submission";
 /// The start of a submitted message's id.
 pub const ID_PREFIX: &str = "api-";
 
-/// Whether a command has submitted the message. Neither a client nor another server can send from a local bare JID.
+/// Whether a command has submitted the message. The id's prefix alone could be forged, so the sender must also be a
+/// local bare JID, from which neither a client nor another server can send.
 pub fn is_submitted(routes: &RouteTable, message: &Envelope) -> bool {
-    message.from.as_ref().is_some_and(|from| !from.is_full() && routes.is_local(from.domain()))
-        && message.id.as_ref().is_some_and(|id| id.starts_with(ID_PREFIX))
+    let is_local_bare_jid = |from: &Jid| !from.is_full() && routes.is_local(from.domain());
+    let has_submitted_id = message.id.as_ref().is_some_and(|id| id.starts_with(ID_PREFIX));
+    has_submitted_id && message.from.as_ref().is_some_and(is_local_bare_jid)
 }
 
 /// A request that is answered once all its work is complete, as a client's stanza is acknowledged.
@@ -58,7 +60,8 @@ impl Step {
     pub fn parse(request: &Element) -> Option<(Self, Envelope)> {
         let steps = [Self::Deliver, Self::RecordSent { is_archived: true }, Self::RecordSent { is_archived: false }];
         let step = steps.into_iter().find(|step| request.is(NAMESPACE, step.name()))?;
-        Some((step, Envelope::read_standalone(request.text().as_bytes()).ok()?))
+        let message = Envelope::read_standalone(request.text().as_bytes()).ok()?;
+        Some((step, message))
     }
 }
 

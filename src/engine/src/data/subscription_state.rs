@@ -53,6 +53,8 @@ pub(crate) enum ShouldForward {
 }
 use ShouldForward::{No, Yes};
 
+/// One row for each state, in the order of the `State` variants: the current state, whether the stanza is forwarded,
+/// and the next state.
 type TransitionTable = [(State, ShouldForward, State); 9];
 
 /// The transitions for an outbound `subscribe` (RFC 6121 §A.2.1).

@@ -33,6 +33,12 @@ pub(crate) const INITIAL_DEDUP_ENTRIES: u32 = 64;
 /// [deduplication window](crate::dedup).
 pub(crate) const DEDUP_ENTRIES_MAX: u32 = 8_192;
 
+/// The number of one sender's stanzas that may be queued behind an account's pending writes.
+const QUEUED_STANZAS_PER_SENDER_MAX: usize = 4 * PENDING_WRITES_PER_SENDER_MAX;
+
+/// The id of a pending write that stores no entry.
+const NO_ENTRY: StoredId = StoredId(0);
+
 /// The step to run after a message store write. The router passes it to
 /// [`Engine::handle_write_completed`](crate::Engine::handle_write_completed).
 #[derive(Debug)]
@@ -42,6 +48,7 @@ pub struct WriteContinuation {
     pub(crate) step: AfterWriteStep,
 }
 
+/// The kind of write that has completed, with the data that the engine needs to continue.
 #[derive(Debug)]
 pub(crate) enum AfterWriteStep {
     /// An inbound message is stored and can be delivered. `was_unacked_at_session_end`: it was first sent to a session
@@ -76,6 +83,7 @@ pub(crate) enum AfterWriteStep {
     FeedQueued { feed: Box<FeedBroadcast>, triggering_stanza: Arc<Envelope> },
 }
 
+/// A message's entry in the message store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StoredEntry {
     pub(crate) id: StoredId,
@@ -94,11 +102,15 @@ impl WriteContinuation {
     /// Whether the write may be delayed by some milliseconds. That holds if it stores a receipt, a read marker, or the
     /// sender's copy of a message (delivery does not wait for that copy).
     pub fn is_deferrable(&self) -> bool {
-        let AfterWriteStep::Received { stanza, .. } = &self.step else {
-            return matches!(self.step, AfterWriteStep::Sent { .. });
-        };
-        let has_any = |flags: [Flags; 2]| flags.into_iter().any(|flag| stanza.flags.has(flag));
-        has_any([Flags::RECEIPT, Flags::MARKER]) && !has_any([Flags::BODY, Flags::VISIBLE_CONTENT])
+        match &self.step {
+            AfterWriteStep::Sent { .. } => true,
+            AfterWriteStep::Received { stanza, .. } => {
+                let is_acknowledgement = stanza.flags.has(Flags::RECEIPT) || stanza.flags.has(Flags::MARKER);
+                let has_content = stanza.flags.has(Flags::BODY) || stanza.flags.has(Flags::VISIBLE_CONTENT);
+                is_acknowledgement && !has_content
+            }
+            _ => false,
+        }
     }
 
     /// The sender, if the queued stanza is an IQ.
@@ -159,12 +171,17 @@ pub(crate) struct DeferredCopy {
 /// The work that an account's failed writes have left for later.
 #[derive(Debug, Default)]
 pub(crate) struct Repairs {
+    /// The changes to write again.
     pub(crate) changes: Vec<Change>,
+    /// The messages that have bounced, whose entries are to be deleted.
     pub(crate) bounced_ids: Vec<StoredId>,
+    /// The sender's copies that still need an id.
     pub(crate) deferred: Vec<DeferredCopy>,
     /// Sent messages that were stored without their indexers' changes.
     pub(crate) unindexed: VecDeque<MessageEntry>,
+    /// The approximate memory use of the repairs.
     pub(crate) bytes: usize,
+    /// When the first repair was added.
     pub(crate) started_at: Timestamp,
     pub(crate) failed_attempts: u64,
 }
@@ -186,22 +203,46 @@ impl LoadedState {
     }
 }
 
+/// A write that was submitted to the store and has not completed.
 #[derive(Debug)]
 struct PendingWrite {
     write_number: u64,
     /// The sender and the direction.
     sender_and_direction: Option<(Jid, MessageDirection)>,
-    /// The id of the stored entry, or 0 if there is none.
+    /// The id of the stored entry, or `NO_ENTRY`.
     id: StoredId,
     offline_state: OfflineState,
 }
 
 impl PendingWrite {
+    fn sender(&self) -> Option<&Jid> {
+        self.sender_and_direction.as_ref().map(|(sender, _)| sender)
+    }
+
+    fn direction(&self) -> Option<MessageDirection> {
+        self.sender_and_direction.as_ref().map(|(_, direction)| *direction)
+    }
+
+    fn is_from(&self, sender: &Jid) -> bool {
+        self.sender() == Some(sender)
+    }
+
+    fn is_inbound(&self) -> bool {
+        self.direction() == Some(MessageDirection::In)
+    }
+
+    /// Whether the write has an entry in the message store. A stanza that is only queued has none.
+    fn stores_entry(&self) -> bool {
+        self.id != NO_ENTRY
+    }
+
+    fn is_offline(&self) -> bool {
+        self.offline_state == OfflineState::Offline
+    }
+
     /// Whether the write stores an inbound message that will be delivered live, not as an offline message.
     fn is_live_inbound(&self) -> bool {
-        self.offline_state == OfflineState::NotOffline
-            && self.id > StoredId(0)
-            && matches!(self.sender_and_direction, Some((_, MessageDirection::In)))
+        self.offline_state == OfflineState::NotOffline && self.stores_entry() && self.is_inbound()
     }
 }
 
@@ -286,7 +327,7 @@ impl MessageStoreCache {
 
     /// Whether a sender's account or remote domain may queue another stanza behind the pending writes.
     pub(crate) fn has_queue_capacity(&self, party: impl FnOnce() -> Option<String>) -> bool {
-        self.is_within_quota(4 * PENDING_WRITES_PER_SENDER_MAX, party)
+        self.is_within_quota(QUEUED_STANZAS_PER_SENDER_MAX, party)
     }
 
     /// Whether a sender's party (its account or remote domain) is within its quota of pending writes. The total
@@ -294,42 +335,31 @@ impl MessageStoreCache {
     fn is_within_quota(&self, quota: usize, party: impl FnOnce() -> Option<String>) -> bool {
         let total = self.pending_writes.len();
         if total < quota {
+            // No party can be over its quota yet, so the sender's party need not be computed.
             return true;
         }
         let Some(party) = party() else { return false };
-        let senders = self.pending_writes.iter().filter_map(|write| write.sender_and_direction.as_ref());
-        let own = senders.filter(|(from, _)| matches_quota_key(from, &party)).count();
+        let senders = self.pending_writes.iter().filter_map(PendingWrite::sender);
+        let own = senders.filter(|sender| matches_quota_key(sender, &party)).count();
         // This is `own < (2 * quota - others) / 2` without the division, where `others` is `total - own`.
         own + total < 2 * quota
     }
 
     /// How many of the pending writes store an offline message from this account.
     pub(crate) fn offline_writes_from(&self, sender: &BareJid) -> usize {
-        let senders = self
-            .pending_writes
-            .iter()
-            .filter(|it| it.offline_state == OfflineState::Offline)
-            .filter_map(|it| it.sender_and_direction.as_ref());
-        senders.filter(|(from, _)| from.bare_str() == sender.as_str()).count()
+        let offline_writes = self.pending_writes.iter().filter(|write| write.is_offline());
+        offline_writes.filter_map(PendingWrite::sender).filter(|from| from.bare_str() == sender.as_str()).count()
     }
 
     /// Whether this sender has a pending write in this direction, which its later stanzas must follow.
     pub(crate) fn has_pending_write_from(&self, from: &Jid, direction: MessageDirection) -> bool {
-        self.pending_writes.iter().any(|it| {
-            it.sender_and_direction
-                .as_ref()
-                .is_some_and(|(other, other_direction)| *other_direction == direction && other == from)
-        })
+        self.pending_writes.iter().any(|write| write.direction() == Some(direction) && write.is_from(from))
     }
 
     /// Whether an inbound stanza from this sender is queued without a message store id. It gets one if it is later
     /// stored offline.
     pub(crate) fn has_queued_stanza_without_id(&self, from: &Jid) -> bool {
-        let is_from_sender =
-            |(other, direction): &(Jid, MessageDirection)| *direction == MessageDirection::In && other == from;
-        self.pending_writes
-            .iter()
-            .any(|it| it.id == StoredId(0) && it.sender_and_direction.as_ref().is_some_and(is_from_sender))
+        self.pending_writes.iter().any(|write| !write.stores_entry() && write.is_inbound() && write.is_from(from))
     }
 
     /// Whether this entry's write is pending.
@@ -339,10 +369,7 @@ impl MessageStoreCache {
 
     /// Whether this sender has a pending offline message.
     pub(crate) fn has_pending_offline_write_from(&self, from: &Jid) -> bool {
-        self.pending_writes.iter().any(|it| {
-            it.offline_state == OfflineState::Offline
-                && it.sender_and_direction.as_ref().is_some_and(|(other, _)| other == from)
-        })
+        self.pending_writes.iter().any(|write| write.is_offline() && write.is_from(from))
     }
 
     /// The ids of the pending inbound entries that will be delivered live instead of stored offline.
@@ -352,9 +379,8 @@ impl MessageStoreCache {
 
     /// The id of this sender's first pending inbound entry that will be delivered live.
     pub(crate) fn first_live_inbound_id(&self, from: &Jid) -> Option<StoredId> {
-        let is_of_sender =
-            |it: &&PendingWrite| it.sender_and_direction.as_ref().is_some_and(|(other, _)| other == from);
-        self.pending_writes.iter().filter(is_of_sender).find(|it| it.is_live_inbound()).map(|it| it.id)
+        let first = self.pending_writes.iter().find(|write| write.is_from(from) && write.is_live_inbound())?;
+        Some(first.id)
     }
 
     /// Marks these pending entries as offline messages, so that they are not delivered live.
@@ -396,8 +422,11 @@ impl MessageStoreCache {
     /// Removes a write that has completed or failed, and returns its offline state.
     pub(crate) fn end_write(&mut self, number: u64) -> OfflineState {
         // The write that ends is almost always the first in the queue.
-        let at = self.pending_writes.iter().position(|it| it.write_number == number);
-        at.and_then(|at| self.pending_writes.remove(at)).map_or(OfflineState::NotOffline, |it| it.offline_state)
+        let Some(index) = self.pending_writes.iter().position(|write| write.write_number == number) else {
+            return OfflineState::NotOffline;
+        };
+        let ended = self.pending_writes.remove(index);
+        ended.map_or(OfflineState::NotOffline, |write| write.offline_state)
     }
 
     pub(crate) fn is_flushing(&self) -> bool {
@@ -406,20 +435,25 @@ impl MessageStoreCache {
 
     /// Marks a flush as started. Returns `false` if one was already in progress.
     pub(crate) fn begin_flush(&mut self) -> bool {
-        !std::mem::replace(&mut self.is_flushing, true)
+        let was_flushing = self.is_flushing;
+        self.is_flushing = true;
+        !was_flushing
     }
 
     pub(crate) fn end_flush(&mut self) {
         self.is_flushing = false;
-        self.has_backlog &= self.offline_count() > 0;
+        if self.offline_count() == 0 {
+            self.has_backlog = false;
+        }
     }
 
     /// Increments or decrements the number of offline messages.
     pub(crate) fn adjust_offline_count(&mut self, increment: bool) {
-        match &mut self.loaded_state {
-            Some(loaded) if increment => loaded.increment_offline_count(),
-            Some(loaded) => loaded.offline_count = loaded.offline_count.saturating_sub(1),
-            None => {}
+        let Some(loaded) = &mut self.loaded_state else { return };
+        if increment {
+            loaded.increment_offline_count();
+        } else {
+            loaded.offline_count = loaded.offline_count.saturating_sub(1);
         }
     }
 
@@ -433,12 +467,10 @@ impl MessageStoreCache {
 
     /// Records that a flush has delivered these offline messages.
     pub(crate) fn mark_flushed(&mut self, ids: &[StoredId]) {
-        for entry in self
-            .pending_writes
-            .iter_mut()
-            .filter(|it| it.offline_state == OfflineState::Offline && ids.contains(&it.id))
-        {
-            entry.offline_state = OfflineState::Flushed;
+        for write in &mut self.pending_writes {
+            if write.is_offline() && ids.contains(&write.id) {
+                write.offline_state = OfflineState::Flushed;
+            }
         }
         if let Some(loaded) = &mut self.loaded_state {
             loaded.offline_count = loaded.offline_count.saturating_sub(ids.len() as u64);
