@@ -8,7 +8,8 @@ use vesta_xmpp::{Element, Envelope, IqType, Secret, StanzaError};
 
 use super::Engine;
 use crate::api::account::Account;
-use crate::api::hooks::{AccountError, IqRequest, Scope};
+use crate::api::hooks::{AccountError, Context, IqAnswer, IqRequest, Scope};
+use crate::api::service::HostedService;
 use crate::data::ports::Ports;
 #[cfg(doc)]
 use crate::data::store::Store;
@@ -76,7 +77,10 @@ pub enum AdminError {
 
 fn describe_error(error: &StanzaError) -> String {
     let condition = error.condition.name();
-    error.text.as_ref().map_or_else(|| condition.to_owned(), |text| format!("{condition}: {text}"))
+    match &error.text {
+        Some(text) => format!("{condition}: {text}"),
+        None => condition.to_owned(),
+    }
 }
 
 impl From<AccountError> for AdminError {
@@ -100,7 +104,7 @@ impl Engine {
         is_archived: bool,
         ports: &dyn Ports,
     ) {
-        if let Some(mut context) = self.deployment.context(account, None, ports) {
+        if let Some(mut context) = self.context_without_session(account, ports) {
             submitted::record_sent(&mut context, message, is_archived).await;
         }
     }
@@ -129,7 +133,7 @@ impl Engine {
     ) -> Result<Option<Element>, AdminError> {
         let domain = account.jid.domain().to_owned();
         let hosted_service = self.deployment.services.get(&domain);
-        let Some(mut context) = self.deployment.context(account, None, ports) else {
+        let Some(mut context) = self.context_without_session(account, ports) else {
             return Err(AdminError::UnknownHost(domain));
         };
         context.explanation = Some(explanation);
@@ -139,35 +143,50 @@ impl Engine {
             AdminCommand::Remove => lifecycle::remove(&mut context).await?,
             AdminCommand::FinishRemoval => lifecycle::finish_removal(&mut context).await?,
             AdminCommand::CloseSessions { resource } => {
-                if !lifecycle::close_sessions(&context, resource.as_deref()).await {
+                let is_found = lifecycle::close_sessions(&context, resource.as_deref()).await;
+                if !is_found {
                     return Err(AdminError::NotFound("session"));
                 }
             }
             AdminCommand::Ask { is_set, payload } => {
                 let kind = if is_set { IqType::Set } else { IqType::Get };
-                let request = Envelope::iq(kind, "administration", Some(&payload)).with_to(context.account.jid.clone());
-                let request = Arc::new(request.with_from(context.account.jid.to_domain()));
-                let handler =
-                    context.hooks.admin_handlers.iter().find(|(namespace, _)| *namespace == payload.namespace());
-                // A service answers all requests to its domain, except the engine's own and those that a module handles
-                // for any owner.
-                let is_for_service = || {
-                    !crate::rfc6121::accounts::admin_requests::is_engine_request(&payload)
-                        && !payload.namespace().starts_with("urn:vesta:any-owner:")
-                };
-                let answer = match (hosted_service, handler, &request.from) {
-                    (Some(hosted_service), ..) if is_for_service() => {
-                        hosted_service.service.administer(&mut context, &request).await
-                    }
-                    (_, Some((_, handler)), Some(from)) => {
-                        handler.answer(&mut context, &IqRequest { stanza: &request, from, scope: Scope::Server }).await
-                    }
-                    _ => Err(StanzaError::new(Condition::ServiceUnavailable)
-                        .with_text("No enabled module handles this request.")),
-                };
+                let answer = answer_request(&mut context, hosted_service, kind, &payload).await;
                 return answer.map_err(AdminError::Refused);
             }
         }
         Ok(None)
     }
+}
+
+/// Passes an administrator's request to the service of the context's domain, if there is one, or to the module that
+/// handles the payload's namespace. The handler sees an IQ from the domain to the context's account.
+async fn answer_request(
+    context: &mut Context<'_>,
+    hosted_service: Option<&HostedService>,
+    kind: IqType,
+    payload: &Element,
+) -> IqAnswer {
+    let request = Envelope::iq(kind, "administration", Some(payload)).with_to(context.account.jid.clone());
+    let request = Arc::new(request.with_from(context.account.jid.to_domain()));
+    if let Some(hosted_service) = hosted_service
+        && is_for_service(payload)
+    {
+        return hosted_service.service.administer(context, &request).await;
+    }
+    let hooks = context.hooks;
+    let registered = hooks.admin_handlers.iter().find(|(namespace, _)| *namespace == payload.namespace());
+    let (Some((_, handler)), Some(from)) = (registered, &request.from) else {
+        return Err(
+            StanzaError::new(Condition::ServiceUnavailable).with_text("No enabled module handles this request.")
+        );
+    };
+    handler.answer(context, &IqRequest { stanza: &request, from, scope: Scope::Server }).await
+}
+
+/// Whether a service answers this request to its domain. It answers all requests, except the engine's own and those
+/// that a module handles for any owner.
+fn is_for_service(payload: &Element) -> bool {
+    let is_engine_request = crate::rfc6121::accounts::admin_requests::is_engine_request(payload);
+    let is_for_any_owner = payload.namespace().starts_with("urn:vesta:any-owner:");
+    !is_engine_request && !is_for_any_owner
 }

@@ -16,10 +16,11 @@ pub use self::administration::{AdminCommand, AdminError};
 use crate::api::account::Account;
 use crate::api::deployment::Deployment;
 use crate::api::hooks::{
-    AccountLimits, Context, Direction, Hooks, IqRequest, Privilege, RuleSet, Scope, SessionActivity, SessionEnded,
+    AccountLimits, Context, Direction, Hooks, IqRequest, Privilege, Scope, SessionActivity, SessionEnded,
 };
 use crate::api::http;
 use crate::api::module::Module;
+use crate::api::service::HostedService;
 use crate::api::timers;
 use crate::data::access::{AccessDenial, AccountAccess, CredentialGeneration};
 use crate::data::host::{DomainCollision, DomainKind, Host, RouteTable};
@@ -102,9 +103,11 @@ impl Engine {
 
     /// The domains that a module serves at a virtual host, in the order in which it has registered them.
     pub fn services_of<'a>(&'a self, host: &'a str, module: &'a str) -> impl Iterator<Item = &'a str> {
-        let hooks = self.hooks(host).filter(|hooks| hooks.has_module(module));
+        let hooks_if_enabled = self.hooks(host).filter(|hooks| hooks.has_module(module));
+        let claimed = hooks_if_enabled.into_iter().flat_map(move |hooks| hooks.claimed_domains(module));
+        // A claim fails if the domain has another owner.
         let is_served = move |domain: &&str| self.deployment.services.get(*domain).is_some_and(|it| it.host == host);
-        hooks.into_iter().flat_map(move |hooks| hooks.claimed_domains(module)).filter(is_served)
+        claimed.filter(is_served)
     }
 
     /// The virtual host that a domain belongs to: the domain itself, or the host of the service at that domain.
@@ -139,6 +142,7 @@ impl Engine {
         let to = stanza.to.as_ref()?;
         match self.deployment.routes.kind(to.domain())? {
             DomainKind::Host => Some(to.clone()),
+            // All stanzas to a component are processed at its domain's address.
             DomainKind::Component => Jid::from_parts(None, to.domain(), None).ok(),
             DomainKind::Remote => {
                 let sender_domain = stanza.from.as_ref()?.domain();
@@ -162,6 +166,12 @@ impl Engine {
         Jid::from_parts(Some(&localpart), to.domain(), None).ok()
     }
 
+    /// The context for an event that no session's client has caused. `None` if the account's domain is not served, in
+    /// which case the event is dropped.
+    fn context_without_session<'a>(&'a self, account: &'a mut Account, ports: &'a dyn Ports) -> Option<Context<'a>> {
+        self.deployment.context(account, None, ports)
+    }
+
     /// Processes a stanza from a session's client. `from` is the session's full JID.
     pub async fn handle_outbound(
         &self,
@@ -182,7 +192,7 @@ impl Engine {
     /// host's bare JID. A stanza to a service's domain goes to that service.
     pub async fn handle_inbound(&self, account: &mut Account, stanza: Arc<Envelope>, ports: &dyn Ports) {
         let service = self.deployment.services.get(account.jid.domain());
-        let Some(mut context) = self.deployment.context(account, None, ports) else { return };
+        let Some(mut context) = self.context_without_session(account, ports) else { return };
         match service {
             Some(hosted_service) => dispatch::handle_for_service(&mut context, &*hosted_service.service, stanza).await,
             None => dispatch::handle_inbound(&mut context, stanza).await,
@@ -198,10 +208,11 @@ impl Engine {
         ports: &dyn Ports,
     ) {
         let offline_state = account.message_store.end_write(continuation.write_number);
-        let iq_sender = continuation.iq_sender().and_then(|iq_sender| {
-            ports.sessions(&account.jid).into_iter().find(|session| session.jid.as_str() == iq_sender.as_str())
+        // If one of the account's own sessions has sent a queued IQ, the IQ's handler gets that session in its context.
+        let sending_session = continuation.iq_sender().and_then(|sender| {
+            ports.sessions(&account.jid).into_iter().find(|session| session.jid.as_str() == sender.as_str())
         });
-        if let Some(mut context) = self.deployment.context(account, iq_sender.as_ref(), ports) {
+        if let Some(mut context) = self.deployment.context(account, sending_session.as_ref(), ports) {
             dispatch::continue_after_write(&mut context, continuation.step, outcome, offline_state).await;
         }
     }
@@ -213,16 +224,21 @@ impl Engine {
     /// # Errors
     /// The store failed. Retry later.
     pub async fn prune(&self, domain: &str, store: &dyn Store, now: Timestamp, limit: u32) -> Result<u64, StoreError> {
-        let retention = self.deployment.hooks_for(domain).and_then(|hooks| hooks.archive_retention_ms);
-        let before = retention.map_or(0, |milliseconds| now.0.saturating_sub(milliseconds));
-        store.log_prune(domain, StoredId::first_at_or_after(Timestamp(before)), limit).await
+        let retention_ms = self.deployment.hooks_for(domain).and_then(|hooks| hooks.archive_retention_ms);
+        let cutoff = match retention_ms {
+            Some(retention_ms) => Timestamp(now.0.saturating_sub(retention_ms)),
+            // Messages are kept forever, so the cutoff is the earliest time.
+            None => Timestamp(0),
+        };
+        store.log_prune(domain, StoredId::first_at_or_after(cutoff), limit).await
     }
 
     /// Processes the end of a session, for any reason. `session` is its final state, and is no longer among the
     /// account's sessions.
     pub async fn session_ended(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
         let Some(mut context) = self.deployment.context(account, Some(session), ports) else { return };
-        // The session's own rules apply to its last presence.
+        // The session's own filter rules apply to its last presence, so they are loaded while the context still has the
+        // session. The remaining steps are not caused by the session's client.
         routing::filter::try_load(&mut context).await;
         context.session = None;
         presence::session_ended(&mut context, session).await;
@@ -232,6 +248,7 @@ impl Engine {
             hooks.session_ended.run(&mut context, &mut SessionEnded { session: session.clone() }).await;
         }
         if context.session_count() == 0 {
+            // An account without sessions is not told when its groups change, so it must not cache them.
             context.account.groups = None;
         }
     }
@@ -245,11 +262,13 @@ impl Engine {
         }
         // Without current rules in the cache, only the account's event can decide.
         let Some(account) = account.filter(|account| account.has_current_rules(filter_count)) else { return false };
-        account.filter_rules.as_ref().is_none_or(|rules: &RuleSet| {
-            rules.rules.is_empty()
-                || (rules.allows(account, Direction::Inbound, stanza)
-                    && rules.resources().all(|resource| rules.allows_resource(account, resource, stanza)))
-        })
+        let Some(rules) = &account.filter_rules else { return true };
+        if rules.rules.is_empty() {
+            return true;
+        }
+        // The account's general rules must allow the stanza, and so must those of each resource that has its own.
+        rules.allows(account, Direction::Inbound, stanza)
+            && rules.resources().all(|resource| rules.allows_resource(account, resource, stanza))
     }
 
     /// Whether a module watches this broadcast for the account. If so, the broadcast must pass through the account's
@@ -258,7 +277,7 @@ impl Engine {
         account.is_some_and(|it| it.has_message_watcher) && stanza.kind == StanzaType::Message(MessageType::Groupchat)
     }
 
-    /// Whether a module watches the account `jid`, or its caches do not tell.
+    /// Whether a module may watch the account `jid`. If the account's caches do not tell, any watcher at its host may.
     pub fn may_be_watched(&self, jid: &Jid, account: Option<&Account>) -> bool {
         match account.filter(|it| it.has_current_rules(self.deployment.filter_count)) {
             Some(account) => account.has_message_watcher,
@@ -268,7 +287,7 @@ impl Engine {
 
     /// Shows a [feed message](crate::feed) to the modules that watch a subscriber's account.
     pub async fn notify_feed_watchers(&self, account: &mut Account, stanza: &Envelope, ports: &dyn Ports) {
-        if let Some(mut context) = self.deployment.context(account, None, ports) {
+        if let Some(mut context) = self.context_without_session(account, ports) {
             routing::feed::notify_watchers(&mut context, stanza).await;
         }
     }
@@ -287,9 +306,9 @@ impl Engine {
         ports: &dyn Ports,
     ) -> Result<(), StoreError> {
         let hosted = next.from.as_ref().and_then(|from| self.deployment.services.get(from.domain()));
-        let Some((hosted, mut context)) = hosted.zip(self.deployment.context(account, None, ports)) else {
-            return Ok(());
-        };
+        let Some(mut context) = self.context_without_session(account, ports) else { return Ok(()) };
+        // Only a local service has stored messages with which to fill a gap.
+        let Some(hosted) = hosted else { return Ok(()) };
         routing::filter::load(&mut context).await?;
         if context.may_receive(next) {
             hosted.service.fill_gap(&context, session, after, next).await?;
@@ -316,7 +335,7 @@ impl Engine {
         activity: Activity,
         ports: &dyn Ports,
     ) {
-        let Some(mut context) = self.deployment.context(account, None, ports) else { return };
+        let Some(mut context) = self.context_without_session(account, ports) else { return };
         routing::filter::try_load(&mut context).await;
         let hooks = context.hooks;
         hooks.session_activity.run(&mut context, &mut SessionActivity { session, activity }).await;
@@ -324,7 +343,7 @@ impl Engine {
 
     /// Tells the account's watchers that a session's client leaves its stanzas unacknowledged.
     pub async fn handle_unresponsive_client(&self, account: &mut Account, session: &Session, ports: &dyn Ports) {
-        let Some(mut context) = self.deployment.context(account, None, ports) else { return };
+        let Some(mut context) = self.context_without_session(account, ports) else { return };
         routing::filter::try_load(&mut context).await;
         for watcher in &context.hooks.watchers {
             watcher.client_unresponsive(&mut context, session).await;
@@ -333,14 +352,14 @@ impl Engine {
 
     /// Runs a module's timer that has expired.
     pub async fn handle_timer(&self, account: &mut Account, id: u64, ports: &dyn Ports) {
-        if let Some(mut context) = self.deployment.context(account, None, ports) {
+        if let Some(mut context) = self.context_without_session(account, ports) {
             timers::handle_timer_expiry(&mut context, id).await;
         }
     }
 
     /// Resends presence to a client that may have missed some, as after its initial presence (RFC 6121 §4.2.2).
     pub async fn resend_presence(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
-        let Some(mut context) = self.deployment.context(account, None, ports) else { return };
+        let Some(mut context) = self.context_without_session(account, ports) else { return };
         routing::filter::try_load(&mut context).await;
         presence::resend_presence(&mut context, session).await;
     }
@@ -349,9 +368,9 @@ impl Engine {
     /// is addressed to.
     pub fn stores_nothing(&self, request: &Envelope) -> bool {
         let (Some(from), Some(payload)) = (&request.from, &request.payload) else { return false };
-        self.hooks(from.domain())
-            .and_then(|it| it.iq_handler(vesta_xmpp::IqType::Set, &payload.namespace, &payload.name, Scope::OwnAccount))
-            .is_some_and(|it| it.stores_nothing())
+        let Some(hooks) = self.hooks(from.domain()) else { return false };
+        let handler = hooks.iq_handler(IqType::Set, &payload.namespace, &payload.name, Scope::OwnAccount);
+        handler.is_some_and(|handler| handler.stores_nothing())
     }
 
     /// The indexes of the queued stanzas that have been retracted or deleted, and must not be sent again.
@@ -361,14 +380,14 @@ impl Engine {
         stanzas: &[Arc<Envelope>],
         ports: &dyn Ports,
     ) -> BTreeSet<usize> {
-        let Some(mut context) = self.deployment.context(account, None, ports) else { return BTreeSet::new() };
+        let Some(mut context) = self.context_without_session(account, ports) else { return BTreeSet::new() };
         routing::withdrawn::find(&mut context, stanzas).await
     }
 
     /// Reroutes a stanza that was still unacked when its session ended, following RFC 6121 §8. Call it in the stanzas'
     /// original order.
     pub async fn handle_undelivered(&self, account: &mut Account, undelivered: Undelivered, ports: &dyn Ports) {
-        let Some(mut context) = self.deployment.context(account, None, ports) else { return };
+        let Some(mut context) = self.context_without_session(account, ports) else { return };
         dispatch::handle_undelivered(&mut context, undelivered.stanza, undelivered.is_only).await;
     }
 
@@ -385,7 +404,7 @@ impl Engine {
     /// # Errors
     /// The store failed. Retry later.
     pub async fn flush_offline(&self, account: &mut Account, ports: &dyn Ports) -> Result<(), StoreError> {
-        let Some(mut context) = self.deployment.context(account, None, ports) else { return Ok(()) };
+        let Some(mut context) = self.context_without_session(account, ports) else { return Ok(()) };
         routing::filter::try_load(&mut context).await;
         routing::offline::resume_flush(&mut context).await
     }
@@ -402,7 +421,7 @@ impl Engine {
         entries: &[StoredId],
         ports: &dyn Ports,
     ) -> Result<(), StoreError> {
-        match self.deployment.context(account, None, ports) {
+        match self.context_without_session(account, ports) {
             Some(mut context) => routing::offline::resend_stored_messages(&mut context, session, entries).await,
             None => Ok(()),
         }
@@ -443,9 +462,9 @@ impl Engine {
         login: &[u8],
         ports: &dyn Ports,
     ) -> Result<(), StanzaError> {
-        let mut context = self.deployment.context(account, None, ports).ok_or(AccessDenial::Removed)?;
-        access_checks::check_bind(&self.deployment, &mut context, stream_generation, SessionLogin::parse(login).device)
-            .await
+        let mut context = self.context_without_session(account, ports).ok_or(AccessDenial::Removed)?;
+        let device = SessionLogin::parse(login).device;
+        access_checks::check_bind(&self.deployment, &mut context, stream_generation, device).await
     }
 
     /// The limits that an account has of its own.
@@ -453,7 +472,7 @@ impl Engine {
     /// # Errors
     /// The account's groups cannot be read.
     pub async fn limits_of(&self, account: &mut Account, ports: &dyn Ports) -> Result<AccountLimits, StoreError> {
-        match self.deployment.context(account, None, ports) {
+        match self.context_without_session(account, ports) {
             Some(context) => context.limits_of(&context.account.jid).await,
             None => Ok(Default::default()),
         }
@@ -487,7 +506,7 @@ impl Engine {
     /// The second step of a login: checks the account's access, provisions the account if necessary, and records the
     /// device.
     pub async fn admit(&self, account: &mut Account, verified: VerifiedLogin, ports: &dyn Ports) -> Verdict {
-        match self.deployment.context(account, None, ports) {
+        match self.context_without_session(account, ports) {
             Some(mut context) => admission::admit_login(&self.deployment, &mut context, verified).await,
             None => Verdict::Denied(SaslCondition::NotAuthorized),
         }
@@ -509,17 +528,13 @@ impl Engine {
         ports: &dyn Ports,
     ) -> Envelope {
         let hosted_service = self.deployment.services.get(account.jid.domain());
-        let answer = match (self.deployment.context(account, None, ports), hosted_service) {
-            (Some(mut context), None) if http::is_request(stanza) => http::respond(&mut context, stanza).await,
-            (Some(mut context), None) => answer_registration(&mut context, host, stanza).await,
-            (Some(mut context), Some(hosted_service)) => match stanza.payload_element() {
-                Ok(Some(request)) => hosted_service.service.call(&mut context, &request).await,
-                _ => Err(Condition::BadRequest.into()),
-            },
-            (None, _) => Err(Condition::ServiceUnavailable.into()),
+        let answer = match self.context_without_session(account, ports) {
+            Some(mut context) => answer_before_authentication(&mut context, hosted_service, host, stanza).await,
+            None => Err(Condition::ServiceUnavailable.into()),
         };
         match answer {
             Ok(payload) => stanza.result(payload.as_ref()),
+            // A stanza that must not be answered with an error gets an empty result.
             Err(error) => stanza.error(&error).unwrap_or_else(|| stanza.result(None)),
         }
     }
@@ -541,9 +556,10 @@ impl Engine {
     /// Takes over the cached groups of the engine that this one replaces.
     pub fn inherit_groups(&self, previous: &Self) {
         for (host, hooks) in &self.deployment.hooks_by_host {
-            let old = previous.hooks(host).and_then(|it| it.group_source.as_ref()?.as_any());
-            if let Some((new, old)) = hooks.group_source.as_ref().zip(old) {
-                new.inherit(old);
+            let Some(source) = &hooks.group_source else { continue };
+            let Some(previous_hooks) = previous.hooks(host) else { continue };
+            if let Some(previous_source) = previous_hooks.group_source.as_ref().and_then(|it| it.as_any()) {
+                source.inherit(previous_source);
             }
         }
     }
@@ -566,6 +582,25 @@ fn build_hooks(host: Host, modules: Vec<Arc<dyn Module>>) -> Hooks {
     hooks
 }
 
+/// Answers a request that no session has sent: a connection manager's own request to a service, a forwarded HTTP
+/// request, or a registration request.
+async fn answer_before_authentication(
+    context: &mut Context<'_>,
+    hosted_service: Option<&HostedService>,
+    host: &BareJid,
+    stanza: &Envelope,
+) -> Result<Option<Element>, StanzaError> {
+    if let Some(hosted_service) = hosted_service {
+        let Ok(Some(request)) = stanza.payload_element() else { return Err(Condition::BadRequest.into()) };
+        return hosted_service.service.call(context, &request).await;
+    }
+    if http::is_request(stanza) {
+        return http::respond(context, stanza).await;
+    }
+    answer_registration(context, host, stanza).await
+}
+
+/// Passes an IQ request to the host's registration handler. Answers `service-unavailable` if there is no handler.
 async fn answer_registration(
     context: &mut Context<'_>,
     host: &BareJid,

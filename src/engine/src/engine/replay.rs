@@ -37,6 +37,7 @@ impl Engine {
         let ids = ports.load_archive_ids().await?;
         let query = StoredQuery {
             after: Some(range.after),
+            // The range includes `up_to`, but `before` is exclusive.
             before: Some(StoredId(range.up_to.0 + 1)),
             ..StoredQuery::oldest(View::Archived, PAGE_MESSAGES)
         };
@@ -53,7 +54,8 @@ impl Engine {
             };
             let Some(mut message) = (replay.filter)(stored) else { continue };
             message.to = None;
-            entry.add_delay_stamp(&mut message, entity, None);
+            let delay_reason = None;
+            entry.add_delay_stamp(&mut message, entity, delay_reason);
             set_direct_previous_id(&mut message, previous);
             previous = entry.id;
             page.messages.push(Arc::new(message));
