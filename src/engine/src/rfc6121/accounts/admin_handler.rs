@@ -35,9 +35,10 @@ impl IqHandler for AdminRequestHandler {
             return provisioning_response(provisioning::provision(context, &identity, lookup.as_ref()).await?);
         }
         let request = Request::decode(request.is_set(), &payload).ok_or(Condition::BadRequest)?;
-        // A holder of grants may have been renamed to this name a moment ago, so the cached "missing" may be wrong.
+        // `Forget` goes to an account that the store lists as holding a grant. That account may have been renamed to
+        // this name a moment ago, so the cache may be wrong to call it missing.
         if matches!(request, Request::Forget { .. }) && context.account.is_known_missing() {
-            context.account.reset(None);
+            context.account.reset(lifecycle::EXISTENCE_UNKNOWN);
         }
         let needs_account = !matches!(request, Request::RunRenameStep { .. } | Request::FinishRemoval {});
         if needs_account && context.account.jid.local().is_some() && !context.account_exists().await? {
@@ -46,8 +47,14 @@ impl IqHandler for AdminRequestHandler {
         match request {
             Request::RunRenameStep { step, holder } => return renaming::run_step(context, step, holder).await,
             Request::FinishRemoval {} => lifecycle::finish_removal(context).await?,
-            Request::GetAsOwner { query } => return run_iq_as_owner(context, false, &query).await,
-            Request::SetAsOwner { query } => return run_iq_as_owner(context, true, &query).await,
+            Request::GetAsOwner { query } => {
+                let is_set = false;
+                return run_iq_as_owner(context, is_set, &query).await;
+            }
+            Request::SetAsOwner { query } => {
+                let is_set = true;
+                return run_iq_as_owner(context, is_set, &query).await;
+            }
             Request::SetSubscription { contact, subscription } => {
                 let mut item = context.roster().await?.get(&contact).cloned().ok_or(Condition::ItemNotFound)?;
                 item.subscription = subscription;
@@ -71,7 +78,8 @@ impl IqHandler for AdminRequestHandler {
             }
             Request::ListDevices {} => return list_devices(context).await,
             Request::RevokeDevice { id } => {
-                if !context.revoke_device(&id).await? {
+                let was_found = context.revoke_device(&id).await?;
+                if !was_found {
                     return Err(Condition::ItemNotFound.into());
                 }
             }
@@ -98,6 +106,7 @@ fn provisioning_response(outcome: Result<(), ProvisioningRefusal>) -> IqAnswer {
     Err(StanzaError::new(Condition::Conflict).with_text(text))
 }
 
+/// Reports why a login with `provider`'s token would not simply succeed. The answer is empty if it would.
 async fn check_login(context: &mut Context<'_>, provider: &str, issued_at: Option<Timestamp>) -> IqAnswer {
     if app_tokens::is_revoked(context, issued_at).await? {
         return Ok(Some(LoginCheck::Revoked.encode()));
@@ -138,6 +147,7 @@ pub(crate) async fn run_iq_as_owner(context: &mut Context<'_>, is_set: bool, que
     }
 }
 
+/// Sends an administrator's message from the host's domain.
 fn send_message(context: &Context<'_>, to: Vec<Jid>, body: String) {
     let (full, bare): (Vec<_>, Vec<_>) = to.into_iter().partition(Jid::is_full);
     let mut message = Envelope { flags: Flags::BODY, ..Envelope::new(StanzaType::Message(MessageType::Chat)) };

@@ -70,7 +70,9 @@ const SUBSCRIPTIONS: [(Subscription, &str); 4] = [
     (Subscription::Both, "both"),
 ];
 
+// Each `scalar!` gives two functions: one writes the value as text, and the other parses that text.
 scalar!(Subscription: |it| SUBSCRIPTIONS[*it as usize].1.into(), |text| Some(SUBSCRIPTIONS.iter().find(|it| it.1 == text)?.0));
+// An unknown cause counts as a lock.
 scalar!(RevocationCause: |it| it.name().into(), |text| Self::from_name(text).or(Some(Self::Lock)));
 scalar!(Timestamp: |time| time.0.to_string(), |text| text.parse().ok().map(Self));
 
@@ -93,8 +95,10 @@ impl ShardRequest for Provision<'_> {
 
 impl Provision<'_> {
     pub(super) fn decode(account: &BareJid, payload: &Element) -> Option<(Identity, Option<DirectoryLookup>)> {
-        let read = || (Identity::from_request(account.clone(), payload), DirectoryLookup::from_request(payload));
-        (payload.name() == "provision").then(read)
+        if payload.name() != "provision" {
+            return None;
+        }
+        Some((Identity::from_request(account.clone(), payload), DirectoryLookup::from_request(payload)))
     }
 }
 
@@ -118,9 +122,12 @@ impl Encoded for LoginCheck {
     }
 
     fn decode(element: &Element) -> Option<Self> {
-        [Self::Revoked, Self::Foreign(element.text()), Self::Takeover]
-            .into_iter()
-            .find(|it| it.encode().name() == element.name())
+        match element.name() {
+            "revoked" => Some(Self::Revoked),
+            "foreign" => Some(Self::Foreign(element.text())),
+            "takeover" => Some(Self::Takeover),
+            _ => None,
+        }
     }
 }
 

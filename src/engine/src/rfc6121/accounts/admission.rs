@@ -20,6 +20,7 @@ use crate::data::provider::Outcome;
 use crate::data::secrets::run_blocking;
 use crate::data::store::{Credentials, Verifier};
 
+/// Runs the second step of a login. An error of the store or the directory becomes a temporary failure.
 pub(crate) async fn admit_login(
     deployment: &Deployment,
     context: &mut Context<'_>,
@@ -46,11 +47,12 @@ async fn try_admit_login(
         }
         _ => {}
     }
-    if let Some(identity) = &identity
-        && let Some(condition) =
-            provision_for_login(context, identity, &attempt.credential, directory_lookup.as_ref()).await?
-    {
-        return Ok(Verdict::Denied(condition));
+    // A login has an identity if an external provider has authenticated the user.
+    if let Some(identity) = &identity {
+        let refusal = provision_for_login(context, identity, &attempt.credential, directory_lookup.as_ref()).await?;
+        if let Some(condition) = refusal {
+            return Ok(Verdict::Denied(condition));
+        }
     }
     // The password may have been replaced, or the account locked, since the credential was verified (T20).
     let Some(access) = context.reload_access().await? else { return Ok(Verdict::Denied(SaslCondition::NotAuthorized)) };
@@ -62,17 +64,18 @@ async fn try_admit_login(
         }
         Err(_) => return Ok(Verdict::Denied(SaslCondition::NotAuthorized)),
     }
-    match (&attempt.credential, &identity) {
-        // The login came through an external provider, so no stored verifier is upgraded.
-        (_, Some(_)) => {}
-        // The server has seen the password itself, so it can derive the missing verifiers.
-        (Credential::Question(CredentialQuery::Password { account, password }), None)
-            if internal::has_partial_verifiers(deployment, account) =>
-        {
-            derive_missing_verifiers(context, password).await?;
+    // A login through an external provider upgrades no stored verifier.
+    if identity.is_none() {
+        match &attempt.credential {
+            // The server has seen the password itself, so it can derive the missing verifiers.
+            Credential::Question(CredentialQuery::Password { account, password })
+                if internal::has_partial_verifiers(deployment, account) =>
+            {
+                derive_missing_verifiers(context, password).await?;
+            }
+            // Otherwise the client is asked for the missing verifiers that it has offered to compute.
+            _ => grant.upgrades = missing_verifiers(context, &attempt.upgrades).await?,
         }
-        // Otherwise the client is asked for those that it has offered to compute.
-        (_, None) => grant.upgrades = missing_verifiers(context, &attempt.upgrades).await?,
     }
     if is_internal && access.owning_provider().is_none() {
         ownership::mark_internally_owned(context).await?;
@@ -109,8 +112,8 @@ async fn provision_for_login(
         context.count_event("login", "foreign_account", 1);
         return Ok(Some(SaslCondition::NotAuthorized));
     }
-    // A refusal is ignored: if the directory does not own the account, the login's own provider may still be allowed to
-    // use it.
+    // If the directory knows the user, it provisions the account first. Its refusal is ignored: if the directory does
+    // not own the account, the login's own provider may still be allowed to use it.
     if let Some(DirectoryLookup { outcome: Outcome::Accepted(Some(directory_identity)), .. }) = lookup {
         provisioning::provision(context, directory_identity, None).await?.ok();
     }
@@ -128,6 +131,7 @@ async fn provision_for_login(
     })
 }
 
+/// The SCRAM upgrade tasks for those of the `offered` hashes for which the account has no verifier.
 async fn missing_verifiers(context: &Context<'_>, offered: &[Hash]) -> Result<Vec<Upgrade>, AccountError> {
     let mut missing = Vec::new();
     for &hash in offered {

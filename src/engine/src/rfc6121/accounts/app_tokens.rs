@@ -12,6 +12,7 @@ use crate::data::time::Timestamp;
 
 const REVOKED_KEY: &str = "tokens-revoked";
 const UNDATED_REVOKED_KEY: &str = "undated-tokens-revoked";
+const MS_PER_SECOND: u64 = 1000;
 
 /// Revokes the tokens that were issued before the current second. `iat` has no finer resolution, and a token that the
 /// app issues right afterwards must work.
@@ -19,8 +20,9 @@ pub(super) async fn revoke_all(context: &mut Context<'_>) -> Result<(), StoreErr
     if !context.login_policy().has(JWT_PROVIDER) {
         return Ok(());
     }
-    // An earlier leader's clock may have been ahead.
-    let second = (context.now().0 / 1000).max(last_revocation(context).await?);
+    let current_second = context.now().0 / MS_PER_SECOND;
+    // An earlier leader's clock may have been ahead, and the stored time must never go back.
+    let second = current_second.max(last_revocation(context).await?);
     context.write(vec![Change::DataPut { key: REVOKED_KEY.into(), value: second.to_string().into() }]).await
 }
 
@@ -30,19 +32,21 @@ pub(super) async fn refuse_undated(context: &mut Context<'_>) -> Result<(), Stor
     context.write(vec![Change::DataPut { key: UNDATED_REVOKED_KEY.into(), value: "true".into() }]).await
 }
 
+/// Undoes `refuse_undated`.
 pub(super) async fn accept_undated(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.write(vec![Change::DataRemove { key: UNDATED_REVOKED_KEY.into() }]).await
 }
 
-/// `issued_at` is 0 for a token without `iat`, and `None` for another provider's token.
+/// Whether a token is revoked. `issued_at` is 0 for a token without `iat`, and `None` for another provider's token.
 pub(super) async fn is_revoked(context: &mut Context<'_>, issued_at: Option<Timestamp>) -> Result<bool, StoreError> {
     Ok(match issued_at {
         None => false,
         Some(Timestamp(0)) => context.read_value(UNDATED_REVOKED_KEY).await?.is_some(),
-        Some(Timestamp(time)) => time / 1000 < last_revocation(context).await?,
+        Some(Timestamp(issued_at_ms)) => issued_at_ms / MS_PER_SECOND < last_revocation(context).await?,
     })
 }
 
+/// The time of the last revocation in seconds since the epoch, or 0 if there has been none.
 async fn last_revocation(context: &mut Context<'_>) -> Result<u64, StoreError> {
     let Some(value) = context.read_value(REVOKED_KEY).await? else { return Ok(0) };
     String::from_utf8_lossy(&value)

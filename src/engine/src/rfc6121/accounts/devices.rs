@@ -49,8 +49,8 @@ impl<'a> SessionLogin<'a> {
     /// Parses a value of [`Slot::LOGIN`].
     pub fn parse(value: &'a [u8]) -> Self {
         let mut fields = std::str::from_utf8(value).unwrap_or_default().split(' ');
-        let [mechanism, tls, key_exchange, device] = std::array::from_fn(|_| fields.next().unwrap_or_default());
-        Self { mechanism, tls, key_exchange, device }
+        let mut next_field = || fields.next().unwrap_or_default();
+        Self { mechanism: next_field(), tls: next_field(), key_exchange: next_field(), device: next_field() }
     }
 }
 
@@ -86,6 +86,24 @@ struct StoredToken {
 }
 
 impl StoredToken {
+    /// Returns `None` if the token's mechanism is missing or unknown.
+    fn parse(element: &Element) -> Option<Self> {
+        Some(Self {
+            seed: text_attribute(element, "seed"),
+            mechanism: HashedToken::from_name(element.attribute("mechanism")?)?,
+            issued_at_ms: number_attribute(element, "issued"),
+            expires_at_ms: number_attribute(element, "expires"),
+            highest_replay_counter: number_attribute(element, "count"),
+            generation: CredentialGeneration::parse(element.attribute("generation")),
+        })
+    }
+
+    /// Whether `proof` repeats an earlier login. Once a token has been used with a replay counter, each later use needs
+    /// a higher one.
+    fn is_replayed_by(&self, proof: &TokenProof) -> bool {
+        self.highest_replay_counter > 0 && proof.count.is_none_or(|count| count <= self.highest_replay_counter)
+    }
+
     /// Whether a login may keep this token. It must be bound to the TLS exporter, and be younger than both the rotation
     /// interval and half of its lifetime.
     fn can_skip_rotation(&self, now: Timestamp) -> bool {
@@ -104,40 +122,26 @@ impl Device {
     }
 
     fn parse(element: &Element) -> Self {
-        let text = |element: &Element, name| element.attribute(name).unwrap_or_default().to_owned();
-        let number = |element: &Element, name| text(element, name).parse().unwrap_or(0);
-        let token = |it: &Element| {
-            let [issued_at_ms, expires_at_ms, highest_replay_counter] =
-                ["issued", "expires", "count"].map(|name| number(it, name));
-            Some(StoredToken {
-                seed: text(it, "seed"),
-                mechanism: HashedToken::from_name(it.attribute("mechanism")?)?,
-                issued_at_ms,
-                expires_at_ms,
-                highest_replay_counter,
-                generation: CredentialGeneration::parse(it.attribute("generation")),
-            })
-        };
-        let [id, software, name, provider] = ["id", "software", "name", "provider"].map(|name| text(element, name));
-        let [first_seen, last_seen] = ["first", "last"].map(|name| Timestamp(number(element, name)));
         Self {
-            id,
-            software,
-            name,
-            provider,
-            first_seen,
-            last_seen,
-            tokens: element.children().filter_map(token).collect(),
+            id: text_attribute(element, "id"),
+            software: text_attribute(element, "software"),
+            name: text_attribute(element, "name"),
+            provider: text_attribute(element, "provider"),
+            first_seen: Timestamp(number_attribute(element, "first")),
+            last_seen: Timestamp(number_attribute(element, "last")),
+            tokens: element.children().filter_map(StoredToken::parse).collect(),
         }
     }
 
     /// The device as an XML element, without its tokens.
     pub(crate) fn to_summary_element(&self, namespace: &str) -> Element {
-        let names =
-            [("id", &self.id), ("software", &self.software), ("name", &self.name), ("provider", &self.provider)];
-        let device =
-            names.into_iter().fold(Element::new(namespace, "device"), |device, (name, value)| device.with(name, value));
-        device.with("first", self.first_seen.0.to_string()).with("last", self.last_seen.0.to_string())
+        Element::new(namespace, "device")
+            .with("id", &self.id)
+            .with("software", &self.software)
+            .with("name", &self.name)
+            .with("provider", &self.provider)
+            .with("first", self.first_seen.0.to_string())
+            .with("last", self.last_seen.0.to_string())
     }
 
     fn to_element(&self) -> Element {
@@ -151,6 +155,16 @@ impl Device {
         };
         self.to_summary_element("").with_children(self.tokens.iter().map(token))
     }
+}
+
+/// The attribute's value, or an empty string if it is missing.
+fn text_attribute(element: &Element, name: &str) -> String {
+    element.attribute(name).unwrap_or_default().to_owned()
+}
+
+/// The attribute's value, or 0 if it is missing or not a number.
+fn number_attribute(element: &Element, name: &str) -> u64 {
+    element.attribute(name).unwrap_or_default().parse().unwrap_or(0)
 }
 
 /// The account's cached list of devices.
@@ -263,7 +277,10 @@ pub(super) async fn record_login(
     let now = context.now();
     let policy = context.login_policy();
     let known = devices.extract_if(.., |device| device.id == id).next();
-    let (first_seen, tokens) = known.map_or((now, Vec::new()), |known| (known.first_seen, known.tokens));
+    let (first_seen, tokens) = match known {
+        Some(known) => (known.first_seen, known.tokens),
+        None => (now, Vec::new()),
+    };
     let software = agent.software.clone();
     let name = agent.device.clone();
     let mut device = Device { id, software, name, provider: provider.into(), first_seen, last_seen: now, tokens };
@@ -286,6 +303,7 @@ pub(super) async fn record_login(
             generation,
         ));
     }
+    // Make room for this device by dropping the least recently seen ones.
     devices.sort_by_key(|device| std::cmp::Reverse(device.last_seen));
     devices.truncate(DEVICES_MAX - 1);
     devices.push(device);
@@ -326,10 +344,7 @@ pub(super) async fn log_in_with_token(
     if used_token.expires_at_ms <= now.0 || policy.token_lifetime.is_zero() {
         return Ok(Verdict::Denied(SaslCondition::CredentialsExpired));
     }
-    // Once a token has been used with a replay counter, each later use needs a higher one.
-    let is_replayed = used_token.highest_replay_counter > 0
-        && proof.count.is_none_or(|count| count <= used_token.highest_replay_counter);
-    if is_replayed {
+    if used_token.is_replayed_by(proof) {
         context.count_event("login", "token_replayed", 1);
         return refused;
     }
@@ -344,7 +359,9 @@ pub(super) async fn log_in_with_token(
         None if is_rotation_due => Some(used_token.mechanism),
         requested => requested,
     };
-    let must_save = rotation.is_some() || proof.invalidate || device.tokens.len() > 1;
+    // The device keeps at most the token that it has just used. A write is needed only if its tokens change.
+    let drops_other_token = device.tokens.len() > 1;
+    let must_save = rotation.is_some() || proof.invalidate || drops_other_token;
     // An external provider must confirm the user from time to time, so rotation does not extend its tokens.
     let expires = if device.provider == INTERNAL_PROVIDER {
         expiry_time(context, policy.token_lifetime)
@@ -353,7 +370,9 @@ pub(super) async fn log_in_with_token(
     };
     device.tokens = if proof.invalidate { Vec::new() } else { vec![used_token] };
     device.last_seen = now;
-    grant.token = rotation.map(|mechanism| issue_token(context, &key, device, mechanism, expires, access.generation));
+    if let Some(mechanism) = rotation {
+        grant.token = Some(issue_token(context, &key, device, mechanism, expires, access.generation));
+    }
     if must_save {
         save_devices(context, devices).await?
     } else {

@@ -25,6 +25,7 @@ pub fn is_granted_to(key: &str, account: &BareJid) -> bool {
     key.strip_suffix(account.as_str()).is_some_and(|prefix| prefix.ends_with(':'))
 }
 
+/// Whether one of the modules in `hooks` regards this stored value as a ban.
 fn is_ban(hooks: Option<&Hooks>, key: &str, value: &[u8]) -> bool {
     hooks.is_some_and(|hooks| {
         hooks.ban_predicates.iter().any(|(prefix, is_ban)| key.starts_with(prefix) && is_ban(value))
@@ -37,9 +38,10 @@ pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError
     // A holder that is renamed during one search is found under its new name by the next.
     let mut asked = BTreeSet::new();
     loop {
-        let count = asked.len();
+        let count_before = asked.len();
         revoke_listed(context, &mut asked).await?;
-        if asked.len() == count {
+        let has_found_new_holders = asked.len() > count_before;
+        if !has_found_new_holders {
             return Ok(());
         }
     }
@@ -56,13 +58,17 @@ async fn revoke_listed(context: &Context<'_>, asked: &mut BTreeSet<BareJid>) -> 
         after = Some(last.grantor.clone());
         let mut served_holders = BTreeSet::new();
         for Grant { grantor, value } in &grants {
-            match value {
-                // A ban outlives the account that it names.
-                Some((key, value)) if is_ban(context.deployment.owning_host_hooks(grantor.domain()), key, value) => {}
-                _ if context.routes.is_local(grantor.domain()) => {
-                    served_holders.insert(grantor);
-                }
-                _ => revoke_in_store(context, grantor, value.as_ref().map(|(key, _)| key)).await?,
+            // A ban outlives the account that it names.
+            if let Some((key, value)) = value
+                && is_ban(context.deployment.owning_host_hooks(grantor.domain()), key, value)
+            {
+                continue;
+            }
+            if context.routes.is_local(grantor.domain()) {
+                served_holders.insert(grantor);
+            } else {
+                let key = value.as_ref().map(|(key, _)| key);
+                revoke_in_store(context, grantor, key).await?;
             }
         }
         for grantor in served_holders {
@@ -75,7 +81,7 @@ async fn revoke_listed(context: &Context<'_>, asked: &mut BTreeSet<BareJid>) -> 
 }
 
 /// Revokes a grant directly in the store. The account or room that stores it (`holder`) has no leader if its service is
-/// disabled or its host was removed, but may be served again later.
+/// disabled or its host was removed, but may be served again later. `key` is `None` if the grant is a roster item.
 async fn revoke_in_store(context: &Context<'_>, holder: &BareJid, key: Option<&String>) -> Result<(), AccountError> {
     let ports = context.ports;
     let contact = Jid::from(context.account.jid.clone());
@@ -97,8 +103,8 @@ pub(crate) async fn revoke_grants_to(context: &mut Context<'_>, grantee: &BareJi
         return Ok(());
     }
     let hooks = context.hooks;
-    if let Flow::Reject(_) = hooks.grantee_removed.run(context, &mut GranteeRemoved { account: grantee.clone() }).await
-    {
+    let flow = hooks.grantee_removed.run(context, &mut GranteeRemoved { account: grantee.clone() }).await;
+    if matches!(flow, Flow::Reject(_)) {
         return Err(OutcomeUnknown.into());
     }
     let store = context.store();

@@ -85,6 +85,7 @@ async fn try_answer_sasl_question(
                 }
             }
             let Verifier { salt, iterations, .. } = found.verifier.clone();
+            // The proof that follows is checked against this verifier, without another query.
             deployment.login_cache.insert(cache_change_count, ports.fence(), &account, hash, found);
             (CredentialAnswer::Salt { salt, iterations }, None)
         }
@@ -95,12 +96,17 @@ async fn try_answer_sasl_question(
                     None => find_verifier(deployment, &account, hash, ports).await?,
                 };
             let signature = verifier.into_keys().iter().find_map(|keys| keys.verify_proof(hash, &auth_message, &proof));
+            // A decoy has no generation, so it is refused whatever the proof is.
             to_sasl_answer(signature.zip(generation))
         }
         CredentialQuery::Password { account, password } => {
             match check_password(deployment, &account, &password, ports).await {
                 (Outcome::Unavailable, _) => (CredentialAnswer::Denied(SaslCondition::TemporaryAuthFailure), None),
-                (_, generation) => to_sasl_answer(generation.map(|generation| (Vec::new(), generation))),
+                // Only an accepted password comes with a generation. PLAIN has no server signature.
+                (_, generation) => {
+                    let server_signature = Vec::new();
+                    to_sasl_answer(generation.map(|generation| (server_signature, generation)))
+                }
             }
         }
     })
@@ -115,6 +121,7 @@ pub fn verify_password(hash: Hash, verifier: Verifier, password: Secret) -> bool
     verifier.into_keys().iter().any(|keys| derived.iter().any(|it| keys.stored_key.matches(it.stored_key.expose())))
 }
 
+/// `accepted` has the server's signature and the account's generation, or is `None` if the login is refused.
 fn to_sasl_answer(
     accepted: Option<(Vec<u8>, CredentialGeneration)>,
 ) -> (CredentialAnswer, Option<CredentialGeneration>) {
@@ -124,6 +131,7 @@ fn to_sasl_answer(
     }
 }
 
+/// Whether accounts of this account's host may have verifiers for only some of the hashes.
 pub(super) fn has_partial_verifiers(deployment: &Deployment, account: &BareJid) -> bool {
     deployment.login_policy(account.domain()).is_some_and(|policy| policy.partial_verifiers)
 }
@@ -149,6 +157,7 @@ async fn find_plain_verifier(
     Ok((best_hash, best))
 }
 
+/// The account's verifier for `hash`, or a decoy without a generation if it has none.
 async fn find_verifier(
     deployment: &Deployment,
     account: &BareJid,

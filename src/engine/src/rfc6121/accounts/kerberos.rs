@@ -48,18 +48,27 @@ fn refusal_reason(
     is_privileged: bool,
     is_outside_directory: bool,
 ) -> Option<&'static str> {
-    match access {
-        Some(access) if access.is_external() => None,
-        // The person who chose this name may not be the principal (T62).
-        Some(access) if access.is_self_registered() => Some(
-            "a user has registered the account; if it is the same user, run `vesta ctl user set-provider ACCOUNT kerberos`",
-        ),
-        Some(access) if (access.has_role || is_privileged) && access.provider_link(KERBEROS_PROVIDER).is_none() => {
-            Some(
-                "the account has a role; if it is the same user, run `vesta ctl user set-provider ACCOUNT kerberos`, or `ldap` with a directory",
-            )
+    if let Some(access) = access {
+        if access.is_external() {
+            return None;
         }
-        Some(access) if access.has_password => None,
-        _ => is_outside_directory.then_some("the directory does not know the user; check authentication.ldap"),
+        // The person who chose this name may not be the principal (T62).
+        if access.is_self_registered() {
+            return Some(
+                "a user has registered the account; if it is the same user, run `vesta ctl user set-provider ACCOUNT kerberos`",
+            );
+        }
+        let has_rights = access.has_role || is_privileged;
+        let is_linked = access.provider_link(KERBEROS_PROVIDER).is_some();
+        if has_rights && !is_linked {
+            return Some(
+                "the account has a role; if it is the same user, run `vesta ctl user set-provider ACCOUNT kerberos`, or `ldap` with a directory",
+            );
+        }
+        if access.has_password {
+            return None;
+        }
     }
+    // The account is new or has no password, so the directory, if there is one, must know the user.
+    is_outside_directory.then_some("the directory does not know the user; check authentication.ldap")
 }

@@ -24,12 +24,18 @@ use crate::data::extension::EventKind;
 use crate::data::passwords;
 use crate::data::passwords::SCRAM_HASHES;
 use crate::data::ports::Ports;
+use crate::data::roster::RosterItem;
 use crate::data::secrets::{hmac, run_blocking};
 use crate::data::store::{AccessChange, Change, Credentials};
 use crate::data::subscription_state::State;
 use crate::rfc6121::presence::send_to_viewers;
 use crate::rfc6121::roster::subscribing;
 use crate::rfc6121::routing::filter;
+
+/// The values for `Account::reset`, which drops the account's cache and records whether the account exists.
+pub(super) const KNOWN_TO_EXIST: Option<bool> = Some(true);
+pub(super) const KNOWN_MISSING: Option<bool> = Some(false);
+pub(super) const EXISTENCE_UNKNOWN: Option<bool> = None;
 
 /// The salt length in bytes, also for the decoy salts of unknown accounts.
 pub(crate) const SALT_BYTES: usize = 16;
@@ -61,10 +67,11 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
     }
     let ports = context.ports;
     // Finish any pending removal of an earlier account of this name, so that the new account inherits nothing.
-    if !release_name(context).await? {
+    let is_released = release_name(context).await?;
+    if !is_released {
         return Err(AccountError::Exists);
     }
-    context.account.reset(None);
+    context.account.reset(EXISTENCE_UNKNOWN);
     let store = ports.store();
     let name = &context.account.jid;
     // A guest's name is never used again, so a guest needs no id other than its name.
@@ -77,7 +84,7 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
     let created = ports.yield_if_fenced(created);
     context.login_cache.invalidate(&context.account.jid);
     let created = created?;
-    context.account.reset(Some(true));
+    context.account.reset(KNOWN_TO_EXIST);
     if !created {
         return Err(AccountError::Exists);
     }
@@ -108,18 +115,22 @@ impl CreationCheck {
 #[async_trait]
 impl Hook<Timer> for CreationCheck {
     async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
-        // A query would block the account's events until the database is back.
-        let access = if context.store().is_away() { None } else { context.reload_access().await.ok() };
-        match access {
+        // A query would block the account's events until the database is back, so the check is repeated later.
+        if context.store().is_away() {
+            Self::schedule(context);
+            return Flow::Continue;
+        }
+        let Ok(access) = context.reload_access().await else {
             // The database has not answered, so the check is repeated later.
-            None => Self::schedule(context),
-            // The account is gone although this leader has not removed it, so the database has lost it.
-            Some(None) if !context.account.is_known_missing() => {
-                context.account.reset(Some(false));
-                context.invalidate_access();
-                end_other_sessions(context, account_removed_error).await;
-            }
-            Some(_) => {}
+            Self::schedule(context);
+            return Flow::Continue;
+        };
+        // If the account is gone although this leader has not removed it, the database has lost it.
+        let is_lost = access.is_none() && !context.account.is_known_missing();
+        if is_lost {
+            context.account.reset(KNOWN_MISSING);
+            context.invalidate_access();
+            end_other_sessions(context, account_removed_error).await;
         }
         Flow::Continue
     }
@@ -142,6 +153,8 @@ pub(crate) async fn set_password(context: &mut Context<'_>, password: &Secret) -
     }
 }
 
+/// Removes the account, notifies its contacts and the modules, and ends its sessions. `finish_removal` later revokes
+/// what others have granted to the account.
 pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError> {
     let ports = context.ports;
     // Read the roster before the removal, but notify the contacts only once the removal has succeeded.
@@ -153,34 +166,26 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     }
     // The resets below drop the filter rules, which must still apply to the account's last presence.
     let rules = context.account.filter_rules.take();
-    context.account.reset(None);
+    context.account.reset(EXISTENCE_UNKNOWN);
     let removed = ports.yield_if_fenced(ports.store().begin_removal(ports.fence(), &context.account.jid).await);
     context.login_cache.invalidate(&context.account.jid);
     if !removed? {
         return Err(AccountError::NotFound);
     }
-    context.account.reset(Some(false));
+    context.account.reset(KNOWN_MISSING);
     for item in &contacts {
         subscribing::cancel_subscriptions(context, item);
     }
-    // By the time its sessions end, the account is in no group, so the viewers of its groups get unavailable presence
-    // now. Its subscribers are left out, because they have just been told.
-    for item in &contacts {
-        if State::from_item(item).is_contact_subscribed() {
-            viewers.set(&item.contact, false);
-        }
-    }
     context.account.filter_rules = rules;
-    for session in context.sessions().iter().filter(|it| it.available.is_some() && !viewers.is_empty()) {
-        let unavailable = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
-        send_to_viewers(context, &unavailable, viewers.clone()).await;
-    }
+    send_unavailable_to_viewers(context, viewers, &contacts).await;
     context.account.filter_rules = None;
     let hooks = context.hooks;
     hooks.account_removed.run(context, &mut AccountRemoved).await;
     // The removal stays marked as pending even if this succeeds, because a stanza from the account may still be in
     // flight to a room.
-    if let Err(error) = notify_services(context).await.and(notify_name_guards(context).await) {
+    let services_outcome = notify_services(context).await;
+    let guards_outcome = notify_name_guards(context).await;
+    if let Err(error) = services_outcome.and(guards_outcome) {
         tracing::warn!(account = %context.account.jid, %error, "could not revoke a removed account's affiliations; will retry");
     }
     end_other_sessions(context, account_removed_error).await;
@@ -188,9 +193,29 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     Ok(())
 }
 
+/// Sends a removed account's unavailable presence to the viewers of its groups. This cannot wait until its sessions
+/// end, because by then the account is in no group.
+async fn send_unavailable_to_viewers(context: &Context<'_>, mut viewers: Audience, contacts: &[RosterItem]) {
+    // Subscribers are left out, because they were told when their subscriptions were cancelled.
+    for item in contacts {
+        if State::from_item(item).is_contact_subscribed() {
+            let is_included = false;
+            viewers.set(&item.contact, is_included);
+        }
+    }
+    if viewers.is_empty() {
+        return;
+    }
+    for session in context.sessions().iter().filter(|it| it.available.is_some()) {
+        let unavailable = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
+        send_to_viewers(context, &unavailable, viewers.clone()).await;
+    }
+}
+
 /// Completes the account's removal, if one is pending. The router that began it may have died at any step.
 pub(crate) async fn finish_removal(context: &mut Context<'_>) -> Result<(), AccountError> {
-    release_name(context).await.map(drop)
+    release_name(context).await?;
+    Ok(())
 }
 
 /// Like [`finish_removal`]. Returns `false` if a pending rename still needs the grants to this name.
@@ -217,6 +242,7 @@ async fn release_name(context: &mut Context<'_>) -> Result<bool, AccountError> {
 }
 
 /// Whether the name still has a former owner's grants, so that only an administrator may give it to a new account.
+/// First completes any pending removal of that owner.
 pub(super) async fn is_name_retired(context: &mut Context<'_>) -> Result<bool, AccountError> {
     finish_removal(context).await?;
     for guard in &context.hooks.name_guards {

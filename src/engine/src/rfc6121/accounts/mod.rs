@@ -11,6 +11,7 @@
 //! | `revocation` | ends an account's derived credentials |
 //! | `app_tokens` | which JWTs of the host's app are revoked |
 //! | `ownership`, `provisioning` | which provider owns an account; the accounts of a provider's users |
+//! | `kerberos` | whether a Kerberos principal may use the account of its name |
 //! | `devices` | an account's clients, and their FAST tokens |
 //! | [`grants`] | revokes what others have granted to a removed account |
 //! | `renaming` | the shard leaders' steps of a rename |

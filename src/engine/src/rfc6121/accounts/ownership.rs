@@ -58,35 +58,58 @@ pub(super) fn decide_claim(
 ) -> ClaimDecision {
     let policy = claim_context.policy;
     let owner = access.owning_provider();
+    // A provider that checks no passwords offers single sign-on (SSO).
     let is_sso = !policy.password_providers().any(|name| name == provider);
     let is_linked = access.provider_link(provider).is_some();
-    let has_password = access.has_password && !access.is_external();
+    let has_own_password = access.has_password && !access.is_external();
     let is_internal =
-        owner == Some(INTERNAL_PROVIDER) || (has_password && policy.provider_precedes(INTERNAL_PROVIDER, provider));
+        owner == Some(INTERNAL_PROVIDER) || (has_own_password && policy.provider_precedes(INTERNAL_PROVIDER, provider));
     // With open registration, anyone may have registered this name, so the provider's user may not be the one who knows
     // the password.
     let may_share =
         is_sso && policy.provider_precedes(INTERNAL_PROVIDER, provider) && !claim_context.offers_registration;
     let has_rights = access.has_role || claim_context.is_privileged;
-    match owner {
-        _ if provider == CERTIFICATE_PROVIDER => ClaimDecision::Allow,
+
+    if provider == CERTIFICATE_PROVIDER {
+        return ClaimDecision::Allow;
+    }
+    if owner == Some(provider) {
         // Earlier releases kept the stored password when they linked an account to a provider. A takeover revokes it.
-        Some(owner) if owner == provider && access.has_password => ClaimDecision::TakeOver,
-        Some(owner) if owner == provider => ClaimDecision::Allow,
-        // An app's users often choose their own names, so a token does not prove that its user is this administrator.
-        _ if provider == JWT_PROVIDER && has_rights => ClaimDecision::Refuse(HAS_ROLE),
-        _ if is_sso && is_linked => ClaimDecision::Allow,
-        // An app and an OpenID provider may give the same name to different people.
-        Some(owner) if owner != INTERNAL_PROVIDER && is_sso && !TOKEN_PROVIDERS.contains(&owner) => {
+        return if access.has_password { ClaimDecision::TakeOver } else { ClaimDecision::Allow };
+    }
+    // An app's users often choose their own names, so a token does not prove that its user is this administrator.
+    if provider == JWT_PROVIDER && has_rights {
+        return ClaimDecision::Refuse(HAS_ROLE);
+    }
+    if is_sso && is_linked {
+        return ClaimDecision::Allow;
+    }
+    if let Some(owner) = owner
+        && owner != INTERNAL_PROVIDER
+    {
+        // Single sign-on may open the account of another external provider, unless that one also issues tokens: an app
+        // and an OpenID provider may give the same name to different people.
+        let is_same_user = is_sso && !TOKEN_PROVIDERS.contains(&owner);
+        return if is_same_user {
             ClaimDecision::Allow
-        }
-        Some(owner) if owner != INTERNAL_PROVIDER => ClaimDecision::Refuse("it belongs to another provider"),
-        _ if has_rights => ClaimDecision::Refuse(HAS_ROLE),
-        _ if is_sso && access.is_self_registered() => ClaimDecision::Refuse("a user has registered it"),
-        _ if is_internal && may_share => ClaimDecision::AllowKeepingPassword,
-        _ if is_internal => ClaimDecision::Refuse("it is an internal account"),
-        _ if access.has_password => ClaimDecision::TakeOver,
-        _ => ClaimDecision::Allow,
+        } else {
+            ClaimDecision::Refuse("it belongs to another provider")
+        };
+    }
+
+    // No external provider owns the account.
+    if has_rights {
+        ClaimDecision::Refuse(HAS_ROLE)
+    } else if is_sso && access.is_self_registered() {
+        ClaimDecision::Refuse("a user has registered it")
+    } else if is_internal && may_share {
+        ClaimDecision::AllowKeepingPassword
+    } else if is_internal {
+        ClaimDecision::Refuse("it is an internal account")
+    } else if access.has_password {
+        ClaimDecision::TakeOver
+    } else {
+        ClaimDecision::Allow
     }
 }
 
@@ -111,6 +134,7 @@ pub(super) async fn add_empty_provider_link(context: &mut Context<'_>, provider:
 }
 
 /// Replaces the account's provider links with `link`, replaces its verifiers, and revokes all derived credentials.
+/// If `audited_owner` is set, the store records a takeover by that provider in the audit log.
 async fn transfer_ownership(
     context: &mut Context<'_>,
     access: &AccountAccess,
@@ -163,5 +187,6 @@ pub(crate) async fn set_owner(
     if provider == JWT_PROVIDER {
         app_tokens::accept_undated(context).await?;
     }
-    transfer_ownership(context, &access, link, credentials, None).await
+    let audited_owner = None;
+    transfer_ownership(context, &access, link, credentials, audited_owner).await
 }

@@ -40,7 +40,8 @@ async fn claim_account(
     Ok(Ok(context.access().await?.ok_or(AccountError::NotFound)?))
 }
 
-/// Creates or updates the account of a provider's user.
+/// Creates or updates the account of a provider's user. The outer error is a failure, such as one of the store. The
+/// inner error says why the user may not have the account.
 pub(crate) async fn provision(
     context: &mut Context<'_>,
     identity: &Identity,
@@ -71,11 +72,25 @@ pub(crate) async fn provision(
     } else {
         lifecycle::create_without_password(context).await?;
     }
+    apply_link_change(context, identity, old_link, new_link).await?;
+    Ok(Ok(()))
+}
+
+/// Stores `new_link` if it differs from `old_link`. Before that, copies a changed profile into the vCard, and revokes
+/// the earlier logins if the user's password at the provider has changed.
+async fn apply_link_change(
+    context: &mut Context<'_>,
+    identity: &Identity,
+    old_link: Option<Element>,
+    new_link: Element,
+) -> Result<(), AccountError> {
     if old_link.as_ref() == Some(&new_link) {
-        return Ok(Ok(()));
+        return Ok(());
     }
-    let differs = |name| old_link.as_ref().is_some_and(|before| before.attribute(name) != new_link.attribute(name));
-    if !identity.profile.is_empty() && (old_link.is_none() || differs("profile")) {
+    let provider = &identity.provider;
+    let has_new_profile =
+        old_link.as_ref().is_none_or(|before| before.attribute("profile") != new_link.attribute("profile"));
+    if !identity.profile.is_empty() && has_new_profile {
         fill_vcard(context, identity).await?;
     }
     let was_empty_link = old_link == Some(Identity::new(provider, identity.account.clone()).to_stored_element());
@@ -85,7 +100,7 @@ pub(crate) async fn provision(
         revocation::increment_credential_generation(context, RevocationCause::Password, AccessChange::default())
             .await?;
     }
-    save_provider_link(context, provider, &new_link).await.map(Ok)
+    save_provider_link(context, provider, &new_link).await
 }
 
 /// Stores the provider link. Call it after any revocation that the new link causes, so that the next synchronization
@@ -112,10 +127,31 @@ pub(crate) async fn disable(
     save_provider_link(context, provider, &link.with("disabled", "true")).await.map(Ok)
 }
 
+/// Sets or, for an empty `value`, removes one field of a vCard. `path` names a child of the vCard, such as `FN`, or a
+/// grandchild, such as `EMAIL/USERID`, whose siblings are kept.
+fn set_vcard_field(card: &mut Element, path: &str, value: &str) {
+    let Some((outer, inner)) = path.split_once('/') else {
+        card.take_child(ns::VCARD, path);
+        if !value.is_empty() {
+            card.push(Element::new(ns::VCARD, path).with_text(value));
+        }
+        return;
+    };
+    let mut field = card.take_child(ns::VCARD, outer).unwrap_or_else(|| Element::new(ns::VCARD, outer));
+    field.take_child(ns::VCARD, inner);
+    if !value.is_empty() {
+        field.push(Element::new(ns::VCARD, inner).with_text(value));
+    }
+    if !field.nodes().is_empty() {
+        card.push(field);
+    }
+}
+
 /// Copies the provider's profile fields into the vCard, and keeps the other fields. An empty value removes its field.
 async fn fill_vcard(context: &mut Context<'_>, identity: &Identity) -> Result<(), AccountError> {
     let empty = Element::new(ns::VCARD, "vCard");
-    let mut card = match admin_handler::run_iq_as_owner(context, false, &empty).await {
+    let is_set = false;
+    let mut card = match admin_handler::run_iq_as_owner(context, is_set, &empty).await {
         Err(error) if error.kind == vesta_xmpp::stanza_error::ErrorType::Wait => {
             return Err(OutcomeUnknown.into());
         }
@@ -123,30 +159,13 @@ async fn fill_vcard(context: &mut Context<'_>, identity: &Identity) -> Result<()
         Ok(None) | Err(_) => empty,
     };
     for (path, value) in &identity.profile {
-        let (outer, inner) = path.split_once('/').map_or((path.as_str(), None), |(outer, inner)| (outer, Some(inner)));
-        let existing = card.take_child(ns::VCARD, outer);
-        let mut field = match existing {
-            Some(field) if inner.is_some() => field,
-            _ => Element::new(ns::VCARD, outer),
-        };
-        match inner {
-            Some(inner) => {
-                field.take_child(ns::VCARD, inner);
-                if !value.is_empty() {
-                    field.push(Element::new(ns::VCARD, inner).with_text(value));
-                }
-            }
-            None if value.is_empty() => {}
-            None => field = field.with_text(value),
-        }
-        if !field.nodes().is_empty() {
-            card.push(field);
-        }
+        set_vcard_field(&mut card, path, value);
     }
     if identity.provider == "jwt" {
         card.push(crate::data::identity::app_marker());
     }
-    if let Err(error) = admin_handler::run_iq_as_owner(context, true, &card).await {
+    let is_set = true;
+    if let Err(error) = admin_handler::run_iq_as_owner(context, is_set, &card).await {
         tracing::debug!(account = %context.account.jid, %error, "the provider's profile was not saved, because the vCard module is off or has refused it");
     }
     Ok(())

@@ -20,6 +20,8 @@ use crate::data::store::{Change, StoreError};
 use crate::rfc6121::roster::saving;
 use crate::rfc6121::routing::filter;
 
+/// Runs one step in the current account or service entity. `holder` is set if the step is instead for an address that
+/// has no leader. The answer is `Busy` if the account is not drained yet, and empty otherwise.
 pub(super) async fn run_step(
     context: &mut Context<'_>,
     StepOf(rename, step): StepOf,
@@ -28,30 +30,31 @@ pub(super) async fn run_step(
     let pending = context.store().pending_rename(&rename.old).await?.filter(|it| it.rename == rename);
     let is_old = context.account.jid == rename.old;
     let is_new = context.account.jid == rename.new;
-    // `None` if this rename is not pending: the account has not moved yet, or the rename is complete.
-    let blocks_login = pending.map(|pending| pending.blocks_login);
-    match (step, blocks_login) {
-        (RenameStep::Drain, _) if is_old => {
+    // A rename is pending from the account's move until the rename is complete.
+    let is_pending = pending.is_some();
+    let blocks_login = pending.is_some_and(|pending| pending.blocks_login);
+    match step {
+        RenameStep::Drain if is_old => {
             close_sessions(context, &rename).await;
             let is_busy = context.session_count() > 0 || context.account.has_pending_writes();
             return Ok(is_busy.then(|| Busy {}.encode()));
         }
-        (RenameStep::Move, None) if is_old => move_account(context, &rename).await?,
-        (RenameStep::Adopt, Some(true)) if is_new => {
-            context.account.reset(None);
+        RenameStep::Move if is_old && !is_pending => move_account(context, &rename).await?,
+        RenameStep::Adopt if is_new && blocks_login => {
+            context.account.reset(lifecycle::EXISTENCE_UNKNOWN);
             revocation::revoke_derived_credentials(context, RevocationCause::Owner).await?;
         }
         // The leader that moved the account may have died before it closed the last sessions.
-        (RenameStep::Update, Some(_)) if is_old => {
-            context.account.reset(Some(false));
+        RenameStep::Update if is_old && is_pending => {
+            context.account.reset(lifecycle::KNOWN_MISSING);
             close_sessions(context, &rename).await;
         }
-        (RenameStep::Update, Some(_)) => match holder {
+        RenameStep::Update if is_pending => match holder {
             Some(holder) => update_in_store(context, &holder, &rename).await?,
             None => update_references(context, &rename).await?,
         },
-        (RenameStep::Resubscribe, Some(true)) if is_new => resubscribe(context, &rename).await?,
-        (RenameStep::Reload, _) => {
+        RenameStep::Resubscribe if is_new && blocks_login => resubscribe(context, &rename).await?,
+        RenameStep::Reload => {
             context.account.clear_module_caches();
             context.invalidate_access();
         }
@@ -67,26 +70,28 @@ async fn close_sessions(context: &Context<'_>, rename: &Rename) {
         .await;
 }
 
+/// Moves the account to its new name in the store, which makes the rename pending.
 async fn move_account(context: &mut Context<'_>, rename: &Rename) -> Result<(), StanzaError> {
     let access = context.reload_access().await?.ok_or(Condition::ItemNotFound)?;
     if access.is_external() {
         return Err(StanzaError::new(Condition::NotAllowed).with_text("an identity provider owns the account"));
     }
-    // Single sign-on has vouched for the old name only, and a directory's user of the new name must not take the
-    // account over.
+    // The links to external providers are removed, because single sign-on has vouched for the old name only.
     let links = access.provider_links.into_iter().map(|(key, _)| key);
     let links = links.filter(|key| key != SELF_REGISTERED_KEY && *key != identity_key(INTERNAL_PROVIDER));
     let mut changes = Vec::from_iter(links.map(|key| Change::DataRemove { key }));
-    if context.login_policy().password_providers().next().is_some() {
+    // The account is marked as internal, so that a directory's user of the new name cannot take it over.
+    let has_external_password_provider = context.login_policy().password_providers().next().is_some();
+    if has_external_password_provider {
         changes.push(ownership::put_empty_provider_link(context, INTERNAL_PROVIDER));
     }
     changes.extend(context.former_name_change().await?);
     let ports = context.ports;
-    context.account.reset(None);
+    context.account.reset(lifecycle::EXISTENCE_UNKNOWN);
     let moved = ports.yield_if_fenced(ports.store().begin_rename(ports.fence(), rename, changes, ports.now()).await);
     context.invalidate_access();
     if moved? {
-        context.account.reset(Some(false));
+        context.account.reset(lifecycle::KNOWN_MISSING);
         close_sessions(context, rename).await;
     }
     Ok(())
@@ -99,7 +104,7 @@ async fn update_references(context: &mut Context<'_>, rename: &Rename) -> Result
     let is_account = context.routes.is_host(holder.domain());
     // The holder may itself have been renamed a moment ago.
     if context.account.is_known_missing() {
-        context.account.reset(None);
+        context.account.reset(lifecycle::EXISTENCE_UNKNOWN);
     }
     if !context.account_exists().await? {
         return Ok(());

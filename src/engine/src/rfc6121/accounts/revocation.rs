@@ -94,9 +94,11 @@ pub(crate) async fn revoke_derived_credentials(
         app_tokens::revoke_all(context).await?;
     }
     devices::revoke_all_tokens(context).await?;
-    Ok(notify_modules(context, None).await?)
+    let only_device = None;
+    Ok(notify_modules(context, only_device).await?)
 }
 
+/// Has the modules revoke the credentials of one device, or of the whole account if `device` is `None`.
 pub(super) async fn notify_modules(context: &mut Context<'_>, device: Option<String>) -> Result<(), OutcomeUnknown> {
     let hooks = context.hooks;
     match hooks.access_revoked.run(context, &mut AccessRevoked { device }).await {

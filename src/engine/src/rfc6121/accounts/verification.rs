@@ -26,7 +26,9 @@ pub enum Verification {
 #[derive(Debug)]
 pub struct VerifiedLogin {
     pub(super) attempt: Attempt,
+    /// The user, if a provider other than the internal one has accepted the credential.
     pub(super) identity: Option<Identity>,
+    /// SCRAM's server signature. Empty for other mechanisms.
     pub(super) signature: Vec<u8>,
     /// The account's credential generation, if its stored password was accepted.
     pub(super) generation: Option<CredentialGeneration>,
@@ -37,24 +39,30 @@ pub struct VerifiedLogin {
 }
 
 impl VerifiedLogin {
+    /// A login about which nothing is known yet, except for the attempt.
+    fn new(attempt: Attempt) -> Self {
+        Self {
+            attempt,
+            identity: None,
+            signature: Vec::new(),
+            generation: None,
+            directory_lookup: None,
+            is_internal: false,
+        }
+    }
+
     /// The account that is logging in. The second step runs in this account's event queue.
     pub fn account(&self) -> &BareJid {
         &self.attempt.account
     }
 }
 
+/// Checks the attempt's credential with the provider that is responsible for its kind.
 pub(crate) async fn verify_login(deployment: &Deployment, attempt: Attempt, ports: &dyn Ports) -> Verification {
     let denied = |condition| Verification::Decided(Verdict::Denied(condition));
     let account = &attempt.account.clone();
     let Some(policy) = deployment.login_policy(account.domain()) else { return denied(SaslCondition::NotAuthorized) };
-    let mut verified = Box::new(VerifiedLogin {
-        attempt,
-        identity: None,
-        signature: Vec::new(),
-        generation: None,
-        directory_lookup: None,
-        is_internal: false,
-    });
+    let mut verified = Box::new(VerifiedLogin::new(attempt));
     let accept_if_enabled = |provider| {
         if policy.has(provider) {
             Outcome::Accepted(Some(Identity::new(provider, account.clone())))
@@ -103,16 +111,11 @@ pub(crate) async fn verify_kerberos_login(deployment: &Deployment, attempt: Atte
     let Some(policy) = policy else { return Verification::Decided(Verdict::Denied(SaslCondition::NotAuthorized)) };
     let directory_lookup = policy.look_up(&attempt.account).await;
     let identity = Some(Identity::new(KERBEROS_PROVIDER, attempt.account.clone()));
-    Verification::Pending(Box::new(VerifiedLogin {
-        attempt,
-        identity,
-        signature: Vec::new(),
-        generation: None,
-        directory_lookup,
-        is_internal: false,
-    }))
+    Verification::Pending(Box::new(VerifiedLogin { identity, directory_lookup, ..VerifiedLogin::new(attempt) }))
 }
 
+/// Checks a password against the stored verifiers and with the host's other password providers. `Accepted(None)` means
+/// that the stored password was accepted. In that case, this also sets `generation` and `is_internal` in `verified`.
 async fn check_password(
     deployment: &Deployment,
     policy: &Policy,
