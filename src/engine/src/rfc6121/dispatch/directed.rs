@@ -38,11 +38,13 @@ pub(super) async fn send_available(
     Ok(())
 }
 
+/// Fails if `to` would take the session's directed presence recipients past their limit in number or in total size.
 async fn check_recipient_limit(context: &Context<'_>, session: &Session, to: &Jid) -> Result<(), StanzaError> {
     let own_limit = context.limits_of(&context.account.jid).await?.joined_rooms;
     let limit = own_limit.map_or(DIRECTED_PRESENCE_RECIPIENTS_MAX, |limit| limit as usize);
     let bytes: usize = session.directed.iter().chain([to]).map(|it| it.as_str().len()).sum();
-    if session.directed.len() < limit && bytes <= RECIPIENT_JIDS_BYTES_MAX * limit.div_ceil(1_000) {
+    let thousands_of_recipients = limit.div_ceil(1_000);
+    if session.directed.len() < limit && bytes <= RECIPIENT_JIDS_BYTES_MAX * thousands_of_recipients {
         return Ok(());
     }
     let text = format!(

@@ -71,7 +71,10 @@ pub(crate) async fn route_outbound(context: &mut Context<'_>, stanza: Arc<Envelo
 
 /// The service that the stanza is addressed to, if it [needs no state](Service::is_stateless) for it.
 fn stateless_service<'a>(context: &Context<'a>, stanza: &Envelope) -> Option<(BareJid, &'a dyn Service)> {
-    let to = stanza.to.as_ref().filter(|to| to.is_domain() && stanza.kind.may_be_answered())?;
+    let to = stanza.to.as_ref()?;
+    if !to.is_domain() || !stanza.kind.may_be_answered() {
+        return None;
+    }
     let service = &*context.services.get(to.domain())?.service;
     let extension = iq::service_extension(context.deployment.hooks_for(to.domain())?, to.domain(), stanza);
     let is_stateless = match extension {
@@ -85,7 +88,8 @@ fn stateless_service<'a>(context: &Context<'a>, stanza: &Envelope) -> Option<(Ba
 /// it.
 async fn handle_on_own_shard(sender: &Context<'_>, address: BareJid, service: &dyn Service, stanza: Arc<Envelope>) {
     let mut account = Account::new(address);
-    if let Some(mut context) = sender.deployment.context(&mut account, None, sender.ports) {
+    let session = None;
+    if let Some(mut context) = sender.deployment.context(&mut account, session, sender.ports) {
         handle_for_service(&mut context, service, stanza).await;
     }
 }
@@ -106,20 +110,30 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelo
 /// Handles a stanza for the account. The stanza is queued behind its sender's messages that are still being stored
 /// (P3).
 async fn handle_for_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
-    match stanza.kind {
-        StanzaType::Message(_) => message::handle_inbound(context, stanza).await,
-        // In the next two arms, the guard itself handles the stanza if it returns `true`.
-        StanzaType::Iq(IqType::Result) if receive_signal(context, &stanza).await => {}
-        _ if is_intercepted(context, &stanza).await => {}
-        _ if context.account.timers.is_awaited_response(&stanza) => {
-            Box::pin(timers::deliver_response(context, stanza)).await
+    if matches!(stanza.kind, StanzaType::Message(_)) {
+        return message::handle_inbound(context, stanza).await;
+    }
+    if stanza.kind == StanzaType::Iq(IqType::Result) {
+        let was_signal = receive_signal(context, &stanza).await;
+        if was_signal {
+            return;
         }
-        _ if store::must_queue(context, &stanza) => store::queue_behind_writes(context, stanza),
-        _ => apply_delivery_rules(context, stanza).await,
+    }
+    let was_intercepted = offer_to_interceptors(context, &stanza).await;
+    if was_intercepted {
+        return;
+    }
+    if context.account.timers.is_awaited_response(&stanza) {
+        Box::pin(timers::deliver_response(context, stanza)).await;
+    } else if store::must_queue(context, &stanza) {
+        store::queue_behind_writes(context, stanza);
+    } else {
+        apply_delivery_rules(context, stanza).await;
     }
 }
 
-async fn is_intercepted(context: &mut Context<'_>, stanza: &Envelope) -> bool {
+/// Lets the modules intercept a stanza. Returns `true` if one of them has handled it.
+async fn offer_to_interceptors(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     for interceptor in &context.hooks.interceptors {
         if interceptor.applies(context, stanza) && interceptor.take(context, stanza).await {
             return true;
@@ -154,23 +168,13 @@ pub(crate) async fn continue_after_write(
     offline_state: OfflineState,
 ) {
     if outcome.is_err() && offline_state == OfflineState::Offline {
-        context.account.message_store.adjust_offline_count(false);
+        // The message was counted as an offline message when its write was submitted.
+        let increment = false;
+        context.account.message_store.adjust_offline_count(increment);
     }
-    // Some failed writes do not fail their stanza, and continue as if they had succeeded.
-    let outcome = match (&step, outcome) {
-        (_, outcome @ (Ok(()) | Err(StoreError::Fenced))) => outcome,
-        // An earlier write has stored the message, and this one only kept its place in the order.
-        (
-            AfterWriteStep::Received { stanza, was_unacked_at_session_end: false, .. }
-            | AfterWriteStep::Sent { stanza, .. },
-            _,
-        ) if stanza.flags.has(Flags::MAYBE_DELIVERED) && offline_state == OfflineState::NotOffline => Ok(()),
-        // The message has been routed already, so the sender's copy is stored later.
-        (AfterWriteStep::Sent { stanza, entry } | AfterWriteStep::DeferredCopyStored { stanza, entry }, _) => {
-            repair::store_sent_later(context, stanza, entry.id);
-            Ok(())
-        }
-        (_, outcome) => outcome,
+    let outcome = match outcome {
+        Ok(()) => Ok(()),
+        Err(error) => recover_from_failed_write(context, &step, error, offline_state),
     };
     if outcome.is_ok() {
         emit_stored_message(context, &step);
@@ -183,8 +187,10 @@ pub(crate) async fn continue_after_write(
             copy::notify_watchers(context, &stanza).await
         }
         (AfterWriteStep::Received { stanza, entry, .. }, Ok(())) => {
-            message::deliver_after_write(context, stanza, entry, offline_state != OfflineState::NotOffline).await
+            let is_offline = offline_state != OfflineState::NotOffline;
+            message::deliver_after_write(context, stanza, entry, is_offline).await
         }
+        // The account has no other session that could get a copy of the sent message.
         (AfterWriteStep::Sent { stanza, .. }, Ok(())) if !copy::has_other_sessions(context, &stanza) => {}
         (AfterWriteStep::Sent { stanza, entry }, Ok(())) => {
             let stanza = with_stanza_id(context, stanza, entry);
@@ -229,7 +235,8 @@ pub(crate) async fn continue_after_write(
         (AfterWriteStep::EntityStanzasQueued { outgoing, .. }, _) => entity::send_outgoing(context, &outgoing),
         (AfterWriteStep::FeedQueued { feed, .. }, _) => feed::send(context, &feed),
         (AfterWriteStep::EntityMessageStored { outgoing, feed, .. }, Ok(())) => {
-            // The message names its predecessor, which recipients then read from the store, even if it has bounced.
+            // The message names the id of its predecessor, and recipients that lack it read it from the store. So a
+            // predecessor that has bounced must be deleted first.
             if context.account.message_store.repairs.is_some()
                 && let Err(error) = Box::pin(repair::delete_bounced(context)).await
             {
@@ -243,6 +250,36 @@ pub(crate) async fn continue_after_write(
         (AfterWriteStep::EntityMessageStored { triggering_stanza, stored_id: entry, .. }, Err(error)) => {
             entity::handle_store_failure(context, &triggering_stanza, entry, error)
         }
+    }
+}
+
+/// Returns `Ok` if a stanza can continue although its write has failed, and queues the repair that this needs. Returns
+/// the error otherwise.
+fn recover_from_failed_write(
+    context: &mut Context<'_>,
+    step: &AfterWriteStep,
+    error: StoreError,
+    offline_state: OfflineState,
+) -> Result<(), StoreError> {
+    if error == StoreError::Fenced {
+        return Err(error);
+    }
+    let is_redelivery =
+        |stanza: &Envelope| stanza.flags.has(Flags::MAYBE_DELIVERED) && offline_state == OfflineState::NotOffline;
+    match step {
+        // An earlier write has stored the message, and this one only kept its place in the order.
+        AfterWriteStep::Received { stanza, was_unacked_at_session_end: false, .. }
+        | AfterWriteStep::Sent { stanza, .. }
+            if is_redelivery(stanza.as_ref()) =>
+        {
+            Ok(())
+        }
+        // The message has been routed already, so the sender's copy is stored later.
+        AfterWriteStep::Sent { stanza, entry } | AfterWriteStep::DeferredCopyStored { stanza, entry } => {
+            repair::store_sent_later(context, stanza, entry.id);
+            Ok(())
+        }
+        _ => Err(error),
     }
 }
 
@@ -263,7 +300,7 @@ fn emit_stored_message(context: &Context<'_>, step: &AfterWriteStep) {
 
 /// Dispatches a stanza that is addressed to a service or to one of its entities, such as a room.
 pub(crate) async fn handle_for_service(context: &mut Context<'_>, service: &dyn Service, stanza: Arc<Envelope>) {
-    // An address that the host does not admit can still leave, and query.
+    // A sender whom the host blocks may still leave a room, send responses and make queries.
     let is_harmless = !stanza.kind.may_be_answered()
         || matches!(
             stanza.kind,
@@ -289,11 +326,16 @@ pub(crate) async fn handle_for_service(context: &mut Context<'_>, service: &dyn 
 
 /// Handles a stanza that is addressed to a virtual host itself (RFC 6121 §8.4). Presence is ignored.
 async fn handle_for_server(context: &mut Context<'_>, stanza: &Envelope) {
-    let bare = stanza.to.as_ref().is_none_or(Jid::is_domain);
+    let is_to_domain = stanza.to.as_ref().is_none_or(Jid::is_domain);
+    let was_intercepted = offer_to_interceptors(context, stanza).await;
+    if was_intercepted {
+        return;
+    }
     match stanza.kind {
-        _ if is_intercepted(context, stanza).await => {}
         StanzaType::Presence(_) => {}
-        StanzaType::Iq(_) if bare && stanza.kind.may_be_answered() => iq::answer(context, stanza, Scope::Server).await,
+        StanzaType::Iq(_) if is_to_domain && stanza.kind.may_be_answered() => {
+            iq::answer(context, stanza, Scope::Server).await
+        }
         StanzaType::Iq(_) | StanzaType::Message(_) => {
             bounce(context, stanza, &Condition::ServiceUnavailable.into());
         }
