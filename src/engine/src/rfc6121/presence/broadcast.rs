@@ -72,6 +72,7 @@ pub(crate) async fn resend_presence(context: &mut Context<'_>, session: &Arc<Ses
     }
 }
 
+/// Sends a resource the presence of the account's other resources, and probes the contacts on its behalf.
 async fn sync_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Result<(), StanzaError> {
     for other in available_sessions(context).iter().filter(|other| other.key != session.key) {
         if let Some(available) = &other.available {
@@ -79,7 +80,13 @@ async fn sync_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Res
         }
     }
     load_contacts(context).await?;
-    // Probe from the full JID, so that only this resource gets the answers.
+    probe_contacts(context, session);
+    Ok(())
+}
+
+/// Probes the contacts from the roster and from the shared roster groups. The probes come from the full JID, so that
+/// only this resource gets the answers.
+fn probe_contacts(context: &Context<'_>, session: &Session) {
     let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe)).with_from(session.jid.clone());
     let contacts = context.account.last_known_roster().into_iter().flat_map(Roster::subscriptions);
     let contacts = contacts
@@ -94,7 +101,6 @@ async fn sync_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Res
         ..Envelope::new(StanzaType::Presence(PresenceType::Probe))
     };
     context.fan_out(probe.with_from(session.jid.clone()), &group_subscriptions(context));
-    Ok(())
 }
 
 /// Handles unavailable presence from a resource (§4.5.2), which also ends its directed presence.
@@ -108,7 +114,9 @@ pub(crate) async fn handle_unavailable(
     // Notify the directed presence recipients first. Once the change is committed, a new leader would not know them.
     notify_directed_recipients(context, session, &stanza);
     ports.change(&context.account.jid, session.key, SessionChange::Presence(None)).await?;
-    if session.available.is_some() || stanza.flags.has(Flags::MAYBE_APPLIED) {
+    // An earlier leader may have marked the session unavailable and then failed before the broadcast.
+    let may_have_been_available = session.available.is_some() || stanza.flags.has(Flags::MAYBE_APPLIED);
+    if may_have_been_available {
         broadcast_unavailable(context, session, stanza).await;
     }
     Ok(())
@@ -131,6 +139,7 @@ pub(crate) async fn session_ended(context: &mut Context<'_>, session: &Arc<Sessi
 
 /// Sends `stanza` to the session's directed presence recipients, except those that get it as subscribers.
 fn notify_directed_recipients(context: &Context<'_>, session: &Session, stanza: &Envelope) {
+    // Subscribers get the broadcast only if the session was available.
     let roster = if session.available.is_some() { context.account.last_known_roster() } else { None };
     for entity in &session.directed {
         let gets_broadcast = roster.is_some_and(|roster| roster.is_subscriber(entity));
@@ -170,6 +179,7 @@ pub(crate) fn send_unavailable_to(context: &Context<'_>, entity: &Jid) {
     }
 }
 
+/// Sends presence to the account's subscribers, and to the viewers of its shared roster groups.
 async fn notify_contacts(context: &Context<'_>, stanza: &Envelope) {
     for contact in context.account.last_known_roster().into_iter().flat_map(Roster::subscribers) {
         send_filtered(context, stanza.clone().with_to(contact.clone()));
@@ -183,7 +193,8 @@ async fn notify_contacts(context: &Context<'_>, stanza: &Envelope) {
 /// Sends presence to viewers of the account's groups, except those who have a subscription of their own.
 pub(crate) async fn send_to_viewers(context: &Context<'_>, stanza: &Envelope, mut viewers: Audience) {
     for contact in context.account.last_known_roster().into_iter().flat_map(Roster::subscribers) {
-        viewers.set(contact, false);
+        let is_included = false;
+        viewers.set(contact, is_included);
     }
     let stanza = Envelope { flags: stanza.flags | Flags::BULK, ..stanza.clone() };
     if let Err(error) = context.fan_out_to_audience(stanza, &viewers).await {
@@ -214,6 +225,7 @@ pub(crate) fn send_filtered(context: &Context<'_>, stanza: Envelope) {
     }
 }
 
+/// Like `send_filtered`, but ignores the account's filters.
 pub(crate) fn send_unfiltered(context: &Context<'_>, stanza: Envelope) {
     if stanza.to.as_ref().is_some_and(|to| context.ports.domain_kind(to.domain()).is_some()) {
         context.ports.route(DeliveryClass::StateUpdate, Arc::new(stanza));

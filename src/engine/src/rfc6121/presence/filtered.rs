@@ -9,6 +9,7 @@ use super::broadcast::{available_sessions, group_subscriptions, send_filtered, s
 use crate::api::groups;
 use crate::api::hooks::{Context, Direction, RuleSet};
 use crate::data::roster::Roster;
+use crate::data::session::Session;
 use crate::data::store::StoreError;
 use crate::rfc6121::routing;
 use crate::rfc6121::routing::deliver;
@@ -16,69 +17,87 @@ use crate::rfc6121::routing::deliver;
 /// Updates presence after a filter change. A newly blocked peer and the account get unavailable presence from each
 /// other. A newly unblocked peer and the account exchange their current presence.
 fn send_visibility_changes(context: &Context<'_>, before: &RuleSet) {
+    update_outbound_presence(context, before);
+    update_inbound_presence(context, before);
+}
+
+/// Corrects the presence that others see of the account.
+fn update_outbound_presence(context: &Context<'_>, before: &RuleSet) {
     let account = &*context.account;
-    let sessions = available_sessions(context);
-    // Returns whether the stanza was allowed before the change, and whether it is allowed now.
-    let change = |direction, stanza: &Envelope| {
-        (before.allows(account, direction, stanza), account.rules_allow(direction, stanza))
-    };
-    let presence = |kind| Envelope::new(StanzaType::Presence(kind));
     let roster = account.last_known_roster();
     let groups = groups::cached_groups(context);
-    let group_subscriptions = group_subscriptions(context);
     // Collect the viewers to check one by one: those whom the new or the old rules name, and those in the account's
     // groups. Subscribers are left out, because the roster lists them.
     let named = account.filter_rules.iter().chain([before]).filter_map(|it| it.named_accounts(account)).flatten();
     let mut group_subscribers = BTreeSet::from_iter(named.filter(|it| groups.is_viewer(it)));
     group_subscribers.extend(groups.listed_viewers(&account.jid));
     group_subscribers.retain(|it| !roster.is_some_and(|roster| roster.is_subscriber(it)));
-    // Correct the presence that others see of the account.
     for session in context.sessions() {
-        let mut subscribers = Vec::new();
         if session.available.is_some() {
-            subscribers.extend(roster.into_iter().flat_map(Roster::subscribers).chain(&group_subscribers));
-        }
-        let unavailable = presence(PresenceType::Unavailable).with_from(session.jid.clone());
-        for (peer, is_subscriber) in
-            subscribers.into_iter().map(|it| (it, true)).chain(session.directed.iter().map(|it| (it, false)))
-        {
-            let unavailable = unavailable.clone().with_to(peer.clone());
-            let (was_allowed, is_allowed) = change(Direction::Outbound, &unavailable);
-            let is_newly_allowed = is_allowed && !was_allowed;
-            if was_allowed && !is_allowed {
-                // The new rules would stop this stanza too.
-                send_unfiltered(context, unavailable);
-            } else if is_newly_allowed
-                && is_subscriber
-                && let Some(current) = &session.available
-            {
-                send_filtered(context, Envelope::clone(&current.stanza).with_to(peer.clone()));
+            for subscriber in roster.into_iter().flat_map(Roster::subscribers).chain(&group_subscribers) {
+                let is_subscriber = true;
+                update_peer(context, before, &session, subscriber, is_subscriber);
             }
+        }
+        for recipient in session.directed.iter() {
+            let is_subscriber = false;
+            update_peer(context, before, &session, recipient, is_subscriber);
         }
     }
     if groups.is_public() {
         let told = roster.into_iter().flat_map(Roster::subscribers).chain(&group_subscribers).chain([&*account.jid]);
         update_domain(context, before, &Vec::from_iter(told.cloned()));
     }
-    // Correct the presence that the account sees of others.
+}
+
+/// Sends a session's unavailable presence to a newly blocked peer, or its current presence to a newly unblocked
+/// subscriber.
+fn update_peer(context: &Context<'_>, before: &RuleSet, session: &Session, peer: &Jid, is_subscriber: bool) {
+    let account = &*context.account;
+    let unavailable = presence(PresenceType::Unavailable).with_from(session.jid.clone()).with_to(peer.clone());
+    let was_allowed = before.allows(account, Direction::Outbound, &unavailable);
+    let is_allowed = account.rules_allow(Direction::Outbound, &unavailable);
+    let is_newly_blocked = was_allowed && !is_allowed;
+    let is_newly_allowed = is_allowed && !was_allowed;
+    if is_newly_blocked {
+        // The new rules would stop this stanza too.
+        send_unfiltered(context, unavailable);
+    } else if is_newly_allowed
+        && is_subscriber
+        && let Some(current) = &session.available
+    {
+        send_filtered(context, Envelope::clone(&current.stanza).with_to(peer.clone()));
+    }
+}
+
+/// Corrects the presence that the account sees of others. A newly blocked contact appears to become unavailable, and a
+/// newly unblocked one is probed.
+fn update_inbound_presence(context: &Context<'_>, before: &RuleSet) {
+    let account = &*context.account;
+    let sessions = available_sessions(context);
+    let roster = account.last_known_roster();
+    let group_subscriptions = group_subscriptions(context);
     for contact in roster.into_iter().flat_map(Roster::subscriptions).chain(&group_subscriptions) {
         let unavailable = Arc::new(presence(PresenceType::Unavailable).with_from(contact.clone()));
         for session in &sessions {
             let was_allowed = before.allows_resource(account, session.jid.resource(), &unavailable);
-            match (was_allowed, context.session_may_receive(session, &unavailable)) {
-                (true, false) => deliver(context, std::slice::from_ref(session), unavailable.clone()),
-                (false, true) => send_filtered(
-                    context,
-                    presence(PresenceType::Probe).with_to(contact.clone()).with_from(session.jid.clone()),
-                ),
-                _ => {}
+            let is_allowed = context.session_may_receive(session, &unavailable);
+            if was_allowed && !is_allowed {
+                deliver(context, std::slice::from_ref(session), unavailable.clone());
+            } else if is_allowed && !was_allowed {
+                let probe = presence(PresenceType::Probe).with_to(contact.clone()).with_from(session.jid.clone());
+                send_filtered(context, probe);
             }
         }
     }
 }
 
-/// Updates the remaining accounts of a domain that sees the account in a group. No rule names them, so one stands for
-/// all.
+fn presence(kind: PresenceType) -> Envelope {
+    Envelope::new(StanzaType::Presence(kind))
+}
+
+/// Updates all accounts of the domain, except those in `except`, when the whole domain sees the account in a group. No
+/// rule names these accounts, so the rules treat them all alike, and one made-up address is checked in their place.
 fn update_domain(context: &Context<'_>, before: &RuleSet, except: &[Jid]) {
     let domain = context.account.jid.domain();
     let Ok(unnamed) = Jid::from_parts(Some(&context.random_id()), domain, None) else { return };
@@ -86,13 +105,12 @@ fn update_domain(context: &Context<'_>, before: &RuleSet, except: &[Jid]) {
         let Some(current) = session.available.as_ref().map(|it| Envelope::clone(&it.stanza)) else { continue };
         let was_allowed =
             before.allows(context.account, Direction::Outbound, &current.clone().with_to(unnamed.clone()));
-        let mut update = match (was_allowed, context.may_send(&current, &unnamed)) {
-            (true, false) => {
-                Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone())
-            }
-            (false, true) => current,
-            _ => continue,
-        };
+        let is_allowed = context.may_send(&current, &unnamed);
+        if is_allowed == was_allowed {
+            continue;
+        }
+        let mut update =
+            if is_allowed { current } else { presence(PresenceType::Unavailable).with_from(session.jid.clone()) };
         update.flags.set(Flags::BULK | Flags::TO_BARE);
         context.ports.fan_out_to_domain(&update, domain, except);
     }

@@ -22,8 +22,8 @@ pub(crate) fn pending_subscription_requests(roster: &Roster) -> Vec<Envelope> {
     let mut requests = Vec::new();
     let mut bytes = 0;
     for request in pending.filter_map(|stanza| Envelope::read_standalone(stanza).ok()) {
-        let mut request =
-            if bytes + request.content_size() > REQUESTS_BYTES_MAX / 4 { without_content(&request) } else { request };
+        let has_room_for_content = bytes + request.content_size() <= REQUESTS_BYTES_MAX / 4;
+        let mut request = if has_room_for_content { request } else { without_content(&request) };
         bytes += request.estimated_size();
         if bytes > REQUESTS_BYTES_MAX {
             break;
@@ -45,6 +45,7 @@ pub(super) fn repeat_unanswered_requests(context: &Context<'_>) {
     }
 }
 
+/// A copy of a subscription request with only its addresses, its type and an `id` of reasonable length.
 pub(crate) fn without_content(request: &Envelope) -> Envelope {
     let id = request.id.clone().filter(|id| id.len() <= ID_BYTES_MAX);
     Envelope { from: request.from.clone(), to: request.to.clone(), id, ..Envelope::new(request.kind) }

@@ -9,7 +9,8 @@ use vesta_xmpp::{Envelope, StanzaError, ns};
 /// `bad-request` if there is more than one priority, or if it is not an integer from −128 to 127.
 pub(super) fn parse(presence: &Envelope) -> Result<i8, StanzaError> {
     // Most presence has no priority and need not be parsed.
-    if !presence.content.windows(b"priority".len()).any(|bytes| bytes == b"priority") {
+    let mentions_priority = presence.content.windows(b"priority".len()).any(|bytes| bytes == b"priority");
+    if !mentions_priority {
         return Ok(0);
     }
     let bad_request = |text: &str| StanzaError::new(Condition::BadRequest).with_text(text);

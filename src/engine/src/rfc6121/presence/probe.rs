@@ -1,6 +1,6 @@
 //! Answers presence probes from a contact's server (RFC 6121 §4.3.2).
 
-use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, Flags, Jid, PresenceType, StanzaType};
 
 use super::broadcast::{send_filtered, send_presence_to};
 use crate::api::hooks::Context;
@@ -18,31 +18,44 @@ pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions
             return;
         }
     };
-    // A retransmitted probe may be stale, and a denial would cancel a subscription request that its sender has made
-    // since.
-    if !visible && probe.flags.has(Flags::MAYBE_APPLIED) {
-        // A router also probes in place of presence that it could not deliver, such as the unavailable presence that
-        // ends a subscription.
-        let has_directed_presence =
-            sessions.iter().any(|session| session.directed.iter().any(|to| to.bare_str() == from.bare_str()));
-        if !has_directed_presence && !probe.flags.has(Flags::BULK) {
-            let unavailable = Envelope::new(StanzaType::Presence(PresenceType::Unavailable));
-            send_filtered(context, unavailable.with_from(account).with_to(from.clone()));
-        }
-        return;
-    }
     if !visible {
+        answer_unauthorized(context, account, probe, from, sessions);
+    } else if probe.flags.has(Flags::BULK) {
+        answer_group_member(context, from, sessions);
+    } else {
+        answer_contact(context, account, probe, from, sessions);
+    }
+}
+
+/// Answers a probe from a sender that may not see the account's presence.
+fn answer_unauthorized(context: &Context<'_>, account: BareJid, probe: &Envelope, from: &Jid, sessions: &Sessions) {
+    let may_be_stale = probe.flags.has(Flags::MAYBE_APPLIED);
+    if !may_be_stale {
         let denial = Envelope::new(StanzaType::Presence(PresenceType::Unsubscribed));
         return send_filtered(context, denial.with_from(account).with_to(from.to_bare()));
     }
-    // A probe to the members of shared groups gets no answer for resources that are unavailable.
-    if probe.flags.has(Flags::BULK) {
-        for available in sessions.iter().filter_map(|session| session.available.as_ref()) {
-            let stanza = Envelope { flags: available.stanza.flags | Flags::BULK, ..Envelope::clone(&available.stanza) };
-            send_filtered(context, stanza.with_to(from.clone()));
-        }
-        return;
+    // A retransmitted probe gets no denial, which would cancel a subscription request that its sender has made since.
+    // It does get unavailable presence, because a router also probes in place of presence that it could not deliver,
+    // such as the unavailable presence that ends a subscription.
+    let has_directed_presence =
+        sessions.iter().any(|session| session.directed.iter().any(|to| to.bare_str() == from.bare_str()));
+    if !has_directed_presence && !probe.flags.has(Flags::BULK) {
+        let unavailable = Envelope::new(StanzaType::Presence(PresenceType::Unavailable));
+        send_filtered(context, unavailable.with_from(account).with_to(from.clone()));
     }
+}
+
+/// Answers a probe that went to the members of shared groups. Unavailable resources send no answer.
+fn answer_group_member(context: &Context<'_>, from: &Jid, sessions: &Sessions) {
+    for available in sessions.iter().filter_map(|session| session.available.as_ref()) {
+        let stanza = Envelope { flags: available.stanza.flags | Flags::BULK, ..Envelope::clone(&available.stanza) };
+        send_filtered(context, stanza.with_to(from.clone()));
+    }
+}
+
+/// Answers with the presence of the probed resource, or of all resources if the probe went to the bare JID. Sends
+/// unavailable presence if there is none.
+fn answer_contact(context: &Context<'_>, account: BareJid, probe: &Envelope, from: &Jid, sessions: &Sessions) {
     let was_sent = match probe.to.as_ref().and_then(Jid::resource) {
         None => send_presence_to(context, from),
         Some(resource) => {
