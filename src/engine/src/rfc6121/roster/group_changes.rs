@@ -29,14 +29,19 @@ impl Context<'_> {
         let groups = get_or_load(self).await?;
         let account = self.account.jid.clone();
         let roster = self.account.roster(self.ports).await?;
-        viewers.set(&account, false);
+        // The account is neither its own viewer nor its own contact.
+        let is_included = false;
+        viewers.set(&account, is_included);
         contacts.remove(account.as_str());
         // A viewer's roster item shows a different subscription now, so it is pushed too.
         contacts.extend(
             roster.items().filter(|it| it.listed && viewers.contains(&it.contact)).map(|it| it.contact.clone()),
         );
-        // The affected viewers who see the account now. The others, `former`, get unavailable presence.
-        let current = if viewers.domain.is_some() {
+        // The affected viewers are split into `current`, who see the account now, and `former`, who do not. If the
+        // account sees an affected viewer in a group, that viewer's item is pushed too. Unless `viewers` covers a whole
+        // domain, its `exceptions` list all of its addresses.
+        let is_whole_domain = viewers.domain.is_some();
+        let current = if is_whole_domain {
             contacts.extend(groups.shown_members(&account).into_iter().filter(|it| viewers.contains(it)));
             viewers.combine(&groups.audience(&account), |is_affected, is_viewer| is_affected && is_viewer)
         } else {

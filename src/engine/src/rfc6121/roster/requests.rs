@@ -22,6 +22,8 @@ const NAME_BYTES_MAX: usize = 1023;
 const GROUPS_PER_ITEM_MAX: usize = 100;
 /// The size budget per item, for its address, name and groups. It is an average over a full roster.
 const AVERAGE_ITEM_BYTES: usize = 512;
+/// The size limit of a roster allows for at least this many items, however few contacts are allowed.
+const BUDGETED_ITEMS_MIN: usize = 3_000;
 /// The largest roster with its shared groups, as sent. It must fit a session's outbox.
 const MERGED_ROSTER_BYTES_MAX: usize = 3 << 20;
 
@@ -44,7 +46,9 @@ impl IqHandler for RosterHandler {
         if !request.is_set() {
             return handle_get(context, query).await;
         }
-        apply_set(context, single_item(query)?, None, request.stanza).await
+        // A client cannot set the subscription.
+        let subscription = None;
+        apply_set(context, single_item(query)?, subscription, request.stanza).await
     }
 }
 
@@ -61,15 +65,21 @@ impl Context<'_> {
     ) -> Result<(), StanzaError> {
         let item = single_item(Query::parse(query)?)?;
         let is_stated = query.child(ns::ROSTER, "item").is_some_and(|item| item.attribute("subscription").is_some());
-        let subscription = match item.subscription {
-            _ if !is_stated || item.jid.domain() != domain || item.jid.is_full() => None,
-            Subscription::None => Some(roster::Subscription::None),
-            Subscription::To => Some(roster::Subscription::To),
-            Subscription::From => Some(roster::Subscription::From),
-            Subscription::Both => Some(roster::Subscription::Both),
-            Subscription::Remove => None,
-        };
-        apply_set(self, item, subscription, request).await.map(drop)
+        let is_own_contact = item.jid.domain() == domain && !item.jid.is_full();
+        let subscription = if is_stated && is_own_contact { requested_subscription(&item) } else { None };
+        apply_set(self, item, subscription, request).await?;
+        Ok(())
+    }
+}
+
+/// The subscription state that an item of a roster set asks for. `None` if it asks for the item's removal.
+fn requested_subscription(item: &Item) -> Option<roster::Subscription> {
+    match item.subscription {
+        Subscription::None => Some(roster::Subscription::None),
+        Subscription::To => Some(roster::Subscription::To),
+        Subscription::From => Some(roster::Subscription::From),
+        Subscription::Both => Some(roster::Subscription::Both),
+        Subscription::Remove => None,
     }
 }
 
@@ -81,6 +91,7 @@ fn single_item(query: Query) -> Result<Item, StanzaError> {
     Ok(item)
 }
 
+/// Removes, adds or updates the item of a roster set. `subscription` is set only by a gateway.
 async fn apply_set(
     context: &mut Context<'_>,
     item: Item,
@@ -112,10 +123,12 @@ async fn handle_get(context: &mut Context<'_>, query: Query) -> IqAnswer {
         let text = format!("The roster has {} contacts with its shared groups, and exceeds 3 MiB.", items.len());
         return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
     }
-    let result = Query { version: query.version.map(|_| version), items };
+    let supports_versioning = query.version.is_some();
+    let result = Query { version: supports_versioning.then_some(version), items };
     Ok(Some(result.to_element()))
 }
 
+/// An estimate of the item's size as XML, in bytes.
 fn serialized_size(item: &Item) -> usize {
     let texts = item.name.iter().chain(&item.groups).map(|text| text.len() + "<group></group>".len());
     "<item jid='' subscription='both'></item>".len() + item.jid.as_str().len() + texts.sum::<usize>()
@@ -153,7 +166,7 @@ async fn handle_set(
 async fn check_size(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
     let size =
         |it: &RosterItem| it.contact.as_str().len() + it.name.iter().chain(&it.groups).map(String::len).sum::<usize>();
-    let limit = context.settings.roster_items_max.max(3_000).saturating_mul(AVERAGE_ITEM_BYTES);
+    let limit = context.settings.roster_items_max.max(BUDGETED_ITEMS_MIN).saturating_mul(AVERAGE_ITEM_BYTES);
     let roster = context.account.roster(context.ports).await?;
     let before = roster.get(&item.contact).filter(|it| it.listed).map_or(0, size);
     if size(item) <= before {

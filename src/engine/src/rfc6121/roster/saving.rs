@@ -43,21 +43,22 @@ pub(crate) async fn save_item(context: &mut Context<'_>, item: RosterItem) -> Re
     if unchanged {
         return Ok(RosterPush::NONE);
     }
-    let visible = before.and_then(RosterItem::to_client_item) != item.to_client_item();
-    let version = if visible { next_version(ports, roster.version) } else { roster.version };
+    let is_visible_to_clients = before.and_then(RosterItem::to_client_item) != item.to_client_item();
+    let version = if is_visible_to_clients { next_version(ports, roster.version) } else { roster.version };
     let change = if item.is_blank() {
         Change::RosterRemove { version, contact: item.contact.clone() }
     } else {
         Change::RosterPut { version, item: item.clone() }
     };
-    if let Err(error) = ports.yield_if_fenced(ports.store().write(ports.fence(), &account, vec![change]).await) {
+    let written = ports.store().write(ports.fence(), &account, vec![change]).await;
+    if let Err(error) = ports.yield_if_fenced(written) {
         context.account.invalidate_roster();
         return Err(error);
     }
     roster.version = version;
     let contact = item.contact.clone();
     roster.save(item);
-    Ok(RosterPush(visible.then_some(contact)))
+    Ok(RosterPush(is_visible_to_clients.then_some(contact)))
 }
 
 impl RosterPush {
@@ -67,22 +68,21 @@ impl RosterPush {
     /// Pushes the contact's current item even if nothing changed, provided that the stanza `cause` is a
     /// [retransmission](Flags::MAYBE_APPLIED). Its first copy may have changed the item without a push.
     pub(crate) fn or_resend_if_retransmitted(self, context: &Context<'_>, contact: &Jid, cause: &Envelope) -> Self {
-        let repeat = || {
-            if !cause.flags.has(Flags::MAYBE_APPLIED) {
-                return None;
-            }
-            let roster = context.account.last_known_roster()?;
-            let shown = roster.get(contact).and_then(RosterItem::to_client_item);
-            // Only a roster set can have removed the item, so a subscription stanza needs no push for a missing item.
-            let is_request = matches!(cause.kind, StanzaType::Iq(_));
-            (shown.is_some() || is_request).then(|| contact.clone())
-        };
-        Self(self.0.or_else(repeat))
+        let Self(pending_contact) = &self;
+        if pending_contact.is_some() || !cause.flags.has(Flags::MAYBE_APPLIED) {
+            return self;
+        }
+        let Some(roster) = context.account.last_known_roster() else { return Self::NONE };
+        let is_shown = roster.get(contact).and_then(RosterItem::to_client_item).is_some();
+        // Only a roster set can have removed the item, so a subscription stanza needs no push for a missing item.
+        let is_roster_set = matches!(cause.kind, StanzaType::Iq(_));
+        if is_shown || is_roster_set { Self(Some(contact.clone())) } else { Self::NONE }
     }
 
     /// Sends the push to the account's interested resources.
     pub(crate) fn send(self, context: &Context<'_>) {
-        push_items(context, self.0.as_slice(), Flags::default());
+        let Self(contact) = self;
+        push_items(context, contact.as_slice(), Flags::default());
     }
 }
 
@@ -99,7 +99,8 @@ pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) 
         let item = groups.merge_roster_item(contact, roster.get(contact).and_then(RosterItem::to_client_item));
         let item = item.unwrap_or_else(|| Item { subscription: Subscription::Remove, ..Item::new(contact.clone()) });
         // Only the last push carries the current roster version, so a client that misses it does not appear up to date.
-        let version = if number + 1 < contacts.len() { format!("{version}-part{number}") } else { version.clone() };
+        let is_last = number + 1 == contacts.len();
+        let version = if is_last { version.clone() } else { format!("{version}-part{number}") };
         let query = Query { version: Some(version), items: vec![item] }.to_element();
         // RFC 6121 §2.1.6 also allows a push without `from`, but Profanity ignores that.
         let push =
@@ -115,7 +116,12 @@ pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) 
 /// Rejects adding an item to a full roster (T33).
 pub(crate) async fn check_roster_capacity(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
     let limit = context.settings.roster_items_max;
-    if !item.listed && context.account.roster(context.ports).await?.count_with_listed_flag(true) >= limit {
+    if item.listed {
+        return Ok(()); // The item is in the roster already.
+    }
+    let is_listed = true;
+    let listed_count = context.account.roster(context.ports).await?.count_with_listed_flag(is_listed);
+    if listed_count >= limit {
         let reason = notice!("roster-full", "The roster is full. Its limit is {limit} contacts.", limit);
         return Err(context.refusal(Condition::PolicyViolation, reason));
     }

@@ -13,7 +13,7 @@ use super::saving::{RosterPush, check_roster_capacity, save_item};
 use crate::api::groups;
 use crate::api::hooks::{Context, Flow, InboundSubscription};
 use crate::data::ports::Sessions;
-use crate::data::roster::{RosterItem, is_subscribed_to_contact};
+use crate::data::roster::{Roster, RosterItem, is_subscribed_to_contact};
 use crate::data::store::StoreError;
 use crate::data::subscription_state::{Request, ShouldForward, State};
 use crate::rfc6121::presence::pending::without_content;
@@ -28,6 +28,8 @@ use vesta_xmpp::envelope::Name;
 
 /// A subscription request larger than this is stored without its content.
 const REQUEST_BYTES_MAX: usize = 4096;
+/// The lowest value of the limit on pending requests from one remote domain.
+const DOMAIN_REQUEST_LIMIT_MIN: usize = 100;
 
 impl Request {
     fn from_stanza_type(kind: StanzaType) -> Option<Self> {
@@ -66,6 +68,8 @@ pub(crate) async fn handle_outbound(context: &mut Context<'_>, to: &Jid, stanza:
         check_roster_capacity(context, &before).await?;
     }
     let push = save_item(context, after).await?.or_resend_if_retransmitted(context, &contact, stanza);
+    // The first copy of a retransmitted stanza may have made the transition, so the stanza is forwarded in any case.
+    // The exception is a `subscribed` that leaves the contact unsubscribed, which is only a pre-approval.
     let may_have_forwarded =
         is_retransmitted(stanza) && (request != Request::Subscribed || next.is_contact_subscribed());
     if forward == ShouldForward::Yes || may_have_forwarded {
@@ -133,24 +137,16 @@ async fn handle_subscribe(context: &mut Context<'_>, contact: BareJid, stanza: &
     let limit = context.settings.roster_items_max;
     let is_foreign = contact.domain() != context.account.jid.domain();
     let roster = context.account.roster(context.ports).await?;
-    // A remote domain can invent any number of senders, so it gets only a quarter of the limit on pending requests.
-    let requests_from_domain = || roster.items().filter(|it| !it.listed && it.contact.domain() == contact.domain());
-    let is_at_request_limit = roster.count_with_listed_flag(false) >= limit
-        || (is_foreign && requests_from_domain().count() >= limit.div_ceil(4).max(100));
+    let is_at_request_limit = has_too_many_requests(roster, &contact, is_foreign, limit);
     let mut item = roster.item_or_default(&contact);
     let before = State::from_item(&item);
     let (forward, pending) = before.inbound_transition(Request::Subscribe);
-    if before.is_contact_subscribed() && is_retransmitted(stanza) {
-        resend_subscription_stanza(context, Request::Subscribed, &contact);
-        RosterPush::NONE.or_resend_if_retransmitted(context, &contact, stanza).send(context);
-        resend_presence_for_state(context, &contact, before);
-        return Ok(());
-    }
     if before.is_contact_subscribed() {
-        send_subscription_stanza(context, Request::Subscribed, &contact);
+        confirm_existing_subscription(context, &contact, before, stanza);
         return Ok(());
     }
     if item.approved {
+        // The user has pre-approved the request (§3.4), so the server grants it without asking.
         let (_, next) = pending.outbound_transition(Request::Subscribed);
         item.set_state(next, Bytes::new);
         let push = save_item(context, item).await?;
@@ -176,6 +172,34 @@ async fn handle_subscribe(context: &mut Context<'_>, contact: BareJid, stanza: &
     Ok(())
 }
 
+/// Whether the roster has no room for a pending request from `contact`. An item that is not listed exists only to hold
+/// such a request. `is_foreign` says whether the contact's domain differs from the account's.
+fn has_too_many_requests(roster: &Roster, contact: &BareJid, is_foreign: bool, limit: usize) -> bool {
+    let is_listed = false;
+    if roster.count_with_listed_flag(is_listed) >= limit {
+        return true;
+    }
+    if !is_foreign {
+        return false;
+    }
+    // A remote domain can invent any number of senders, so it gets only a quarter of the limit on pending requests.
+    let domain_limit = limit.div_ceil(4).max(DOMAIN_REQUEST_LIMIT_MIN);
+    let requests_from_domain = roster.items().filter(|item| !item.listed && item.contact.domain() == contact.domain());
+    requests_from_domain.count() >= domain_limit
+}
+
+/// Answers a request from a contact who is already subscribed. If the request is a retransmission, its first copy may
+/// have created the subscription, so the roster push and the presence are sent again too.
+fn confirm_existing_subscription(context: &Context<'_>, contact: &BareJid, state: State, request: &Envelope) {
+    if is_retransmitted(request) {
+        resend_subscription_stanza(context, Request::Subscribed, contact);
+        RosterPush::NONE.or_resend_if_retransmitted(context, contact, request).send(context);
+        resend_presence_for_state(context, contact, state);
+    } else {
+        send_subscription_stanza(context, Request::Subscribed, contact);
+    }
+}
+
 /// Handles a contact's `subscribed`, `unsubscribed` or `unsubscribe`.
 async fn handle_state_change(
     context: &mut Context<'_>,
@@ -186,6 +210,8 @@ async fn handle_state_change(
     let mut item = context.account.roster(context.ports).await?.item_or_default(&contact);
     let before = State::from_item(&item);
     let (forward, next) = before.inbound_transition(request);
+    // The first copy of a retransmitted stanza may have made the transition without notifying the user's resources. A
+    // `subscribed` can have done so only if the user is subscribed now.
     let may_have_forwarded =
         is_retransmitted(stanza) && item.listed && (request != Request::Subscribed || is_subscribed_to_contact(&item));
     if forward == ShouldForward::No && !may_have_forwarded {
@@ -275,6 +301,7 @@ fn with_bare_addresses(stanza: &Envelope, from: BareJid, to: BareJid) -> Envelop
     stanza.clone().with_from(from).with_to(to)
 }
 
+/// The stored form of a pending subscription request.
 fn to_bytes(stanza: &Envelope) -> Bytes {
     let mut out = Vec::new();
     if stanza.content_size() <= REQUEST_BYTES_MAX {
