@@ -46,17 +46,21 @@ pub(crate) fn match_address(stanza: &Envelope, sessions: &Sessions) -> (AddressM
     if let Some(resource) = stanza.to.as_ref().and_then(Jid::resource) {
         let found = sessions.iter().find(|session| session.jid.resource() == resource);
         let targets: Sessions = found.cloned().into_iter().collect();
-        return (
-            if targets.is_empty() { AddressMatch::NoResourceMatches } else { AddressMatch::ResourceMatches },
-            targets,
-        );
+        let address_match =
+            if targets.is_empty() { AddressMatch::NoResourceMatches } else { AddressMatch::ResourceMatches };
+        return (address_match, targets);
     }
     let accepts: fn(&Session) -> bool = match stanza.kind {
         StanzaType::Message(_) => Session::accepts_messages,
         StanzaType::Presence(_) | StanzaType::Iq(_) => |session| session.available.is_some(),
     };
     let targets: Sessions = sessions.iter().filter(|session| accepts(session)).cloned().collect();
-    (if targets.is_empty() { AddressMatch::BareWithoutRecipients } else { AddressMatch::BareWithRecipients }, targets)
+    (match_bare_address(&targets), targets)
+}
+
+/// The key for the rule table when a stanza goes to the bare JID, and `recipients` are the sessions that accept it.
+fn match_bare_address(recipients: &Sessions) -> AddressMatch {
+    if recipients.is_empty() { AddressMatch::BareWithoutRecipients } else { AddressMatch::BareWithRecipients }
 }
 
 /// The presence state of the sessions that a message is addressed to.
@@ -119,10 +123,11 @@ pub(super) fn select_sessions(context: &Context<'_>, stanza: &Envelope) -> (Deli
 /// Whether the session's client has read past the message in the archive. Delivering it now would be out of order (P3).
 fn has_read_from_archive(session: &Session, stanza: &Envelope) -> bool {
     let was_archived = |newest| StoredId(stanza.stored_id()) <= newest;
-    stanza.stored_id() > 0 && session.reads_archive.is_some_and(was_archived)
+    is_stored(stanza) && session.reads_archive.is_some_and(was_archived)
 }
 
-/// Resolves [`DeliveryAction::TreatAsBareJid`] to the action and the sessions for the bare JID.
+/// Resolves [`DeliveryAction::TreatAsBareJid`] to the action and the sessions for the bare JID. Any other action is
+/// returned unchanged, with `targets` if it delivers the stanza and without sessions if it does not.
 pub(super) fn resolve_as_bare(
     context: &Context<'_>,
     stanza: &Envelope,
@@ -134,11 +139,7 @@ pub(super) fn resolve_as_bare(
         DeliveryAction::TreatAsBareJid => {
             let recipients: Sessions =
                 context.sessions().into_iter().filter(|session| session.accepts_messages()).collect();
-            let address_match = if recipients.is_empty() {
-                AddressMatch::BareWithoutRecipients
-            } else {
-                AddressMatch::BareWithRecipients
-            };
+            let address_match = match_bare_address(&recipients);
             (rules::delivery_action(stanza.kind, address_match), recipients)
         }
         _ => (action, Sessions::new()),
@@ -169,16 +170,17 @@ pub(crate) fn may_wait_in_store(hooks: &Hooks, routes: &RouteTable, stanza: &Env
     let is_from_service = |from: &Jid| routes.kind(from.domain()) == Some(DomainKind::Service);
     let is_lasting = match stanza.kind {
         StanzaType::Message(MessageType::Chat | MessageType::Normal) => !stanza.is_ephemeral(),
-        // A node has no use for a bounce, and its subscriber would not learn of the gap.
+        // A service's notification waits too. The service ignores a bounce, so the subscriber would not learn of a gap.
         StanzaType::Message(MessageType::Headline) => stanza.from.as_ref().is_some_and(is_from_service),
         _ => false,
     };
-    // Without a module for offline messages, nothing is flushed.
-    is_lasting && !stanza.flags.has(Flags::NO_STORE) && !hooks.undeliverable_message.is_empty()
+    // Without a module for offline messages, a waiting message would never be sent.
+    let has_offline_module = !hooks.undeliverable_message.is_empty();
+    is_lasting && !stanza.flags.has(Flags::NO_STORE) && has_offline_module
 }
 
-/// Decides about a message that no session takes now. The `undeliverable_message` hook runs unless the recipient is
-/// online.
+/// Decides about a message that no session takes now. If the recipient is online but behind, the message joins the
+/// backlog in the store, or is refused. In all other cases, the `undeliverable_message` hook decides.
 pub(super) async fn decide_offline(
     context: &mut Context<'_>,
     stanza: &Arc<Envelope>,
@@ -195,7 +197,8 @@ pub(super) async fn decide_offline(
         let text = "The recipient has not read its earlier messages yet. Try again later.";
         return OfflineDecision::BacklogFull(StanzaError::new(Condition::ResourceConstraint).with_text(text));
     }
-    // This function also runs for the unacked messages of a removed account's sessions.
+    // The caller may be wrong to assume that the account exists: a removed account's sessions also return their unacked
+    // messages.
     let account_exists = account_exists && !context.account.is_known_missing();
     let mut event = UndeliverableMessage { stanza: stanza.clone(), account_exists, waits: false };
     let hook_point = &context.hooks.undeliverable_message;
@@ -205,6 +208,11 @@ pub(super) async fn decide_offline(
         Flow::Handled => OfflineDecision::Dropped,
         Flow::Reject(error) => OfflineDecision::Refused(error),
     }
+}
+
+/// Whether a message has an entry in a message store. A message without one has the stored id 0.
+pub(super) fn is_stored(stanza: &Envelope) -> bool {
+    stanza.stored_id() > 0
 }
 
 /// Whether a stored message is archived. The account's copy of an archived message carries a `<stanza-id/>`.

@@ -6,13 +6,14 @@ use smallvec::SmallVec;
 use vesta_xmpp::{Envelope, Flags, StanzaError};
 
 use super::copy;
-use super::decide::select_recipients;
+use super::decide::{is_stored, select_recipients};
 use super::rules::DeliveryAction;
 use crate::api::hooks::Context;
 use crate::data::message_store::{StoredId, add_delay_stamp, attach_stanza_id};
 use crate::data::session::{Session, SessionKey};
 use crate::data::writes::StoredEntry;
 
+/// Puts a stanza into the outbox of each of the sessions.
 pub(crate) fn deliver(context: &Context<'_>, targets: &[Arc<Session>], stanza: Arc<Envelope>) {
     if !targets.is_empty() {
         let keys: SmallVec<[SessionKey; 4]> = targets.iter().map(|session| session.key).collect();
@@ -44,9 +45,10 @@ pub(crate) fn reply(context: &Context<'_>, answer: Envelope) {
 
 /// Adds a delay stamp to a stored message that is delivered late (XEP-0198 §4).
 pub(super) fn with_delay_stamp(context: &Context<'_>, mut stanza: Arc<Envelope>) -> Arc<Envelope> {
-    if stanza.stored_id() > 0 && !stanza.flags.has(Flags::SESSION_COPY) {
+    if is_stored(&stanza) && !stanza.flags.has(Flags::SESSION_COPY) {
         let arrival_time = StoredId(stanza.stored_id()).arrival_time().min(context.now());
-        add_delay_stamp(arrival_time, Arc::make_mut(&mut stanza), &context.account.jid, None);
+        let reason = None;
+        add_delay_stamp(arrival_time, Arc::make_mut(&mut stanza), &context.account.jid, reason);
     }
     stanza
 }

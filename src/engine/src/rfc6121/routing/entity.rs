@@ -8,6 +8,7 @@ use super::deliver::bounce;
 use super::keys::entity_message_dedup_keys;
 use super::store::{NewEntry, account_dedup_table, append_indexed, check_retransmission_order, enqueue};
 use crate::api::hooks::Context;
+use crate::data::dedup::DedupHashes;
 use crate::data::delivery_class::DeliveryClass;
 use crate::data::entity::Outgoing;
 use crate::data::feed::{Publication, set_direct_previous_id};
@@ -28,46 +29,69 @@ pub(crate) async fn store_and_send(
     context.limits().check_message_size(stored_form)?;
     context.account.load_message_store(context.ports).await?;
     let dedup_hashes = entity_message_dedup_keys(context, cause);
-    // A retransmission of `cause` is not stored again. Its keys are inherited if an earlier leader stored the first
-    // copy.
     if let Some(first_copy_id) = account_dedup_table(context).find(dedup_hashes) {
-        let is_inherited = account_dedup_table(context).claim_from_previous_leader(dedup_hashes);
-        if is_inherited {
-            context.emit_room_message(cause, &message, Some(StoredEntry { id: first_copy_id, is_archived: true }));
-        }
-        if context.account.message_store.is_entry_pending(first_copy_id) {
-            enqueue(context, None, AfterWriteStep::Duplicate { stanza: cause.clone(), dedup_hashes });
-        } else if let Some(publication) = publication
-            && (is_inherited || cause.flags.has(Flags::MAYBE_APPLIED))
-        {
-            // The earlier leader may have died before it reached the subscribers' watchers and other servers. Sessions
-            // skip the duplicate.
-            let mut message = message;
-            attach_stanza_id(&mut message, &context.account.jid, context.ports.archive_ids(), first_copy_id, true);
-            context.publish(cause, &message, publication);
-        }
+        handle_duplicate(context, cause, message, publication, dedup_hashes, first_copy_id);
         return Ok(None);
     }
     check_retransmission_order(context, cause)?;
-    let previous = context.account.message_store.last_assigned_id();
-    let mut posted = None;
+
+    let previous_id = context.account.message_store.last_assigned_id();
     let new = NewEntry { direction: MessageDirection::In, dedup_hashes, is_archived: true, is_offline: false };
     let owner = context.account.jid.clone();
-    let ids = context.ports.archive_ids();
-    append_indexed(context, stored_form, cause.from.as_ref(), new, |entry| {
+    let archive_ids = context.ports.archive_ids();
+    // The message to send contains its id, which only `append_indexed` assigns. So `build_step` completes the message,
+    // and leaves it in `sent_message` for our caller. `append_indexed` has called `build_step` if it returns `Ok`.
+    let mut sent_message = None;
+    let build_step = |entry: StoredEntry| {
         let mut message = message;
-        attach_stanza_id(&mut message, &owner, ids, entry.id, true);
-        set_direct_previous_id(&mut message, previous);
-        let message = posted.insert(Arc::new(message)).clone();
+        let is_archived = true;
+        attach_stanza_id(&mut message, &owner, archive_ids, entry.id, is_archived);
+        set_direct_previous_id(&mut message, previous_id);
+        let message = Arc::new(message);
+        sent_message = Some(message.clone());
         AfterWriteStep::EntityMessageStored {
-            feed: publication.and_then(|it| it.into_broadcast(&owner, &message, Some(previous))),
+            feed: publication.and_then(|it| it.into_broadcast(&owner, &message, Some(previous_id))),
             outgoing: Outgoing { stanza: message, to },
             triggering_stanza: cause.clone(),
             stored_id: entry.id,
         }
-    })
-    .await?;
-    Ok(posted)
+    };
+    append_indexed(context, stored_form, cause.from.as_ref(), new, build_step).await?;
+    Ok(sent_message)
+}
+
+/// Handles a retransmission of `cause`. Its message already has the entry `first_copy_id`, and is not stored again.
+fn handle_duplicate(
+    context: &mut Context<'_>,
+    cause: &Arc<Envelope>,
+    mut message: Envelope,
+    publication: Option<Publication<'_>>,
+    dedup_hashes: DedupHashes,
+    first_copy_id: StoredId,
+) {
+    let is_archived = true;
+    // The claim succeeds only once, and only if an earlier leader stored the first copy.
+    let was_stored_by_earlier_leader = account_dedup_table(context).claim_from_previous_leader(dedup_hashes);
+    if was_stored_by_earlier_leader {
+        context.emit_room_message(cause, &message, Some(StoredEntry { id: first_copy_id, is_archived }));
+    }
+
+    if context.account.message_store.is_entry_pending(first_copy_id) {
+        // The first copy is still being written. The duplicate waits for that write, and is bounced if it fails.
+        let sender = None;
+        enqueue(context, sender, AfterWriteStep::Duplicate { stanza: cause.clone(), dedup_hashes });
+        return;
+    }
+
+    let Some(publication) = publication else { return };
+    // An earlier leader may have died after storing the message, but before reaching the subscribers' watchers and
+    // other servers. So the message is published again. Sessions that already have it skip it.
+    let may_be_unpublished = was_stored_by_earlier_leader || cause.flags.has(Flags::MAYBE_APPLIED);
+    if may_be_unpublished {
+        let archive_ids = context.ports.archive_ids();
+        attach_stanza_id(&mut message, &context.account.jid, archive_ids, first_copy_id, is_archived);
+        context.publish(cause, &message, publication);
+    }
 }
 
 /// Handles a failed write of [`store_and_send`]: bounces the stanza that caused it.
@@ -89,11 +113,9 @@ impl Context<'_> {
             return;
         }
         if self.account.message_store.has_pending_writes() {
-            return enqueue(
-                self,
-                None,
-                AfterWriteStep::EntityStanzasQueued { outgoing, triggering_stanza: cause.clone() },
-            );
+            let sender = None;
+            let step = AfterWriteStep::EntityStanzasQueued { outgoing, triggering_stanza: cause.clone() };
+            return enqueue(self, sender, step);
         }
         send_outgoing(self, &outgoing);
     }
@@ -104,6 +126,7 @@ impl Context<'_> {
     /// # Errors
     /// The store failed.
     pub async fn delete_bounced_messages(&mut self) -> Result<(), StoreError> {
+        // Boxed, so that the rare deletion does not enlarge the caller's future.
         Box::pin(super::repair::delete_bounced(self)).await
     }
 
@@ -120,7 +143,8 @@ impl Context<'_> {
         stored_form: &Envelope,
         to: Vec<Jid>,
     ) -> Result<Option<Arc<Envelope>>, StanzaError> {
-        store_and_send(self, cause, message, stored_form, to, None).await
+        let publication = None;
+        store_and_send(self, cause, message, stored_form, to, publication).await
     }
 
     /// Like [`Context::store_and_send`], and also sends the message to the subscribers of the entity's

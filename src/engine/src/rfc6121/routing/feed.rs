@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use vesta_xmpp::{Envelope, MessageType, StanzaType};
 
-use super::store::enqueue;
+use super::decide::is_stored;
+use super::store::{NOT_STORED, enqueue};
 use super::{copy, deliver, filter};
 use crate::api::features::ClusterFeature;
 use crate::api::hooks::Context;
@@ -22,9 +23,11 @@ impl Context<'_> {
     /// Sends a stanza to the subscribers of the current service entity, after all stanzas that the entity has sent so
     /// far.
     pub fn publish(&mut self, cause: &Arc<Envelope>, inner: &Envelope, publication: Publication<'_>) {
-        let Some(feed) = publication.into_broadcast(&self.account.jid, inner, None) else { return };
+        let previous_id = None;
+        let Some(feed) = publication.into_broadcast(&self.account.jid, inner, previous_id) else { return };
         if self.account.message_store.has_pending_writes() {
-            enqueue(self, None, AfterWriteStep::FeedQueued { feed, triggering_stanza: cause.clone() })
+            let sender = None;
+            enqueue(self, sender, AfterWriteStep::FeedQueued { feed, triggering_stanza: cause.clone() })
         } else {
             send(self, &feed)
         }
@@ -34,14 +37,17 @@ impl Context<'_> {
     /// without sending it. Sessions that lack messages then get them from the store. Call it when the entity is loaded.
     pub fn announce_newest_message(&mut self, cause: &Arc<Envelope>, subscribers: Subscribers) {
         let newest = self.account.message_store.last_assigned_id();
-        if newest.0 > 0 && newest.arrival_time() >= self.ports.remembers_since() {
-            let empty = Envelope { logged: newest.0, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)) };
-            self.publish(
-                cause,
-                &empty,
-                Publication { subscribers, except: Vec::new(), author: None, wrap: &Envelope::clone },
-            );
+        let is_recent = newest != NOT_STORED && newest.arrival_time() >= self.ports.remembers_since();
+        if !is_recent {
+            return;
         }
+        // An announcement is an empty message that carries only the id.
+        let announcement = Envelope { logged: newest.0, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)) };
+        self.publish(
+            cause,
+            &announcement,
+            Publication { subscribers, except: Vec::new(), author: None, wrap: &Envelope::clone },
+        );
     }
 }
 
@@ -62,9 +68,10 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelo
     let Some(session) = session.filter(|it| it.accepts_messages()) else { return };
     // Boxed, because it would otherwise enlarge the future of every event.
     Box::pin(filter::try_load(context)).await;
-    // The reader also sees blocked messages, so that it does not take them for a gap later.
+    // The feed reader first sends the earlier messages that the session lacks, and says whether this one is due now. It
+    // runs before the filters, so that it does not take a blocked message for a gap later.
     let is_due = match context.hooks.feed_reader.as_ref() {
-        Some(reader) if stanza.stored_id() > 0 => reader.fill_gap(context, &session, &stanza).await,
+        Some(reader) if is_stored(&stanza) => reader.fill_gap(context, &session, &stanza).await,
         _ => true,
     };
     if is_due && !is_announcement(&stanza) && context.may_receive(&stanza) {

@@ -11,12 +11,14 @@ use crate::data::store::StoreError;
 /// Whether the filters allow a stanza. A blocked stanza is dropped or bounced here, as the matching rule specifies.
 pub(crate) async fn passes_filters(context: &mut Context<'_>, direction: Direction, stanza: &Envelope) -> bool {
     // Boxed, because loading is rare and would otherwise enlarge the future of every event.
-    if !context.account.has_current_rules(context.deployment.filter_count)
-        && !Box::pin(load_if_needed(context, stanza)).await
-    {
-        return false;
+    if !context.account.has_current_rules(context.deployment.filter_count) {
+        let may_continue = Box::pin(load_or_bounce(context, stanza)).await;
+        if !may_continue {
+            return false;
+        }
     }
-    if context.account.filter_rules.as_ref().is_some_and(RuleSet::uses_roster) && context.account.groups.is_none() {
+    let rules_use_roster = context.account.filter_rules.as_ref().is_some_and(RuleSet::uses_roster);
+    if rules_use_roster && context.account.groups.is_none() {
         Box::pin(refresh_groups(context)).await;
     }
     let Some(rules) = &context.account.filter_rules else { return true };
@@ -37,10 +39,15 @@ pub(crate) async fn passes_filters(context: &mut Context<'_>, direction: Directi
 fn evaluate_for_recipients(context: &Context<'_>, rules: &RuleSet, stanza: &Envelope) -> FilterDecision {
     let sessions = match stanza.kind {
         StanzaType::Presence(PresenceType::Subscribe) => context.sessions(),
-        _ => select_sessions(context, stanza).1,
+        _ => {
+            let (_, selected) = select_sessions(context, stanza);
+            selected
+        }
     };
-    let deciding = sessions.iter().find(|it| context.session_may_receive(it, stanza)).or(sessions.first());
-    rules.evaluate_in(rules.scope(context.account, deciding.map(|it| it.jid.resource())), Direction::Inbound, stanza)
+    // If every session blocks the stanza, the first session's rules say whether it is dropped or bounced.
+    let allowing_session = sessions.iter().find(|it| context.session_may_receive(it, stanza));
+    let deciding_resource = allowing_session.or(sessions.first()).map(|it| it.jid.resource());
+    rules.evaluate_in(rules.scope(context.account, deciding_resource), Direction::Inbound, stanza)
 }
 
 /// Reloads the groups that the rules use, because an account without sessions is not told of changes to them.
@@ -62,7 +69,7 @@ async fn refresh_groups(context: &mut Context<'_>) {
 ///
 /// A connected account loads its rules with its first stanza. If the shard's leader changes during a database outage,
 /// its stanzas pass unfiltered until the database is back, so that the outage does not stop its live traffic.
-async fn load_if_needed(context: &mut Context<'_>, stanza: &Envelope) -> bool {
+async fn load_or_bounce(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     if context.ports.session_count(&context.account.jid) > 0 {
         try_load(context).await;
         return true;
@@ -85,14 +92,15 @@ async fn load_if_needed(context: &mut Context<'_>, stanza: &Envelope) -> bool {
 
 /// Loads the rules unless they are cached or the database is unavailable.
 pub(crate) async fn try_load(context: &mut Context<'_>) {
-    if !context.account.has_current_rules(context.deployment.filter_count)
-        && !context.ports.store().is_away()
-        && let Err(error) = load(context).await
-    {
+    if context.account.has_current_rules(context.deployment.filter_count) || context.ports.store().is_away() {
+        return;
+    }
+    if let Err(error) = load(context).await {
         tracing::warn!(account = %context.account.jid, %error, "cannot load the account's filters, so its stanzas are not filtered; check the database");
     }
 }
 
+/// Loads and caches the rules of all filters, and whether any module watches the account's messages.
 pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
     let mut all = Vec::new();
     for filter in &context.hooks.filters {

@@ -18,18 +18,23 @@ pub(crate) fn register(hooks: &mut Hooks) {
 
 /// Answers a `get` or `set` request with its handler's response, or with `service-unavailable` if it has no handler.
 pub(crate) async fn answer(context: &mut Context<'_>, stanza: &Envelope, scope: Scope) {
-    let responder = context
-        .hooks
-        .iq_responders
-        .iter()
-        .find(|(namespace, _)| scope != Scope::Server && has_payload_namespace(stanza, namespace));
-    if let (Some((_, responder)), Some(from)) = (responder, &stanza.from) {
-        return responder.respond(context, &IqRequest { stanza, from, scope }).await;
-    }
-    if let (Scope::Server, Some(from)) = (scope, &stanza.from)
-        && context.hooks.deferred.iter().any(|handler| handler.take(&IqRequest { stanza, from, scope }))
-    {
-        return;
+    if let Some(from) = &stanza.from {
+        if scope == Scope::Server {
+            // A deferred handler that takes the request sends the response itself, later.
+            for handler in context.hooks.deferred.iter() {
+                let is_taken = handler.take(&IqRequest { stanza, from, scope });
+                if is_taken {
+                    return;
+                }
+            }
+        } else {
+            // A responder gets all requests to accounts in its namespace, and sends the response itself.
+            let responder =
+                context.hooks.iq_responders.iter().find(|(namespace, _)| has_payload_namespace(stanza, namespace));
+            if let Some((_, responder)) = responder {
+                return responder.respond(context, &IqRequest { stanza, from, scope }).await;
+            }
+        }
     }
     match call_handler(context, stanza, scope).await {
         Ok(payload) => reply(context, stanza.result(payload.as_ref())),
@@ -37,7 +42,8 @@ pub(crate) async fn answer(context: &mut Context<'_>, stanza: &Envelope, scope: 
     }
 }
 
-/// Answers a request to a service's domain if a module extends the service with its namespace.
+/// Answers a request to a service's domain if a module extends the service with the request's namespace. Returns
+/// `false` if no module does.
 pub(crate) async fn answer_for_service(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     let extension = service_extension(context.hooks, context.account.jid.as_str(), stanza);
     let (Some(handler), Some(from)) = (extension, &stanza.from) else { return false };
@@ -57,6 +63,7 @@ fn has_payload_namespace(stanza: &Envelope, namespace: &str) -> bool {
     stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == namespace)
 }
 
+/// Runs the handler that is registered for the request's type, payload and scope, and returns its answer.
 pub(crate) async fn call_handler(context: &mut Context<'_>, stanza: &Envelope, scope: Scope) -> IqAnswer {
     let (StanzaType::Iq(kind), Some(from)) = (stanza.kind, &stanza.from) else {
         return Err(Condition::BadRequest.into());

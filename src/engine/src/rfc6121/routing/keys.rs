@@ -7,6 +7,7 @@ use crate::data::dedup::DedupHashes;
 use crate::data::host::DomainKind;
 use crate::data::message_store::DedupHash;
 
+/// The deduplication keys of the stanza that is being processed: its ingress id, and the hash of its origin id.
 pub(super) fn dedup_keys(context: &Context<'_>, stanza: &Envelope) -> DedupHashes {
     DedupHashes { server_key: context.ports.ingress(), origin_id_hash: direct_message_key(context, stanza) }
 }
@@ -30,7 +31,10 @@ pub(super) fn notification_key(stanza: &Envelope) -> Option<DedupHash> {
     }
     let key = stanza.unstored_dedup_key()?;
     // The key has only a sender and a sequence, so the incarnation, the shard and the part are 0.
-    Some(DedupHash::ingress(0, 0, key.sender, key.sequence, 0))
+    let incarnation = 0;
+    let shard = 0;
+    let part = 0;
+    Some(DedupHash::ingress(incarnation, shard, key.sender, key.sequence, part))
 }
 
 /// The key that all copies of a room's private message share. A room sends one copy to each device behind a nickname.
@@ -39,6 +43,7 @@ pub(super) fn private_message_key(context: &Context<'_>, stanza: &Envelope) -> O
     if is_copy { origin_key(context, stanza, Jid::bare_str) } else { None }
 }
 
+/// The hash of a message's sender, recipient and origin id. `recipient` selects the full or the bare form of `to`.
 fn origin_key(context: &Context<'_>, stanza: &Envelope, recipient: fn(&Jid) -> &str) -> Option<DedupHash> {
     let from = stanza.from.as_ref()?;
     let to = stanza.to.as_ref()?;
@@ -48,6 +53,7 @@ fn origin_key(context: &Context<'_>, stanza: &Envelope, recipient: fn(&Jid) -> &
     DedupHash::origin(sender, recipient(to), stanza)
 }
 
+/// Whether the stanza is marked as coming through a room, and its sender is not a local account.
 fn is_from_occupant(context: &Context<'_>, stanza: &Envelope) -> bool {
     stanza.flags.has(Flags::MUC_USER)
         && stanza.from.as_ref().is_some_and(|from| context.ports.domain_kind(from.domain()) != Some(DomainKind::Host))

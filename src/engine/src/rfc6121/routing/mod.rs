@@ -8,8 +8,15 @@
 //! | deliver | `deliver`, `withdrawn` | fills the sessions' outboxes, and finds their deleted messages |
 //! | copy | `copy` | lets modules copy it to other sessions |
 //!
-//! `iq` answers requests to the server and to accounts. `entity` stores and orders the messages of services.
-//! `submitted` has the sender's stages of a message from a command. `feed` takes them to subscribers.
+//! The other files:
+//!
+//! | file | does |
+//! |---|---|
+//! | `iq` | answers requests to the server and to accounts |
+//! | `entity` | stores and orders the messages of a service's entities, such as rooms |
+//! | `feed` | sends an entity's feed to its subscribers |
+//! | `submitted` | runs the sender's stages for a message that a command has submitted |
+//! | `repair` | corrects the message store after writes have failed |
 
 pub(crate) mod copy;
 pub(crate) mod decide;

@@ -20,12 +20,13 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
 
 use super::decide::{
-    OfflineDecision, RecipientState, decide_offline, is_archived, may_wait_in_store, recipient_state, select_recipients,
+    OfflineDecision, RecipientState, decide_offline, is_archived, is_stored, may_wait_in_store, recipient_state,
+    select_recipients,
 };
 use super::deliver::{bounce, deliver, deliver_to_recipients, with_delay_stamp};
 use super::keys::{dedup_keys, direct_message_key};
 use super::rules::DeliveryAction;
-use super::store::{NewEntry, append, record_offline_message, serialize, submit_write};
+use super::store::{NOT_STORED, NewEntry, append, record_offline_message, serialize, submit_write};
 use crate::api::hooks::Context;
 use crate::data::message_store::{DedupHash, MessageEntry, StoredId, StoredMessage, StoredQuery, View};
 use crate::data::session::{Session, SessionKey, Slot};
@@ -39,6 +40,9 @@ const PAGE_BYTES_MAX: usize = 512 * 1024;
 
 /// Whether a message must wait in the store, because its sessions are behind or it would overtake its sender's offline
 /// messages.
+///
+/// This also gets the waiting messages moving. It schedules a flush for sessions that accept messages, and it sends a
+/// resource without presence the offline messages that must precede this one.
 pub(super) async fn must_wait_in_store(
     context: &mut Context<'_>,
     stanza: &Envelope,
@@ -50,7 +54,7 @@ pub(super) async fn must_wait_in_store(
         flush_later(context, Vec::new());
         return Ok(true);
     }
-    would_be_out_of_order(context, stanza, recipient_state).await
+    flush_and_check_order(context, stanza, recipient_state).await
 }
 
 /// Whether a message should wait in the store because its sessions read too slowly or, for a notification, hibernate.
@@ -67,9 +71,10 @@ pub(super) fn are_recipients_behind(context: &Context<'_>, stanza: &Envelope) ->
     (are_asleep || context.ports.are_behind(&recipients)) && !is_flush_suspended(context)
 }
 
-/// Whether a message would be delivered before offline messages of the same sender (P3). For a resource without
-/// presence, this first [flushes](flush_for_resource) the offline messages that must precede it.
-async fn would_be_out_of_order(
+/// Returns `true` if a message would overtake offline messages of the same sender (P3). For a resource without
+/// presence, this first [flushes](flush_for_resource) the offline messages that must precede the message. For sessions
+/// that accept messages, it schedules a flush if offline messages may remain.
+async fn flush_and_check_order(
     context: &mut Context<'_>,
     stanza: &Envelope,
     recipient_state: RecipientState,
@@ -97,7 +102,8 @@ async fn would_be_out_of_order(
         return Ok(false);
     }
     if recipient_state == RecipientState::Connected {
-        return flush_for_resource(context, from, stanza).await.map(|is_complete| !is_complete);
+        let is_complete = flush_for_resource(context, from, stanza).await?;
+        return Ok(!is_complete);
     }
     if context.account.message_store.has_pending_offline_write_from(from) {
         return Ok(true);
@@ -106,8 +112,9 @@ async fn would_be_out_of_order(
     if context.ports.store().is_away() {
         return Ok(false);
     }
-    let offline = context.ports.store().log_page(&context.account.jid, &offline_query(from, 1)).await;
-    Ok(offline.is_ok_and(|offline| !offline.is_empty()))
+    let limit = 1;
+    let oldest_from_sender = context.ports.store().log_page(&context.account.jid, &offline_query(from, limit)).await;
+    Ok(oldest_from_sender.is_ok_and(|page| !page.is_empty()))
 }
 
 fn recipient_keys(context: &Context<'_>, stanza: &Envelope) -> Vec<SessionKey> {
@@ -115,6 +122,7 @@ fn recipient_keys(context: &Context<'_>, stanza: &Envelope) -> Vec<SessionKey> {
     recipients.iter().map(|session| session.key).collect()
 }
 
+/// A query for the oldest `limit` offline messages from `sender`.
 fn offline_query(sender: &Jid, limit: u32) -> StoredQuery {
     let peer = Some(sender.clone());
     StoredQuery { peer, ..StoredQuery::oldest(View::Waiting, limit) }
@@ -129,6 +137,7 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
         return Ok(true);
     }
     if context.account.message_store.has_pending_offline_write_from(from) {
+        // An empty write waits for the pending writes, so that the query below finds their messages.
         context.write(Vec::new()).await?;
     }
     let targets = recipient_keys(context, stanza);
@@ -136,9 +145,11 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
         |message: &StoredMessage| Envelope::read_standalone(&message.stanza).is_ok_and(|it| it.to == stanza.to);
     // Flush only offline messages that are older than `stanza`. If `stanza` is not stored and so has no id, compare
     // with the id of the sender's first pending message instead.
-    let before = Some(StoredId(stanza.stored_id()))
-        .filter(|id| *id > StoredId(0))
-        .or(context.account.message_store.first_live_inbound_id(from));
+    let before = if is_stored(stanza) {
+        Some(StoredId(stanza.stored_id()))
+    } else {
+        context.account.message_store.first_live_inbound_id(from)
+    };
     let mut query = offline_query(from, PAGE_SIZE);
     let mut is_fully_flushed = true;
     loop {
@@ -156,13 +167,13 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
             if !context.ports.has_capacity(&targets) {
                 return Ok(false);
             }
-            is_fully_flushed &= flush_page(context, &targets, &older).await?;
+            let was_removed_from_store = flush_page(context, &targets, &older).await?;
+            is_fully_flushed &= was_removed_from_store;
         }
         if is_last && !is_truncated {
-            context
-                .account
-                .message_store
-                .set_jid_pair_without_offline_messages(is_fully_flushed.then_some(sender_recipient_hash));
+            // If nothing remains for this sender and recipient, their next message need not query the store.
+            let flushed_pair = is_fully_flushed.then_some(sender_recipient_hash);
+            context.account.message_store.set_jid_pair_without_offline_messages(flushed_pair);
             return Ok(true);
         }
     }
@@ -175,7 +186,7 @@ async fn flush_page(
     targets: &[SessionKey],
     page: &[StoredMessage],
 ) -> Result<bool, StoreError> {
-    let recipients_by_message: Vec<_> = page.iter().map(|message| deliver_stored(context, message, None)).collect();
+    let recipients_by_message = deliver_page(context, page);
     if !context.ports.have_taken(targets, &recipients_by_message).await {
         return Ok(false);
     }
@@ -278,10 +289,11 @@ pub(super) async fn must_wait_for_offline_flush(context: &mut Context<'_>, stanz
 /// Stores an accepted, unarchived message offline if that is allowed. `is_returned` is set if a session ended without
 /// acking the message.
 pub(super) async fn store_unarchived(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bool) {
-    let outcome = match decide_offline(context, stanza, true).await {
+    let account_exists = true;
+    let outcome = match decide_offline(context, stanza, account_exists).await {
         OfflineDecision::StoreOffline => append_offline(context, stanza, is_returned).await,
         OfflineDecision::BacklogFull(error) => Err(error),
-        // The message cannot be stored offline, so it is delivered out of order.
+        // In the remaining cases the message cannot be stored offline. An online recipient gets it out of order.
         _ if recipient_state(context, stanza) == RecipientState::AcceptsMessages => {
             deliver_to_recipients(context, stanza).await;
             Ok(())
@@ -295,6 +307,7 @@ pub(super) async fn store_unarchived(context: &mut Context<'_>, stanza: &Arc<Env
     }
 }
 
+/// Submits a new, unarchived offline message to the store.
 async fn append_offline(
     context: &mut Context<'_>,
     stanza: &Arc<Envelope>,
@@ -314,7 +327,8 @@ async fn append_offline(
 /// message is then bounced, unless it is archived.
 pub(super) async fn return_to_offline_storage(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> bool {
     let Some(from) = stanza.from.clone() else { return false };
-    let refused = match decide_offline(context, stanza, true).await {
+    let account_exists = true;
+    let refused = match decide_offline(context, stanza, account_exists).await {
         OfflineDecision::StoreOffline => {
             context.account.load_message_store(context.ports).await.err().map(StanzaError::from)
         }
@@ -398,11 +412,12 @@ fn log_flush_failure(outcome: Result<(), StoreError>, context: &Context<'_>) {
 /// resumed (XEP-0198).
 async fn copy_detached_sessions_messages(context: &mut Context<'_>, session: &Session) {
     let mut stanzas = context.ports.share(&context.account.jid);
+    // Withdrawn messages are removed from the back, so that the remaining indexes stay valid.
     for index in Box::pin(super::withdrawn::find(context, &stanzas)).await.into_iter().rev() {
         stanzas.remove(index);
     }
     for stanzas in stanzas.chunks(PAGE_SIZE as usize) {
-        let ids = stanzas.iter().map(|stanza| StoredId(stanza.stored_id())).filter(|id| *id > StoredId(0)).collect();
+        let ids = stanzas.iter().map(|stanza| StoredId(stanza.stored_id())).filter(|id| *id != NOT_STORED).collect();
         // If the store cannot be read, the copies in memory are sent.
         let stored = if context.ports.store().is_away() {
             Vec::new()
@@ -428,7 +443,7 @@ async fn copy_detached_sessions_messages(context: &mut Context<'_>, session: &Se
 fn flag_possible_duplicate(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Session) -> Arc<Envelope> {
     let was_bound = StoredId(stanza.stored_id()) >= StoredId::first_at_or_after(session.bound_at);
     let mut flags = stanza.flags.without(Flags::MAYBE_DELIVERED);
-    if stanza.stored_id() > 0 && was_bound && is_archived(context, &stanza) {
+    if is_stored(&stanza) && was_bound && is_archived(context, &stanza) {
         flags.set(Flags::MAYBE_DELIVERED);
     }
     // Clone the stanza only if its flags change, because sessions recognise a shared message by its `Arc` pointer.
@@ -436,6 +451,17 @@ fn flag_possible_duplicate(context: &Context<'_>, mut stanza: Arc<Envelope>, ses
         Arc::make_mut(&mut stanza).flags = flags;
     }
     stanza
+}
+
+/// Delivers each offline message to its recipients. Returns, for each message, the sessions that get it.
+fn deliver_page(context: &Context<'_>, page: &[StoredMessage]) -> Vec<Vec<SessionKey>> {
+    let only_session = None;
+    let mut recipients_by_message = Vec::with_capacity(page.len());
+    for message in page {
+        let recipients = deliver_stored(context, message, only_session);
+        recipients_by_message.push(recipients);
+    }
+    recipients_by_message
 }
 
 /// Delivers an offline message to its recipients, or to `only_session` if that is set. Returns the sessions that get
@@ -507,7 +533,7 @@ async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
         let mut page = context.ports.store().log_page(&context.account.jid, &query).await?;
         let is_last = page.len() < PAGE_SIZE as usize;
         let is_truncated = truncate_page(&mut page);
-        let recipients_by_message: Vec<_> = page.iter().map(|message| deliver_stored(context, message, None)).collect();
+        let recipients_by_message = deliver_page(context, &page);
         let ids: Vec<_> = page.iter().map(|message| message.id).collect();
         let (Some(from), Some(up_to)) = (ids.first().copied(), ids.last().copied()) else { break };
         if !context.ports.have_taken(&recipients, &recipients_by_message).await {
@@ -559,21 +585,22 @@ pub(super) async fn reroute_undelivered(context: &mut Context<'_>, stanza: Arc<E
     }
     let recipient_state = RecipientState::from_sessions(&targets);
     let must_wait = must_wait_in_store(context, &stanza, recipient_state).await.unwrap_or(true);
-    match action {
-        DeliveryAction::ToResource | DeliveryAction::ToAllEligibleResources if !must_wait => {
-            deliver(context, &targets, with_delay_stamp(context, stanza));
-        }
-        _ if stanza.flags.has(Flags::SESSION_COPY) => {}
-        DeliveryAction::ToResource | DeliveryAction::ToAllEligibleResources | DeliveryAction::StoreOffline
-            if stanza.stored_id() > 0 =>
-        {
+    let has_recipients = matches!(action, DeliveryAction::ToResource | DeliveryAction::ToAllEligibleResources);
+    if has_recipients && !must_wait {
+        return deliver(context, &targets, with_delay_stamp(context, stanza));
+    }
+    if stanza.flags.has(Flags::SESSION_COPY) {
+        return; // A copy for one session is never stored offline.
+    }
+    if has_recipients || action == DeliveryAction::StoreOffline {
+        if is_stored(&stanza) {
             return_to_offline_storage(context, &stanza).await;
+        } else {
+            let is_returned = true;
+            store_unarchived(context, &stanza, is_returned).await;
         }
-        DeliveryAction::ToResource | DeliveryAction::ToAllEligibleResources | DeliveryAction::StoreOffline => {
-            store_unarchived(context, &stanza, true).await
-        }
-        DeliveryAction::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
-        _ => {}
+    } else if action == DeliveryAction::Bounce {
+        bounce(context, &stanza, &Condition::ServiceUnavailable.into());
     }
 }
 
@@ -581,9 +608,12 @@ pub(super) async fn reroute_undelivered(context: &mut Context<'_>, stanza: Arc<E
 /// bounces it.
 pub(crate) fn handle_restore_failure(context: &mut Context<'_>, stanza: &Envelope, error: StoreError) {
     tracing::warn!(account = %context.account.jid, %error, "cannot store an undelivered message for offline delivery; check the database");
-    match error {
-        StoreError::Fenced => {}
-        _ if is_archived(context, stanza) => super::repair::mark_offline_later(context, StoredId(stanza.stored_id())),
-        _ => bounce(context, stanza, &error.into()),
+    if error == StoreError::Fenced {
+        return; // A newer leader has taken over the account.
+    }
+    if is_archived(context, stanza) {
+        super::repair::mark_offline_later(context, StoredId(stanza.stored_id()));
+    } else {
+        bounce(context, stanza, &error.into());
     }
 }

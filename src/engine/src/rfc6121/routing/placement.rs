@@ -25,6 +25,7 @@ pub(super) enum EarlierMessages {
     QueuedWithoutId,
 }
 
+/// Where an accepted message goes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Placement {
     /// The sessions get the message now, and it is not stored.
@@ -43,21 +44,29 @@ impl Situation {
     /// The placement, unless no session can take the message now. [`Situation::place_undeliverable`] then decides.
     pub(super) fn place(self) -> Option<Placement> {
         let is_deliverable = self.recipient != RecipientState::NoSession && !self.must_wait_in_store;
-        match (self.is_archived, self.earlier) {
-            (false, EarlierMessages::QueuedWithoutId) => Some(Placement::QueueBehindWrites),
-            _ if !is_deliverable => None,
-            (true, _) => Some(Placement::Archive),
-            (false, EarlierMessages::BeingStored) => Some(Placement::QueueBehindWrites),
-            (false, EarlierMessages::Complete) => Some(Placement::Deliver),
+        // An earlier message that waits without an id would be overtaken, even if this one were only stored offline.
+        if !self.is_archived && self.earlier == EarlierMessages::QueuedWithoutId {
+            return Some(Placement::QueueBehindWrites);
+        }
+        if !is_deliverable {
+            None
+        } else if self.is_archived {
+            Some(Placement::Archive)
+        } else if self.earlier == EarlierMessages::BeingStored {
+            Some(Placement::QueueBehindWrites)
+        } else {
+            Some(Placement::Deliver)
         }
     }
 
+    /// The placement of a message that no session can take now, given the modules' decision about it.
     pub(super) fn place_undeliverable(self, decision: OfflineDecision) -> Placement {
         let is_online = self.recipient == RecipientState::AcceptsMessages;
         match decision {
             OfflineDecision::StoreOffline => Placement::StoreOffline,
             OfflineDecision::BacklogFull(error) => Placement::Refuse(error),
-            // The message is delivered out of order instead of being lost.
+            // In the remaining cases the message cannot wait in the store. An online recipient gets it out of order,
+            // so that it is not lost.
             _ if is_online && self.is_archived => Placement::Archive,
             _ if is_online => Placement::Deliver,
             OfflineDecision::Dropped | OfflineDecision::Unhandled if self.is_archived => Placement::Archive,

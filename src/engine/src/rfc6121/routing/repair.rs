@@ -1,7 +1,8 @@
 //! Brings an account's message store in line with the outcome of its messages, after writes have failed.
 //!
-//! The recipient's copy decides a message's outcome. Any other write is repeated. And a bounced message is deleted,
-//! because a commit whose response was lost may have stored it.
+//! A message is bounced only if the write of the recipient's copy fails. Any other failed write, such as that of the
+//! sender's copy, is repeated. The entry of a bounced message is deleted, because a commit whose response was lost may
+//! have stored it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use async_trait::async_trait;
 use vesta_xmpp::Envelope;
 
 use super::copy;
-use super::store::{NewEntry, account_dedup_table, append_indexed, serialize, submit_write};
+use super::store::{NOT_STORED, NewEntry, account_dedup_table, append_indexed, serialize, submit_write};
 use crate::api::hooks::Context;
 use crate::api::hooks::Timer;
 use crate::api::hooks::{Flow, Hook};
@@ -40,6 +41,7 @@ pub(super) fn index_sent_later(context: &mut Context<'_>, stanza: &Envelope, id:
     add(context, entry.stanza.len(), |it| it.unindexed.push_back(entry));
 }
 
+/// The archive entry for the sender's copy of a message. `None` if the message has no recipient.
 fn sent_entry(stanza: &Envelope, id: StoredId) -> Option<MessageEntry> {
     let peer = stanza.to.clone()?;
     let stanza = serialize(stanza);
@@ -66,8 +68,9 @@ pub(super) async fn store_deferred_copies(context: &mut Context<'_>) {
         }
         let new = NewEntry { direction: MessageDirection::Out, dedup_hashes, is_archived: true, is_offline: false };
         let step = |entry| AfterWriteStep::DeferredCopyStored { stanza: stanza.clone(), entry };
-        // The next attempt continues where the write queue has filled up.
-        if append_indexed(context, stanza, stanza.from.as_ref(), new, step).await.is_err() {
+        let is_submitted = append_indexed(context, stanza, stanza.from.as_ref(), new, step).await.is_ok();
+        if !is_submitted {
+            // The write queue is full. This copy and the remaining ones go back into the list for the next attempt.
             if let Some(repairs) = &mut context.account.message_store.repairs {
                 repairs.deferred.extend([deferred].into_iter().chain(copies));
             }
@@ -78,18 +81,20 @@ pub(super) async fn store_deferred_copies(context: &mut Context<'_>) {
 
 /// Marks an archived message as an offline message later.
 pub(crate) fn mark_offline_later(context: &mut Context<'_>, id: StoredId) {
-    add(context, 0, |it| it.changes.push(Change::LogWait(id)));
+    let content_bytes = 0;
+    add(context, content_bytes, |it| it.changes.push(Change::LogWait(id)));
 }
 
 /// Deletes the entry of a bounced message later, in case it exists.
 pub(super) fn delete_later(context: &mut Context<'_>, id: StoredId, error: &StoreError) {
     if let StoreError::Unavailable(_) = error {
-        add(context, 0, |it| it.bounced_ids.push(id));
+        let content_bytes = 0;
+        add(context, content_bytes, |it| it.bounced_ids.push(id));
     }
 }
 
-/// Deletes the entries of bounced messages now. An entity calls it before it, or one of its recipients, reads past
-/// them.
+/// Deletes the entries of bounced messages now. A service entity calls this before it or one of its recipients reads
+/// its newest messages, which might otherwise include bounced ones.
 pub(crate) async fn delete_bounced(context: &mut Context<'_>) -> Result<(), StoreError> {
     let ids = context.account.message_store.repairs.as_ref().map(|it| it.bounced_ids.clone()).unwrap_or_default();
     if ids.is_empty() {
@@ -113,7 +118,8 @@ fn add(context: &mut Context<'_>, bytes: usize, update: impl FnOnce(&mut Repairs
         .repairs
         .get_or_insert_with(|| Box::new(Repairs { started_at, ..Repairs::default() }));
     if repairs.bytes >= BYTES_MAX {
-        return report_abandoned(context, 1);
+        let abandoned_count = 1;
+        return report_abandoned(context, abandoned_count);
     }
     repairs.bytes += bytes + size_of::<Change>();
     update(repairs);
@@ -151,11 +157,13 @@ struct Attempt;
 impl Hook<Timer> for Attempt {
     async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
         match context.account.message_store.repairs.as_ref() {
-            // Even without changes, the write shows that the deletion will not block the account's events.
+            // The write is submitted even without changes. Its success shows that the database responds, so that the
+            // deletions in `finish_attempt` will not block the account's events.
             Some(repairs) if !context.store().is_away() => {
                 let changes = repairs.changes.clone();
                 let step = AfterWriteStep::Repaired(repairs.changes.clone());
-                submit_write(context, changes, None, StoredId(0), OfflineState::NotOffline, step);
+                let sender = None;
+                submit_write(context, changes, sender, NOT_STORED, OfflineState::NotOffline, step);
             }
             _ => schedule(context),
         }
@@ -163,34 +171,48 @@ impl Hook<Timer> for Attempt {
     }
 }
 
-/// Continues after the write of an attempt. `is_done` says whether that write has succeeded, and is cleared when a
-/// later step fails.
-pub(crate) async fn finish_attempt(context: &mut Context<'_>, written: &[Change], mut is_done: bool) {
+/// Continues an attempt after the write of the changes in `written`. `is_written` says whether that write succeeded.
+/// If so, this stores the deferred copies, deletes the bounced messages and updates the indexes. Whatever remains is
+/// left to the next attempt.
+pub(crate) async fn finish_attempt(context: &mut Context<'_>, written: &[Change], is_written: bool) {
     let has_deferred = context.account.message_store.repairs.as_ref().is_some_and(|it| !it.deferred.is_empty());
-    if is_done && has_deferred && context.account.load_message_store(context.ports).await.is_ok() {
-        store_deferred_copies(context).await;
-    }
-    let are_deleted = is_done && delete_bounced(context).await.is_ok();
-    let Some(mut repairs) = context.account.message_store.repairs.take() else { return };
-    if is_done && repairs.changes.starts_with(written) {
-        for change in repairs.changes.drain(..written.len()) {
-            match change {
-                Change::LogWait(_) => context.account.message_store.adjust_offline_count(true),
-                Change::Log(entry) => repairs.unindexed.push_back(entry),
-                _ => {}
-            }
+    if is_written && has_deferred {
+        let is_loaded = context.account.load_message_store(context.ports).await.is_ok();
+        if is_loaded {
+            store_deferred_copies(context).await;
         }
-        is_done = are_deleted;
-        while is_done && let Some(entry) = repairs.unindexed.front() {
-            is_done = context.restore_in_indexes(entry).await.is_ok();
-            if is_done {
+    }
+    let are_bounced_deleted = if is_written { delete_bounced(context).await.is_ok() } else { false };
+    let Some(mut repairs) = context.account.message_store.repairs.take() else { return };
+    let mut has_succeeded = is_written;
+    if is_written && repairs.changes.starts_with(written) {
+        remove_written_changes(context, &mut repairs, written.len());
+        has_succeeded = are_bounced_deleted;
+        while has_succeeded && let Some(entry) = repairs.unindexed.front() {
+            has_succeeded = context.restore_in_indexes(entry).await.is_ok();
+            if has_succeeded {
                 repairs.unindexed.pop_front();
             }
         }
     }
-    if !is_done || !repairs.deferred.is_empty() {
+    if !has_succeeded || !repairs.deferred.is_empty() {
         repairs.failed_attempts += 1;
     }
     context.account.message_store.repairs = Some(repairs);
     schedule(context);
+}
+
+/// Removes the first `count` changes, which are now in the store. Counts the new offline messages among them, and
+/// queues the new entries for indexing.
+fn remove_written_changes(context: &mut Context<'_>, repairs: &mut Repairs, count: usize) {
+    for change in repairs.changes.drain(..count) {
+        match change {
+            Change::LogWait(_) => {
+                let is_added = true;
+                context.account.message_store.adjust_offline_count(is_added);
+            }
+            Change::Log(entry) => repairs.unindexed.push_back(entry),
+            _ => {}
+        }
+    }
 }

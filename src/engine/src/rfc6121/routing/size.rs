@@ -17,8 +17,10 @@ const RESPONSE_BYTES_MAX: usize = 3 << 20;
 pub(crate) fn enforce_limit(context: &mut Context<'_>, stanza: Arc<Envelope>) -> Option<Arc<Envelope>> {
     let limits = context.limits();
     let Err(error) = limits.check_message_size(&stanza) else { return Some(stanza) };
-    // No request can have had an id this long, so no client awaits such a response.
-    let has_plausible_id = stanza.content_size() - stanza.content.len() <= limits.stanza_bytes_max / 2;
+    // Only an IQ result may exceed the limit, and only by its content. No request can have had a very long id, so no
+    // client awaits a response with such an id.
+    let attribute_bytes = stanza.content_size() - stanza.content.len();
+    let has_plausible_id = attribute_bytes <= limits.stanza_bytes_max / 2;
     if stanza.kind != StanzaType::Iq(IqType::Result) || !has_plausible_id {
         bounce(context, &stanza, &error);
         return None;
@@ -28,6 +30,11 @@ pub(crate) fn enforce_limit(context: &mut Context<'_>, stanza: Arc<Envelope>) ->
     if stanza.content.len() <= limit || context.account.jid.is_domain() {
         return Some(stanza);
     }
+    Some(Arc::new(error_in_place_of(&stanza, limit)))
+}
+
+/// The error that the requester gets instead of an IQ result whose content has more than `limit` bytes.
+fn error_in_place_of(stanza: &Envelope, limit: usize) -> Envelope {
     let mut content = Vec::new();
     StanzaError::new(Condition::PolicyViolation)
         .with_text(format!("The response has more than {limit} bytes."))
@@ -35,7 +42,7 @@ pub(crate) fn enforce_limit(context: &mut Context<'_>, stanza: Arc<Envelope>) ->
     let from = stanza.from.clone();
     let to = stanza.to.clone();
     let id = stanza.id.clone();
-    Some(Arc::new(Envelope { from, to, id, content: content.into(), ..Envelope::new(StanzaType::Iq(IqType::Error)) }))
+    Envelope { from, to, id, content: content.into(), ..Envelope::new(StanzaType::Iq(IqType::Error)) }
 }
 
 #[cfg(test)]

@@ -29,7 +29,11 @@ use crate::data::writes::{AfterWriteStep, MessageDirection, OfflineState, Stored
 /// How far an id's time may be ahead of the clock and still serve as the message's arrival time.
 const CLOCK_SKEW_TOLERANCE_MS: u64 = 2_000;
 
-/// Stores a client's message before it is routed. Returns `false` if it was refused and bounced.
+/// Takes the place of the id for a stanza that has no entry in the message store.
+pub(super) const NOT_STORED: StoredId = StoredId(0);
+
+/// Stores the sender's copy of a client's message if it is `archived`, and has it copied to the account's other
+/// sessions. Returns `true` if the caller may route the message, and `false` if it was refused and bounced here.
 pub(super) async fn store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>, archived: bool) -> bool {
     if !archived {
         copy_unarchived_in_order(context, stanza).await;
@@ -44,10 +48,13 @@ pub(super) async fn store_outbound(context: &mut Context<'_>, stanza: &Arc<Envel
     }
 }
 
+/// Submits the sender's copy of an archived message, unless it is a duplicate. The rare repairs are boxed, because they
+/// would otherwise enlarge the future of every message.
 async fn try_store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> Result<(), StanzaError> {
     let dedup_hashes = dedup_keys(context, stanza);
     match context.account.load_message_store(context.ports).await {
-        // The recipient's copy decides the outcome, and an earlier leader may have delivered it.
+        // The message is not bounced during an outage: the recipient's copy decides the outcome, and an earlier leader
+        // may have delivered that copy. The sender's copy is stored later.
         Err(StoreError::Unavailable(_)) => {
             Box::pin(repair::defer_sent_copy(context, stanza, dedup_hashes)).await;
             return Ok(());
@@ -58,7 +65,8 @@ async fn try_store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) -
         Box::pin(repair::store_deferred_copies(context)).await;
     }
     if let Some(first_copy_id) = account_dedup_table(context).find(dedup_hashes) {
-        if account_dedup_table(context).claim_from_previous_leader(dedup_hashes) {
+        let was_stored_by_earlier_leader = account_dedup_table(context).claim_from_previous_leader(dedup_hashes);
+        if was_stored_by_earlier_leader {
             let step = |stanza, entry| AfterWriteStep::Sent { stanza, entry };
             redeliver(context, stanza, MessageDirection::Out, first_copy_id, step);
         }
@@ -78,7 +86,7 @@ async fn try_store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) -
 pub(super) fn check_retransmission_order(context: &Context<'_>, stanza: &Envelope) -> Result<(), StanzaError> {
     let is_stored = |key| {
         let keys = DedupHashes { server_key: Some(key), origin_id_hash: None };
-        account_dedup_table(context).find(keys).is_some_and(|id| id != StoredId(0))
+        account_dedup_table(context).find(keys).is_some_and(|id| id != NOT_STORED)
     };
     if stanza.flags.has(Flags::MAYBE_APPLIED) && context.ports.later_ingress_keys().into_iter().any(is_stored) {
         let text = "This message could not be stored before your later ones. Send it again.";
@@ -90,16 +98,15 @@ pub(super) fn check_retransmission_order(context: &Context<'_>, stanza: &Envelop
 /// Lets the modules copy an unarchived message to the account's other sessions, after the copies of the sender's
 /// earlier messages.
 async fn copy_unarchived_in_order(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
-    match &stanza.from {
-        Some(from)
-            if context.account.message_store.has_pending_write_from(from, MessageDirection::Out)
-                && context.sessions().len() > 1 =>
-        {
-            let from = Some((from.clone(), MessageDirection::Out));
-            enqueue(context, from, AfterWriteStep::SentQueued { stanza: stanza.clone() });
-        }
-        _ => copy::notify_sent(context, stanza.clone()).await,
+    if let Some(from) = &stanza.from
+        && context.account.message_store.has_pending_write_from(from, MessageDirection::Out)
+        && context.sessions().len() > 1
+    {
+        // The copies of the sender's earlier messages wait for their writes, so this copy queues behind them.
+        let from = Some((from.clone(), MessageDirection::Out));
+        return enqueue(context, from, AfterWriteStep::SentQueued { stanza: stanza.clone() });
     }
+    copy::notify_sent(context, stanza.clone()).await;
 }
 
 /// Adds the hash of the origin id (XEP-0359) to the deduplication key that an unstored message carries, so that the
@@ -129,11 +136,11 @@ pub(crate) fn must_queue(context: &Context<'_>, stanza: &Envelope) -> bool {
             && stanza.to.as_ref().is_some_and(|to| message_store.has_pending_write_from(to, MessageDirection::Out))
             && context.ports.session_count(&context.account.jid) > 1
     };
-    message_store.has_pending_writes()
-        && (stanza.from.as_ref().is_some_and(|from| from.is_full() && has_pending_from(from))
-            || answers_pending_message())
+    let follows_pending_message = || stanza.from.as_ref().is_some_and(|from| from.is_full() && has_pending_from(from));
+    message_store.has_pending_writes() && (follows_pending_message() || answers_pending_message())
 }
 
+/// The state of the earlier messages that the stanza's sender has sent to the account.
 pub(super) fn earlier_messages(context: &Context<'_>, stanza: &Envelope) -> EarlierMessages {
     if !must_queue(context, stanza) {
         return EarlierMessages::Complete;
@@ -147,7 +154,9 @@ pub(super) fn earlier_messages(context: &Context<'_>, stanza: &Envelope) -> Earl
 /// Queues a stanza that is not stored itself behind the account's pending writes, to preserve order.
 pub(crate) fn queue_behind_writes(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let keys = dedup_keys(context, &stanza);
-    if is_duplicate(context, &stanza, keys, false) {
+    let is_archived = false;
+    let was_handled_as_duplicate = is_duplicate(context, &stanza, keys, is_archived);
+    if was_handled_as_duplicate {
         return;
     }
     if stanza.kind.may_be_answered()
@@ -156,7 +165,7 @@ pub(crate) fn queue_behind_writes(context: &mut Context<'_>, stanza: Arc<Envelop
         tracing::debug!(account = %context.account.jid, "refused a stanza: too many are waiting for the account's message store");
         return bounce(context, &stanza, &overloaded_error());
     }
-    account_dedup_table(context).insert(StoredId(0), keys);
+    account_dedup_table(context).insert(NOT_STORED, keys);
     let from = stanza.from.clone().map(|from| (from, MessageDirection::In));
     enqueue(context, from, AfterWriteStep::Queued { stanza: with_origin_key(stanza, keys) });
 }
@@ -171,20 +180,38 @@ pub(super) fn is_duplicate(
 ) -> bool {
     let Some(first_copy_id) = account_dedup_table(context).find(dedup_hashes) else { return false };
     tracing::debug!(account = %context.account.jid, "dropped a duplicate stanza");
+    handle_duplicate(context, stanza, dedup_hashes, archived, first_copy_id);
+    true
+}
+
+/// Makes a duplicate share the outcome of its first copy. `first_copy_id` is `NOT_STORED` if that copy has no entry.
+fn handle_duplicate(
+    context: &mut Context<'_>,
+    stanza: &Arc<Envelope>,
+    dedup_hashes: DedupHashes,
+    is_archived: bool,
+    first_copy_id: StoredId,
+) {
     if context.account.message_store.is_entry_pending(first_copy_id) {
-        enqueue(context, None, AfterWriteStep::Duplicate { stanza: stanza.clone(), dedup_hashes });
-    } else if archived && account_dedup_table(context).claim_from_previous_leader(dedup_hashes) {
-        let step = |stanza, entry| AfterWriteStep::Received { stanza, entry, was_unacked_at_session_end: false };
-        redeliver(context, stanza, MessageDirection::In, first_copy_id, step);
-    } else if first_copy_id == StoredId(0)
+        let sender = None;
+        return enqueue(context, sender, AfterWriteStep::Duplicate { stanza: stanza.clone(), dedup_hashes });
+    }
+    if is_archived {
+        // The claim makes this leader responsible for delivering a message that an earlier leader has stored.
+        let was_stored_by_earlier_leader = account_dedup_table(context).claim_from_previous_leader(dedup_hashes);
+        if was_stored_by_earlier_leader {
+            let step = |stanza, entry| AfterWriteStep::Received { stanza, entry, was_unacked_at_session_end: false };
+            return redeliver(context, stanza, MessageDirection::In, first_copy_id, step);
+        }
+    }
+    // The first copy may still be on its way to the sessions. A stored copy is found by its id, any other by its key.
+    if first_copy_id == NOT_STORED
         && let Some(dedup_key) = with_origin_key(stanza.clone(), dedup_hashes).unstored_dedup_key()
     {
-        // The id 0 means that the first copy was not stored.
         context.ports.await_unlogged(&context.account.jid, dedup_key);
     } else {
         context.ports.await_entry(&context.account.jid, first_copy_id);
     }
-    true
 }
 
 /// Whether this leader has already handled a stored message. If not, it counts as handled from now on.
@@ -194,8 +221,12 @@ pub(super) async fn check_and_mark_handled(context: &mut Context<'_>, stanza: &E
     let keys = dedup_keys(context, stanza);
     let messages = account_dedup_table(context);
     let is_known = is_loaded && messages.find(keys) == Some(StoredId(stanza.stored_id()));
-    // Keys that were inherited from an earlier leader do not count as handled, and this call claims them.
-    is_known && !messages.claim_from_previous_leader(keys)
+    if !is_known {
+        return false;
+    }
+    // Keys that were inherited from an earlier leader do not count as handled until this call claims them.
+    let was_inherited = messages.claim_from_previous_leader(keys);
+    !was_inherited
 }
 
 /// Redelivers an archived message, which an earlier leader has stored, to the sessions that have not received it.
@@ -215,9 +246,11 @@ pub(super) fn redeliver(
 
 /// Queues a step behind the pending writes.
 pub(crate) fn enqueue(context: &mut Context<'_>, from: Option<(Jid, MessageDirection)>, step: AfterWriteStep) {
-    submit_write(context, Vec::new(), from, StoredId(0), OfflineState::NotOffline, step);
+    submit_write(context, Vec::new(), from, NOT_STORED, OfflineState::NotOffline, step);
 }
 
+/// Submits `changes` to the account's write queue. `step` runs after them, and after all earlier writes. Later stanzas
+/// of the sender in `from` queue behind this write. `id` is the entry that the write concerns, or `NOT_STORED`.
 pub(super) fn submit_write(
     context: &mut Context<'_>,
     changes: Vec<Change>,
@@ -262,26 +295,34 @@ pub(super) async fn append_indexed(
     if !new.is_archived || context.hooks.indexers.is_empty() {
         return append(context, stanza, new, step);
     }
-    let (peer, id) = reserve_entry(context, stanza, new.direction)?;
+    let ReservedEntry { peer, id } = reserve_entry(context, stanza, new.direction)?;
     let direction = if new.direction == MessageDirection::In { Direction::Inbound } else { Direction::Outbound };
+    // Boxed, because indexing would otherwise enlarge the future of every message.
     let changes = match Box::pin(context.index_message(ArchivedMessage { stanza, id, direction, sender })).await {
-        // The recipient's copy decides the outcome.
+        // A sent message is not bounced, because the recipient's copy decides its outcome. It is indexed later.
         Err(StoreError::Unavailable(_)) if direction == Direction::Outbound => {
             repair::index_sent_later(context, stanza, id);
             Vec::new()
         }
         changes => changes?,
     };
-    submit_entry(context, stanza, new, (peer, id), changes, step);
+    submit_entry(context, stanza, new, ReservedEntry { peer, id }, changes, step);
     Ok(())
 }
 
-/// Checks that a message can be stored, and returns its peer and its id.
+/// An entry that has its id, but has not been submitted yet.
+struct ReservedEntry {
+    /// The sender of a received message, or the recipient of a sent one.
+    peer: Jid,
+    id: StoredId,
+}
+
+/// Checks that a message can be stored, and assigns its id.
 fn reserve_entry(
     context: &mut Context<'_>,
     stanza: &Envelope,
     direction: MessageDirection,
-) -> Result<(Jid, StoredId), StanzaError> {
+) -> Result<ReservedEntry, StanzaError> {
     let peer = match direction {
         MessageDirection::In => &stanza.from,
         MessageDirection::Out => &stanza.to,
@@ -290,14 +331,16 @@ fn reserve_entry(
     if !context.account.message_store.has_write_capacity(|| sender_quota_key(context, stanza)) {
         return Err(overloaded_error());
     }
-    Ok((peer, context.account.message_store.next_id(context.ports.now(), context.ports.issues_opaque_ids())))
+    let id = context.account.message_store.next_id(context.ports.now(), context.ports.issues_opaque_ids());
+    Ok(ReservedEntry { peer, id })
 }
 
+/// Records a reserved entry for deduplication, and submits it in one write with `index_changes`.
 fn submit_entry(
     context: &mut Context<'_>,
     stanza: &Envelope,
     NewEntry { direction, dedup_hashes, is_archived: archived, is_offline }: NewEntry,
-    (peer, id): (Jid, StoredId),
+    ReservedEntry { peer, id }: ReservedEntry,
     index_changes: Vec<Change>,
     step: impl FnOnce(StoredEntry) -> AfterWriteStep,
 ) {
@@ -351,8 +394,8 @@ fn is_dated_ahead(id: StoredId, now: Timestamp) -> bool {
     id.arrival_time().0 > now.0 + CLOCK_SKEW_TOLERANCE_MS
 }
 
-/// The stored form of a new message. It names the arrival time if the id is dated later, or if the sender has forged
-/// that element.
+/// The stored form of a new message. The id normally gives the arrival time. An element with the real time is added if
+/// the id is dated in the future, or if the sender has forged such an element.
 fn serialize_with_arrival_time(stanza: &Envelope, id: StoredId, now: Timestamp) -> Bytes {
     let stored = serialize(stanza);
     if !is_dated_ahead(id, now) && audit::stored_arrival_time(&stored).is_none() {
@@ -378,7 +421,8 @@ pub(super) fn overloaded_error() -> StanzaError {
 
 /// Updates the cache for a message that has just become an offline message.
 pub(super) fn record_offline_message(context: &mut Context<'_>, stanza: &Envelope) {
-    context.account.message_store.adjust_offline_count(true);
+    let is_added = true;
+    context.account.message_store.adjust_offline_count(is_added);
     if stanza.to.as_ref().is_some_and(Jid::is_full) {
         context.account.message_store.set_jid_pair_without_offline_messages(None);
     }
@@ -398,6 +442,6 @@ pub(crate) fn complete_duplicate(context: &mut Context<'_>, stanza: &Envelope, k
 /// Bounces a stanza that could not be queued behind its sender's earlier messages, which are still being stored.
 pub(crate) fn bounce_on_full_queue(context: &mut Context<'_>, stanza: &Envelope, error: StoreError) {
     let keys = dedup_keys(context, stanza);
-    account_dedup_table(context).forget(StoredId(0), keys);
+    account_dedup_table(context).forget(NOT_STORED, keys);
     bounce(context, stanza, &error.into());
 }

@@ -1,5 +1,5 @@
-//! The sender's stages of a [submitted](crate::submission) message. They are those of `message::handle_outbound`, in
-//! two events.
+//! The sender's stages of a [submitted](crate::submission) message. They are those of `message::handle_outbound`, split
+//! into two events: `check_outbound` runs before the recipient gets the message, and `record_sent` afterwards.
 
 use std::sync::Arc;
 
@@ -31,7 +31,10 @@ impl Context<'_> {
         let mut event = OutboundMessage { stanza: Arc::new(message), archived: false };
         let hook_point = &self.hooks.outbound_message;
         match hook_point.run(self, &mut event).await {
-            Flow::Continue => self.limits().check_message_size(&event.stanza).map(|()| Some(event)),
+            Flow::Continue => {
+                self.limits().check_message_size(&event.stanza)?;
+                Ok(Some(event))
+            }
             Flow::Handled => Ok(None),
             Flow::Reject(error) => Err(error),
         }
@@ -40,7 +43,7 @@ impl Context<'_> {
 
 /// Stores and copies a message that its recipient has accepted.
 pub(crate) async fn record_sent(context: &mut Context<'_>, message: &Arc<Envelope>, is_archived: bool) {
-    // The message store deduplicates only the messages that it stores.
+    // The message store deduplicates only the messages that it stores, so any other message is deduplicated here.
     if !is_archived {
         let key = context.digest(("submitted", &message.id));
         if context.ports.recent().contains(key) {
@@ -48,7 +51,9 @@ pub(crate) async fn record_sent(context: &mut Context<'_>, message: &Arc<Envelop
         }
         context.ports.recent().insert(key);
     }
-    if store::store_outbound(context, message, is_archived).await && !is_archived {
-        context.emit_sent_message(message, None);
+    let is_accepted = store::store_outbound(context, message, is_archived).await;
+    if is_accepted && !is_archived {
+        let stored_entry = None;
+        context.emit_sent_message(message, stored_entry);
     }
 }
