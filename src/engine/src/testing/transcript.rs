@@ -23,6 +23,7 @@ pub(super) fn matches(stanza: &Envelope, expected: &str) -> bool {
         .unwrap_or_else(|error| panic!("the transcript's expectation can't be read: {error}\n{expected}"));
     let mut actual = stanza.to_element().expect("the engine sends valid XML");
     if expected.attribute("to").is_none() {
+        // Give both stanzas the same `to`, so that the comparison ignores it.
         actual.set("to", "*");
         return elements_match(&actual, &expected.with("to", "*"));
     }
@@ -36,6 +37,7 @@ pub(super) fn format_stanza(stanza: &Envelope) -> String {
     String::from_utf8_lossy(&out).into_owned()
 }
 
+/// Declares the client namespace on the root element.
 fn with_namespace(xml: &str) -> String {
     let xml = xml.trim();
     let name_end = xml.find([' ', '/', '>', '\n']).unwrap_or(xml.len());
@@ -43,24 +45,37 @@ fn with_namespace(xml: &str) -> String {
 }
 
 fn elements_match(actual: &Element, expected: &Element) -> bool {
-    let attributes = |element: &Element| element.attributes().count();
-    let attribute_matches = |(namespace, name, value): (&str, &str, &str)| {
-        let found = actual.attribute_namespaced(namespace, name);
-        found.is_some() && (value == "*" || found == Some(value))
-    };
-    let left = significant_nodes(actual);
-    let right = significant_nodes(expected);
     actual.is(expected.namespace(), expected.name())
-        && attributes(actual) == attributes(expected)
-        && expected.attributes().all(attribute_matches)
-        && left.len() == right.len()
-        && left.iter().zip(right).all(|pair| match pair {
-            (Node::Element(actual), Node::Element(expected)) => elements_match(actual, expected),
-            (Node::Text(actual), Node::Text(expected)) => actual == expected,
-            _ => false,
-        })
+        && attributes_match(actual, expected)
+        && children_match(actual, expected)
 }
 
+/// Whether both elements have the same attributes. An expected value of `*` matches any value.
+fn attributes_match(actual: &Element, expected: &Element) -> bool {
+    if actual.attributes().count() != expected.attributes().count() {
+        return false;
+    }
+    expected.attributes().all(|(namespace, name, expected_value)| {
+        let actual_value = actual.attribute_namespaced(namespace, name);
+        actual_value.is_some_and(|value| expected_value == "*" || value == expected_value)
+    })
+}
+
+/// Whether the significant children of both elements match, in order.
+fn children_match(actual: &Element, expected: &Element) -> bool {
+    let actual_nodes = significant_nodes(actual);
+    let expected_nodes = significant_nodes(expected);
+    if actual_nodes.len() != expected_nodes.len() {
+        return false;
+    }
+    actual_nodes.into_iter().zip(expected_nodes).all(|pair| match pair {
+        (Node::Element(actual), Node::Element(expected)) => elements_match(actual, expected),
+        (Node::Text(actual), Node::Text(expected)) => actual == expected,
+        _ => false,
+    })
+}
+
+/// The children that are compared: all except whitespace and the text of an error.
 fn significant_nodes(element: &Element) -> Vec<&Node> {
     let is_significant = |node: &&Node| match node {
         Node::Element(child) => !child.is(ns::STANZA_ERRORS, "text"),

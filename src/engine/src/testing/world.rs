@@ -77,7 +77,8 @@ impl World {
     pub fn ensure_account(&self, jid: &str) -> BareJid {
         let jid = BareJid::parse(jid).expect("the test's JID");
         let no_credentials = Credentials { verifiers: BTreeMap::new() };
-        if expect_ready(self.ports.store.create_account(FENCE, &jid, &no_credentials, self.ports.now())) == Ok(true) {
+        let created = expect_ready(self.ports.store.create_account(FENCE, &jid, &no_credentials, self.ports.now()));
+        if created == Ok(true) {
             self.ports.accounts().remove(&jid);
         }
         jid
@@ -216,11 +217,9 @@ impl World {
         // The deduplication table keeps two windows, so rotating it twice clears it.
         self.ports.dedup_table.rotate();
         self.ports.dedup_table.rotate();
-        self.ports
-            .state()
-            .bound_sessions
-            .iter_mut()
-            .for_each(|bound| bound.stored_id_at_leader_change = bound.last_stored_id);
+        for bound in &mut self.ports.state().bound_sessions {
+            bound.stored_id_at_leader_change = bound.last_stored_id;
+        }
     }
 
     /// Pauses all store writes from now on, so that none becomes durable.
@@ -351,6 +350,7 @@ impl World {
         &self.ports.engine
     }
 
+    /// Runs `event` on an account's cached state. The state leaves the cache meanwhile, so that no lock is held.
     fn with_account<T>(&self, jid: &BareJid, event: impl FnOnce(&Engine, &mut Account, &WorldPorts) -> T) -> T {
         let mut account = self.ports.accounts().remove(jid).unwrap_or_else(|| Account::new(jid.clone()));
         let result = event(&self.ports.engine, &mut account, &self.ports);
@@ -369,35 +369,40 @@ impl World {
                 });
                 continue;
             };
-            self.ports.state().server_key = None;
-            match event {
-                Event::Inbound(stanza, ingress) => {
-                    let to = self.ports.engine.recipient(&stanza).expect("a routed stanza has an address").to_bare();
-                    self.ports.state().server_key = ingress;
-                    self.with_account(&to, |engine, account, ports| {
-                        expect_ready(engine.handle_inbound(account, stanza, ports))
-                    });
-                }
-                Event::WriteCompleted(account, continuation, ingress, outcome) => {
-                    self.ports.state().server_key = ingress;
-                    self.with_account(&account, |engine, account, ports| {
-                        expect_ready(engine.handle_write_completed(account, continuation, outcome, ports));
-                    });
-                }
-                Event::FeedWatched(account, stanza) => {
-                    self.with_account(&account, |engine, account, ports| {
-                        expect_ready(engine.notify_feed_watchers(account, &stanza, ports));
-                    });
-                }
-                Event::Ended(session) => {
-                    let account = session.jid.to_bare();
-                    self.with_account(&account, |engine, account, ports| {
-                        expect_ready(engine.session_ended(account, &session, ports));
-                    });
-                }
-            }
+            self.handle_event(event);
         }
         panic!("too many events: stanzas are routed in an endless loop");
+    }
+
+    /// Passes one event to the engine, with the deduplication key of the stanza that caused it.
+    fn handle_event(&self, event: Event) {
+        self.ports.state().server_key = None;
+        match event {
+            Event::Inbound(stanza, ingress) => {
+                let to = self.ports.engine.recipient(&stanza).expect("a routed stanza has an address").to_bare();
+                self.ports.state().server_key = ingress;
+                self.with_account(&to, |engine, account, ports| {
+                    expect_ready(engine.handle_inbound(account, stanza, ports))
+                });
+            }
+            Event::WriteCompleted(account, continuation, ingress, outcome) => {
+                self.ports.state().server_key = ingress;
+                self.with_account(&account, |engine, account, ports| {
+                    expect_ready(engine.handle_write_completed(account, continuation, outcome, ports));
+                });
+            }
+            Event::FeedWatched(account, stanza) => {
+                self.with_account(&account, |engine, account, ports| {
+                    expect_ready(engine.notify_feed_watchers(account, &stanza, ports));
+                });
+            }
+            Event::Ended(session) => {
+                let account = session.jid.to_bare();
+                self.with_account(&account, |engine, account, ports| {
+                    expect_ready(engine.session_ended(account, &session, ports));
+                });
+            }
+        }
     }
 }
 
@@ -445,10 +450,15 @@ impl Actor<'_> {
         self.send_frame(stanza, self.frame_key(distance));
     }
 
+    /// The deduplication key of the stanza that was sent `distance` stanzas before the last one.
     fn frame_key(&self, distance: u64) -> DedupHash {
-        DedupHash::ingress(1, 0, self.key.number, self.world.ports.state().frames_sent - distance, 0)
+        let incarnation = 1;
+        let sequence = self.world.ports.state().frames_sent - distance;
+        let part = 0;
+        DedupHash::ingress(incarnation, FENCE.shard, self.key.number, sequence, part)
     }
 
+    /// Passes a client's stanza to the engine, and processes the resulting events.
     #[track_caller]
     fn send_frame(&self, stanza: Envelope, key: DedupHash) {
         let session = self.session().expect("the session has not ended");
@@ -560,6 +570,7 @@ impl Actor<'_> {
         self.with_bound_session(|bound| bound.session.jid.to_string())
     }
 
+    /// Runs `inspect` on the actor's session, whether or not it has ended.
     fn with_bound_session<T>(&self, inspect: impl FnOnce(&mut BoundSession) -> T) -> T {
         let mut state = self.world.ports.state();
         let State { bound_sessions, ended_sessions, .. } = &mut *state;

@@ -40,20 +40,48 @@ pub(super) struct BoundSession {
     pub(super) close_error: Option<StreamError>,
 }
 
+impl BoundSession {
+    /// Adds a stanza to the inbox, unless it repeats a stored message that the session has received.
+    fn receive(&mut self, stanza: &Envelope) {
+        let is_resent = stanza.flags.has(Flags::MAYBE_DELIVERED);
+        let is_stored_by_room_or_feed = stanza.account_stored_id() == 0 && stanza.stored_id() > 0;
+        if is_stored_by_room_or_feed {
+            let high_water_mark = self.high_water_marks.entry(mark_key(stanza)).or_default();
+            let may_be_duplicate = is_resent || stanza.flags.has(Flags::FEED);
+            if may_be_duplicate && stanza.stored_id() <= *high_water_mark {
+                return;
+            }
+            *high_water_mark = stanza.stored_id().max(*high_water_mark);
+        } else if is_resent && stanza.stored_id() <= self.stored_id_at_leader_change {
+            return;
+        }
+        self.last_stored_id = self.last_stored_id.max(stanza.account_stored_id());
+        let mut stanza = stanza.clone();
+        stanza.to.get_or_insert_with(|| self.session.jid.clone().into());
+        self.inbox.push_back(stanza);
+    }
+}
+
 /// A pending event.
 pub(super) enum Event {
+    /// A stanza for a local address, with the deduplication key of the client's stanza that caused it.
     Inbound(Arc<Envelope>, Option<DedupHash>),
+    /// A session has ended.
     Ended(Arc<Session>),
+    /// A feed has published a stanza with visible content to this account.
     FeedWatched(BareJid, Arc<Envelope>),
+    /// An account's write has ended: the work that waits for it, the deduplication key of its cause, and its result.
     WriteCompleted(BareJid, WriteContinuation, Option<DedupHash>, Result<(), StoreError>),
 }
 
+/// The mutable state of a test world, apart from its store and its accounts.
 #[derive(Default)]
 pub(super) struct State {
     pub(super) now: Timestamp,
     pub(super) last_id: u64,
     pub(super) event_counters: BTreeMap<String, u64>,
     pub(super) activities: BTreeMap<SessionKey, Activity>,
+    /// The pending timers: when each is due, its account and its id.
     pub(super) timers: BTreeSet<(Timestamp, BareJid, u64)>,
     pub(super) bound_sessions: Vec<BoundSession>,
     pub(super) ended_sessions: Vec<BoundSession>,
@@ -90,13 +118,14 @@ impl State {
     /// Removes and returns a flushing account whose sessions have capacity, or that has no session that accepts
     /// messages.
     pub(super) fn next_flushable_account(&mut self) -> Option<BareJid> {
-        let has_capacity = |account: &&BareJid| {
-            let is_recipient =
-                |it: &&BoundSession| it.session.jid.bare_str() == account.as_str() && it.session.accepts_messages();
-            self.bound_sessions.iter().filter(is_recipient).all(|recipient| recipient.inbox.is_empty())
-        };
-        let account = self.flushing_accounts.iter().find(has_capacity)?.clone();
+        let account = self.flushing_accounts.iter().find(|account| self.has_read_everything(account))?.clone();
         self.flushing_accounts.take(&account)
+    }
+
+    /// Whether each of the account's sessions that accepts messages has an empty inbox.
+    fn has_read_everything(&self, account: &BareJid) -> bool {
+        let sessions = self.bound_sessions.iter().filter(|bound| bound.session.jid.bare_str() == account.as_str());
+        sessions.filter(|bound| bound.session.accepts_messages()).all(|bound| bound.inbox.is_empty())
     }
 
     pub(super) fn end_session(&mut self, key: SessionKey, error: Option<StreamError>) {
@@ -108,6 +137,7 @@ impl State {
     }
 }
 
+/// Everything that the engine needs from a router, in memory.
 pub(super) struct WorldPorts {
     pub(super) engine: Engine,
     pub(super) accounts: Mutex<HashMap<BareJid, Account>>,
@@ -117,7 +147,7 @@ pub(super) struct WorldPorts {
     pub(super) state: Arc<Mutex<State>>,
 }
 
-/// The key of the high-water mark for a room's message.
+/// The key of the high-water mark for a room's message. A feed has a mark of its own, under the inverted key.
 fn mark_key(stanza: &Envelope) -> u64 {
     let key = FeedMarks::direct_key(&stanza.sender_bare_jid().expect("a room's address"));
     if stanza.flags.has(Flags::FEED) { !key } else { key }
@@ -190,6 +220,7 @@ impl SessionPorts for WorldPorts {
         let state = self.state();
         let bound = state.bound_sessions.iter().chain(&state.ended_sessions).find(|it| it.session.key == session)?;
         let mut confirmed = bound.high_water_marks.clone();
+        // The session has confirmed only the messages before its oldest unread one from each room or feed.
         for unread in bound.inbox.iter().rev().filter(|it| it.account_stored_id() != it.stored_id()) {
             confirmed.insert(mark_key(unread), unread.stored_id() - 1);
         }
@@ -220,20 +251,7 @@ impl SessionPorts for WorldPorts {
         for target in targets {
             let Some(bound) = state.bound_sessions.iter_mut().find(|it| it.session.key == *target) else { continue };
             assert_eq!(bound.session.jid.bare_str(), account.as_str(), "delivered to another account's session");
-            let is_resent = stanza.flags.has(Flags::MAYBE_DELIVERED);
-            if stanza.account_stored_id() == 0 && stanza.stored_id() > 0 {
-                let high_water_mark = bound.high_water_marks.entry(mark_key(&stanza)).or_default();
-                if (is_resent || stanza.flags.has(Flags::FEED)) && stanza.stored_id() <= *high_water_mark {
-                    continue;
-                }
-                *high_water_mark = stanza.stored_id().max(*high_water_mark);
-            } else if is_resent && stanza.stored_id() <= bound.stored_id_at_leader_change {
-                continue;
-            }
-            bound.last_stored_id = bound.last_stored_id.max(stanza.account_stored_id());
-            let mut stanza = (*stanza).clone();
-            stanza.to.get_or_insert_with(|| bound.session.jid.clone().into());
-            bound.inbox.push_back(stanza);
+            bound.receive(&stanza);
         }
     }
 
@@ -344,9 +362,10 @@ impl RoutingPorts for WorldPorts {
 
     fn later_ingress_keys(&self) -> Vec<DedupHash> {
         let state = self.state();
-        let mut frames = state.frame_keys.iter().skip_while(|(_, key)| Some(*key) != state.server_key);
-        let sender = frames.next().map(|(session, _)| *session);
-        frames.filter(|(session, _)| Some(*session) == sender).map(|(_, key)| *key).collect()
+        let mut frames = state.frame_keys.iter();
+        let Some((sender, _)) = frames.find(|(_, key)| Some(*key) == state.server_key) else { return Vec::new() };
+        // `frames` now holds the stanzas after the current one.
+        frames.filter(|(session, _)| session == sender).map(|(_, key)| *key).collect()
     }
 
     fn await_entry(&self, _account: &BareJid, _entry: StoredId) {}

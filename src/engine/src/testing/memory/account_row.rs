@@ -37,15 +37,7 @@ impl AccountRow {
                 self.roster.version = version;
                 self.roster.items.retain(|it| it.contact != contact);
             }
-            Change::Log(entry)
-                if entry.archived && entry.ingress.or(entry.origin).is_some() && entry.id <= self.last_message_id =>
-            {
-                return Err(StoreError::Broken(format!("{} does not come after {}", entry.id, self.last_message_id)));
-            }
-            Change::Log(entry) => {
-                self.last_message_id = self.last_message_id.max(entry.id);
-                self.messages.entry(entry.id).or_insert(entry);
-            }
+            Change::Log(entry) => self.add_message(entry)?,
             Change::LogReplace { id, stanza } => {
                 if let Some(entry) = self.messages.get_mut(&id) {
                     entry.stanza = stanza;
@@ -56,10 +48,7 @@ impl AccountRow {
                     entry.waiting = true;
                 }
             }
-            Change::LogSettle { from, up_to } => {
-                self.messages.range_mut(from..=up_to).for_each(|(_, entry)| entry.waiting = false);
-                self.messages.retain(|_, entry| entry.archived || entry.waiting);
-            }
+            Change::LogSettle { from, up_to } => self.settle_messages(from, up_to),
             Change::DataPut { key, value } => {
                 self.values.insert(key, value);
             }
@@ -67,7 +56,9 @@ impl AccountRow {
                 self.values.remove(&key);
             }
             Change::ItemPut { collection, key, position, value } => {
-                self.items.retain(|(item_collection, _), (other, _)| *item_collection != collection || *other != key);
+                // An item with the same key is replaced, even if it has another position.
+                self.items
+                    .retain(|(item_collection, _), (item_key, _)| *item_collection != collection || *item_key != key);
                 self.items.insert((collection, position), (key, value));
             }
             Change::ItemsRemove { collection, positions } => {
@@ -79,20 +70,29 @@ impl AccountRow {
         Ok(())
     }
 
+    /// Stores a message, unless its id exists already. An archived message with a deduplication key must have a higher
+    /// id than all earlier messages.
+    fn add_message(&mut self, entry: MessageEntry) -> Result<(), StoreError> {
+        let has_deduplication_key = entry.ingress.is_some() || entry.origin.is_some();
+        if entry.archived && has_deduplication_key && entry.id <= self.last_message_id {
+            return Err(StoreError::Broken(format!("{} does not come after {}", entry.id, self.last_message_id)));
+        }
+        self.last_message_id = self.last_message_id.max(entry.id);
+        self.messages.entry(entry.id).or_insert(entry);
+        Ok(())
+    }
+
+    /// Marks a range of messages as no longer waiting for delivery, and deletes those that are not archived.
+    fn settle_messages(&mut self, from: StoredId, up_to: StoredId) {
+        for (_, entry) in self.messages.range_mut(from..=up_to) {
+            entry.waiting = false;
+        }
+        self.messages.retain(|_, entry| entry.archived || entry.waiting);
+    }
+
+    /// All messages that match the query's filters, oldest first. The query's limit is not applied.
     pub(super) fn query_messages(&self, query: &StoredQuery) -> Vec<&MessageEntry> {
-        let matches = |entry: &&MessageEntry| {
-            let matches_view = match query.view {
-                View::Archived => entry.archived,
-                View::Waiting => entry.waiting,
-            };
-            let matches_peer = query.peer.as_ref().is_none_or(|peer| {
-                if peer.is_full() { entry.peer == *peer } else { entry.peer.bare_str() == peer.as_str() }
-            });
-            let in_range =
-                query.after.is_none_or(|after| entry.id > after) && query.before.is_none_or(|before| entry.id < before);
-            matches_view && matches_peer && in_range && query.ids.as_ref().is_none_or(|ids| ids.contains(&entry.id))
-        };
-        self.messages.values().filter(matches).collect()
+        self.messages.values().filter(|entry| matches_query(entry, query)).collect()
     }
 
     pub(super) fn access(&self) -> AccountAccess {
@@ -104,4 +104,20 @@ impl AccountRow {
             ..AccountAccess::default()
         }
     }
+}
+
+fn matches_query(entry: &MessageEntry, query: &StoredQuery) -> bool {
+    let matches_view = match query.view {
+        View::Archived => entry.archived,
+        View::Waiting => entry.waiting,
+    };
+    let matches_peer = match &query.peer {
+        None => true,
+        Some(peer) if peer.is_full() => entry.peer == *peer,
+        Some(peer) => entry.peer.bare_str() == peer.as_str(),
+    };
+    let is_after_start = query.after.is_none_or(|after| entry.id > after);
+    let is_before_end = query.before.is_none_or(|before| entry.id < before);
+    let matches_ids = query.ids.as_ref().is_none_or(|ids| ids.contains(&entry.id));
+    matches_view && matches_peer && is_after_start && is_before_end && matches_ids
 }

@@ -57,11 +57,12 @@ impl MemoryStore {
 
     /// Discards the matching paused writes without reporting a result, as if their writer had died.
     pub fn discard_paused_writes(&self, is_lost: impl Fn(Fence) -> bool) {
-        let (lost, held) =
-            std::mem::take(&mut self.lock().paused_writes).into_iter().partition(|it: &PausedWrite| is_lost(it.fence));
-        self.lock().paused_writes = held;
-        // Drop them outside the lock, because dropping a callback may run the waiter's code.
-        drop::<VecDeque<_>>(lost);
+        let paused = std::mem::take(&mut self.lock().paused_writes);
+        let (lost, kept): (VecDeque<PausedWrite>, VecDeque<PausedWrite>) =
+            paused.into_iter().partition(|write| is_lost(write.fence));
+        self.lock().paused_writes = kept;
+        // Drop the lost writes outside the lock, because dropping a callback may run the waiter's code.
+        drop(lost);
     }
 
     /// Pauses all writes submitted from now on: they stay queued until the test releases them.
@@ -77,16 +78,18 @@ impl MemoryStore {
 
     /// Commits the next paused write without reporting its result. Returns `false` if all are committed.
     pub fn commit_next(&self) -> bool {
-        let next = {
-            let mut data = self.lock();
-            let next = data.paused_writes.iter_mut().find(|held| held.outcome.is_none());
-            next.map(|held| (held.fence, held.account.clone(), std::mem::take(&mut held.changes)))
-        };
-        let Some((fence, account, changes)) = next else { return false };
+        let mut data = self.lock();
+        let Some(write) = first_uncommitted(&mut data.paused_writes) else { return false };
+        let fence = write.fence;
+        let account = write.account.clone();
+        let changes = std::mem::take(&mut write.changes);
+        // `write_now` takes the lock itself.
+        drop(data);
+
         let outcome = self.write_now("commit", fence, &account, changes);
         let mut data = self.lock();
-        if let Some(held) = data.paused_writes.iter_mut().find(|held| held.outcome.is_none()) {
-            held.outcome = Some(outcome);
+        if let Some(write) = first_uncommitted(&mut data.paused_writes) {
+            write.outcome = Some(outcome);
         }
         true
     }
@@ -98,10 +101,8 @@ impl MemoryStore {
             self.commit_next();
         }
         let oldest = self.lock().paused_writes.pop_front();
-        let Some((done, outcome)) = oldest.and_then(|held| Some((held.on_complete, held.outcome?))) else {
-            return false;
-        };
-        done(outcome);
+        let Some(PausedWrite { on_complete, outcome: Some(outcome), .. }) = oldest else { return false };
+        on_complete(outcome);
         true
     }
 
@@ -114,4 +115,8 @@ impl MemoryStore {
     pub fn roster_items(&self, account: &BareJid) -> Vec<RosterItem> {
         self.lock().accounts.get(account).map(|row| row.roster.items.clone()).unwrap_or_default()
     }
+}
+
+fn first_uncommitted(writes: &mut VecDeque<PausedWrite>) -> Option<&mut PausedWrite> {
+    writes.iter_mut().find(|write| write.outcome.is_none())
 }

@@ -34,8 +34,12 @@ impl Store for MemoryStore {
         hash: Hash,
     ) -> Result<Option<(Verifier, CredentialGeneration)>, StoreError> {
         let data = self.begin_call("verifier")?;
-        let row = data.accounts.get(account).filter(|row| !row.access().is_external());
-        Ok(row.and_then(|row| Some((row.credentials.as_ref()?.verifiers.get(&hash)?.clone(), row.generation))))
+        let Some(row) = data.accounts.get(account) else { return Ok(None) };
+        if row.access().is_external() {
+            return Ok(None);
+        }
+        let verifier = row.credentials.as_ref().and_then(|credentials| credentials.verifiers.get(&hash));
+        Ok(verifier.map(|verifier| (verifier.clone(), row.generation)))
     }
 
     async fn access(&self, account: &BareJid) -> Result<Option<AccountAccess>, StoreError> {
@@ -63,21 +67,12 @@ impl Store for MemoryStore {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<Grant>, StoreError> {
-        let grants_of_holder = |(holder, row): (&BareJid, &AccountRow)| {
-            let values = row.values.iter().filter(|(key, _)| crate::grants::is_granted_to(key, account));
-            let name_only_item = |it: &RosterItem| RosterItem {
-                name: it.name.clone(),
-                listed: true,
-                ..RosterItem::new(account.clone())
-            };
-            let items = row.roster.items.iter().filter(|it| it.contact == **account && **it != name_only_item(it));
-            let all = values.map(|(key, value)| Some((key.clone(), value.clone()))).chain(items.map(|_| None));
-            Some(Vec::from_iter(all.map(|value| Grant { grantor: holder.clone(), value })))
-                .filter(|all| !all.is_empty())
-        };
         let data = self.begin_call("grants_to")?;
-        let holders = data.accounts.iter().filter(|(holder, _)| after.is_none_or(|after| *holder > after));
-        Ok(holders.filter_map(grants_of_holder).take(limit as usize).flatten().collect())
+        let grantors = data.accounts.iter().filter(|(grantor, _)| after.is_none_or(|after| *grantor > after));
+        let grants_by_grantor = grantors.map(|(grantor, row)| grants_in_row(grantor, row, account));
+        // The limit counts grantors, not grants.
+        let page = grants_by_grantor.filter(|grants| !grants.is_empty()).take(limit as usize);
+        Ok(page.flatten().collect())
     }
 
     async fn account_exists(&self, account: &BareJid) -> Result<bool, StoreError> {
@@ -167,7 +162,9 @@ impl Store for MemoryStore {
     async fn begin_removal(&self, _: Fence, account: &BareJid) -> Result<bool, StoreError> {
         let mut data = self.begin_call("begin_removal")?;
         let existed = data.accounts.remove(account).is_some();
-        data.pending_removals.extend(existed.then(|| account.clone()));
+        if existed {
+            data.pending_removals.insert(account.clone());
+        }
         Ok(existed)
     }
 
@@ -279,13 +276,9 @@ impl Store for MemoryStore {
     }
 
     async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
-        Ok(self
-            .begin_call("data_keys")?
-            .accounts
-            .get(account)
-            .iter()
-            .flat_map(|row| row.values.keys().cloned())
-            .collect())
+        let data = self.begin_call("data_keys")?;
+        let Some(row) = data.accounts.get(account) else { return Ok(Vec::new()) };
+        Ok(row.values.keys().cloned().collect())
     }
 
     async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError> {
@@ -315,8 +308,9 @@ impl Store for MemoryStore {
     }
 
     async fn inbox_count(&self, account: &BareJid, selection: &Selection) -> Result<u64, StoreError> {
-        Ok(inbox_index::select(self.begin_call("inbox_count")?.chats(account), selection, End::Oldest, u64::MAX).len()
-            as u64)
+        let chats = self.begin_call("inbox_count")?.chats(account);
+        let selected = inbox_index::select(chats, selection, End::Oldest, u64::MAX);
+        Ok(selected.len() as u64)
     }
 
     async fn data_count(&self, host: &str, key: &str) -> Result<u64, StoreError> {
@@ -324,12 +318,8 @@ impl Store for MemoryStore {
     }
 
     async fn item_index(&self, account: &BareJid, collection: &str) -> Result<Vec<ItemEntry>, StoreError> {
-        Ok(self
-            .items(account, collection, ALL_POSITIONS, u32::MAX)
-            .await?
-            .into_iter()
-            .map(|(entry, _)| entry)
-            .collect())
+        let items = self.items(account, collection, ALL_POSITIONS, u32::MAX).await?;
+        Ok(items.into_iter().map(|(entry, _)| entry).collect())
     }
 
     async fn items(
@@ -355,13 +345,12 @@ impl Store for MemoryStore {
 
     async fn item_bytes(&self, account: &BareJid) -> Result<u64, StoreError> {
         let data = self.begin_call("item_bytes")?;
-        Ok(data
-            .accounts
-            .get(account)
-            .iter()
-            .flat_map(|row| &row.items)
-            .map(|((collection, _), (key, value))| (collection.len() + key.len() + value.len()) as u64)
-            .sum())
+        let Some(row) = data.accounts.get(account) else { return Ok(0) };
+        let mut bytes = 0;
+        for ((collection, _), (key, value)) in &row.items {
+            bytes += collection.len() + key.len() + value.len();
+        }
+        Ok(bytes as u64)
     }
 
     async fn data_by_account(
@@ -398,30 +387,20 @@ impl Store for MemoryStore {
             drop(data);
             return done(Err(StoreError::Unavailable("simulated full write queue".into())));
         }
-        if data.are_writes_paused || !data.paused_writes.is_empty() {
-            if data.planted_bug == Some(Bug::Hasty) {
-                let ignore_outcome = Box::new(drop);
-                data.paused_writes.push_back(PausedWrite {
-                    fence,
-                    account: account.clone(),
-                    changes,
-                    on_complete: ignore_outcome,
-                    outcome: None,
-                });
-                drop(data);
-                return done(Ok(()));
-            }
-            data.paused_writes.push_back(PausedWrite {
-                fence,
-                account: account.clone(),
-                changes,
-                on_complete: done,
-                outcome: None,
-            });
-            return;
+        let must_queue = data.are_writes_paused || !data.paused_writes.is_empty();
+        if !must_queue {
+            drop(data);
+            return done(self.write_now("submit", fence, account, changes));
         }
-        drop(data);
-        done(self.write_now("submit", fence, account, changes));
+        let mut write = PausedWrite { fence, account: account.clone(), changes, on_complete: done, outcome: None };
+        if data.planted_bug == Some(Bug::Hasty) {
+            // Report success at once, and ignore the write's real outcome.
+            let report = std::mem::replace(&mut write.on_complete, Box::new(|_: Result<(), StoreError>| {}));
+            data.paused_writes.push_back(write);
+            drop(data);
+            return report(Ok(()));
+        }
+        data.paused_writes.push_back(write);
     }
 
     async fn ping(&self) -> Result<(), StoreError> {
@@ -442,4 +421,22 @@ impl Store for MemoryStore {
         let mut data = self.begin_call("deployment_secret")?;
         Ok(data.secrets.entry(name.to_owned()).or_insert_with(|| Secret::new(initial_value)).clone())
     }
+}
+
+/// The grants to `grantee` in the data of `grantor`: first its stored values, then its roster items.
+fn grants_in_row(grantor: &BareJid, row: &AccountRow, grantee: &BareJid) -> Vec<Grant> {
+    let mut grants = Vec::new();
+    for (key, value) in &row.values {
+        if crate::grants::is_granted_to(key, grantee) {
+            grants.push(Grant { grantor: grantor.clone(), value: Some((key.clone(), value.clone())) });
+        }
+    }
+    for item in &row.roster.items {
+        // An item that only lists and names the contact grants nothing.
+        let name_only_item = RosterItem { name: item.name.clone(), listed: true, ..RosterItem::new(grantee.clone()) };
+        if item.contact == **grantee && *item != name_only_item {
+            grants.push(Grant { grantor: grantor.clone(), value: None });
+        }
+    }
+    grants
 }

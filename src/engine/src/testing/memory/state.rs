@@ -32,9 +32,11 @@ pub(super) struct StoreState {
     pub(super) fences: HashMap<u32, (u64, u64)>,
     pub(super) is_unavailable: bool,
     pub(super) are_writes_paused: bool,
+    /// Simulates a full write queue.
     pub(super) is_full: bool,
     pub(super) planted_bug: Option<Bug>,
     pub(super) paused_writes: VecDeque<PausedWrite>,
+    /// The names of the calls so far, for tests to inspect.
     pub(super) calls: Vec<&'static str>,
     pub(super) returned_message_count: usize,
 }
@@ -67,6 +69,7 @@ impl MemoryStore {
         }
     }
 
+    /// Checks the fence and applies `changes` at once, even while writes are paused.
     pub(super) fn write_now(
         &self,
         call: &'static str,
@@ -89,6 +92,7 @@ impl MemoryStore {
         self.data.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Records a call by its name, and returns the locked state. Fails during a simulated outage.
     pub(super) fn begin_call(&self, call: &'static str) -> Result<MutexGuard<'_, StoreState>, StoreError> {
         let mut data = self.lock();
         data.calls.push(call);
@@ -97,20 +101,25 @@ impl MemoryStore {
 }
 
 impl StoreState {
+    /// The keys and values of an account's inbox index.
     pub(super) fn chats(&self, account: &BareJid) -> Vec<(String, Bytes)> {
         let values = self.accounts.get(account).into_iter().flat_map(|row| row.values.clone());
         values.filter(|(key, _)| key.starts_with(KEY_PREFIX)).collect()
     }
 
-    /// Deletes expired messages. `cutoff` gets an account's own retention in days.
+    /// Deletes up to `limit` expired messages of `host`, and returns their number. `cutoff` maps an account's own
+    /// retention in days (0 if it has none) to the oldest id to keep. Messages that wait for delivery are kept.
     pub(super) fn prune(&mut self, host: &str, limit: u32, cutoff: impl Fn(u32) -> StoredId) -> u64 {
         let mut pruned = 0;
         for (_, row) in self.accounts.iter_mut().filter(|(account, _)| account.domain() == host) {
-            let before =
-                cutoff(row.values.get(RETENTION_DAYS_KEY).and_then(|it| parse_retention_days(it)).unwrap_or(0));
+            let retention_days = row.values.get(RETENTION_DAYS_KEY).and_then(|value| parse_retention_days(value));
+            let oldest_kept = cutoff(retention_days.unwrap_or(0));
             row.messages.retain(|id, entry| {
-                let is_kept = *id >= before || entry.waiting || pruned == u64::from(limit);
-                pruned += u64::from(!is_kept);
+                let is_limit_reached = pruned == u64::from(limit);
+                let is_kept = *id >= oldest_kept || entry.waiting || is_limit_reached;
+                if !is_kept {
+                    pruned += 1;
+                }
                 is_kept
             });
         }
