@@ -70,8 +70,11 @@ impl Respond<DeleteDraft, Error> for LengthLimit {
     }
 }
 
+/// The periodic job. Each run deletes a limited number of the host's drafts.
 async fn delete_drafts(call: CommandContext, host: BareJid) -> Result<()> {
-    for (account, _) in call.database().data_by_account(host.as_str(), DRAFT_KEY, None, 1_000).await? {
+    let after_account = None;
+    let limit = 1_000;
+    for (account, _) in call.database().data_by_account(host.as_str(), DRAFT_KEY, after_account, limit).await? {
         call.send_json(&account, DeleteDraft).await?;
     }
     Ok(())

@@ -21,6 +21,8 @@ use vesta_server::{Builder, Extension};
 const NAMESPACE: &str = "urn:example:brevity";
 /// The store key under which an account's last refused message is saved as a draft.
 const DRAFT_KEY: &str = "brevity:draft";
+const DRAFT_CHARACTERS_MAX: usize = 1_000;
+const DEFAULT_CHARACTERS_MAX: usize = 280;
 
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
@@ -46,7 +48,7 @@ impl Extension for BrevityExtension {
 
     fn module(&self, config: Config, _: &Host) -> Arc<dyn Module> {
         Arc::new(LengthLimit {
-            characters_max: config.characters_max.unwrap_or(280),
+            characters_max: config.characters_max.unwrap_or(DEFAULT_CHARACTERS_MAX),
             refused_messages: self.refused_messages.clone(),
         })
     }
@@ -60,6 +62,7 @@ impl Extension for BrevityExtension {
     }
 }
 
+/// The module. Each virtual host has its own instance.
 struct LengthLimit {
     characters_max: usize,
     refused_messages: Counter,
@@ -86,10 +89,11 @@ impl Module for LengthLimit {
 #[async_trait]
 impl Hook<OutboundMessage> for LengthLimit {
     async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
-        let Some(body) = body_of(&event.stanza).filter(|body| body.chars().count() > self.characters_max) else {
+        let Some(body) = body_of(&event.stanza) else { return Flow::Continue };
+        if body.chars().count() <= self.characters_max {
             return Flow::Continue;
-        };
-        let draft = String::from_iter(body.chars().take(1_000));
+        }
+        let draft = String::from_iter(body.chars().take(DRAFT_CHARACTERS_MAX));
         if let Err(error) = context.write(vec![Change::DataPut { key: DRAFT_KEY.into(), value: draft.into() }]).await {
             return Flow::Reject(error.into());
         }
