@@ -63,12 +63,21 @@ impl DiagnosticSteps {
     fn add_info(&mut self, text: String) {
         self.0.push(Ok(text));
     }
+
+    fn add_failure(&mut self, text: String) {
+        self.0.push(Err(text));
+    }
 }
 
-/// Fails with the first rule that is not satisfied. A rule's text continues a sentence that begins with its key.
+/// Fails with the first rule that is not satisfied. Each rule is whether it is satisfied, its configuration key, and a
+/// text that continues a sentence beginning with that key.
 fn check_rules(rules: &[(bool, &str, &str)]) -> Result<(), Notice> {
-    let broken = rules.iter().find(|(is_satisfied, ..)| !is_satisfied);
-    broken.map_or(Ok(()), |(_, key, rule)| Err(Notice::from(format!("{key} {rule}")).at(key)))
+    for (is_satisfied, key, rule) in rules {
+        if !is_satisfied {
+            return Err(Notice::from(format!("{key} {rule}")).at(key));
+        }
+    }
+    Ok(())
 }
 
 /// Sanitizes the text of a vCard field to one line of at most 256 valid XML characters.
@@ -88,12 +97,13 @@ fn account_from_username(name: &str, host: &str) -> Option<BareJid> {
     account_with_localpart(name, host).or_else(|| account_with_localpart(&escape_local(name), host))
 }
 
+/// The account `name@host`, unless JID preparation changes more of `name` than its letter case.
 fn account_with_localpart(name: &str, host: &str) -> Option<BareJid> {
     let account = Jid::from_parts(Some(name), host, None).ok()?.as_bare()?;
-    // The Ohm, Kelvin and Angstrom signs have ordinary letters as their lower case.
-    let is_same = account.local()?.chars().eq(name.chars().flat_map(char::to_lowercase))
-        && !name.contains(['\u{2126}', '\u{212a}', '\u{212b}']);
-    is_same.then_some(account)
+    let is_only_lowercased = account.local()?.chars().eq(name.chars().flat_map(char::to_lowercase));
+    // The Ohm, Kelvin and Angstrom signs have ordinary letters as their lower case, so they could imitate another name.
+    let has_lookalike = name.contains(['\u{2126}', '\u{212a}', '\u{212b}']);
+    if is_only_lowercased && !has_lookalike { Some(account) } else { None }
 }
 
 #[cfg(test)]
