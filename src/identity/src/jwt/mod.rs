@@ -36,6 +36,9 @@ pub const PROVIDER_NAME: &str = "jwt";
 /// The SASL error challenge for a client with a missing or invalid token (RFC 7628 §3.2.2).
 pub const ERROR_CHALLENGE: &str = r#"{"status":"invalid_token"}"#;
 
+/// The issue time of a token without a valid `iat` claim. Such a token counts as older than any revocation.
+const UNKNOWN_ISSUE_TIME: Timestamp = Timestamp(0);
+
 /// One virtual host's provider.
 #[derive(Debug)]
 pub struct AppTokens {
@@ -67,14 +70,17 @@ impl AppTokens {
         Ok(Self { config: config.clone(), host: host.into(), local_keys, remote_keys })
     }
 
+    /// The keys from the settings and their files. The files are read again when the cached keys have expired.
     async fn local_keys(&self) -> Result<Arc<KeySet>, String> {
         let load = async {
             let config = self.config.clone();
             tokio::task::spawn_blocking(move || local_keys::read(&config)).await.map_err(|error| error.to_string())?
         };
-        self.local_keys.get(None, load).await
+        let loaded_since = None;
+        self.local_keys.get(loaded_since, load).await
     }
 
+    /// Whether one of the local or remote keys has signed the token. An error means that keys cannot be loaded.
     async fn has_signed(&self, jwt: &Jwt<'_>, algorithm: Algorithm) -> Result<bool, String> {
         if jwt.is_signed_by(algorithm, &*self.local_keys().await?) {
             return Ok(true);
@@ -85,12 +91,16 @@ impl AppTokens {
             return Ok(false);
         }
         let Some(remote) = self.remote_keys.as_ref() else { return Ok(false) };
-        // If no cached key fits, the app may have published a new one.
         let started_at = Instant::now();
-        Ok(jwt.is_signed_by(algorithm, &*remote.get(None).await?)
-            || jwt.is_signed_by(algorithm, &*remote.get(Some(started_at)).await?))
+        if jwt.is_signed_by(algorithm, &*remote.get(None).await?) {
+            return Ok(true);
+        }
+        // No cached key fits, but the app may have published a new one.
+        let fresh_keys = remote.get(Some(started_at)).await?;
+        Ok(jwt.is_signed_by(algorithm, &fresh_keys))
     }
 
+    /// Checks a token's signature and claims, and returns its user.
     async fn authenticate(&self, token: &Secret) -> Result<Identity, Refusal> {
         let jwt = parse(token).ok_or_else(|| {
             Refusal::Unrecognized(
@@ -110,6 +120,7 @@ impl AppTokens {
         rules::identity(&self.config, &self.host, &jwt.claims).map_err(Refusal::Invalid)
     }
 
+    /// The number of usable keys. Fails if `jwks_url` is set but provides none.
     async fn count_keys(&self) -> Result<usize, String> {
         let local = self.local_keys().await?.usable.len();
         let Some(remote) = &self.remote_keys else { return Ok(local) };
@@ -124,10 +135,12 @@ impl AppTokens {
         let mut steps = DiagnosticSteps::default();
         steps.record(self.count_keys().await, |count| format!("usable keys: {count}"));
         let Some(token) = token else { return (steps, None) };
-        steps.0.extend(describe_large_token(token.expose().len(), "claims").map(Ok));
+        if let Some(advice) = describe_large_token(token.expose().len(), "claims") {
+            steps.add_info(advice);
+        }
         let checked = self.authenticate(token).await.map_err(|refusal| refusal.to_string());
         let identity = steps.record(checked, |identity| format!("the token is valid for {}", identity.account));
-        if identity.is_some() && self.token_issued_at(token) == Some(Timestamp(0)) {
+        if identity.is_some() && self.token_issued_at(token) == Some(UNKNOWN_ISSUE_TIME) {
             steps.add_info("the token lacks the claim \"iat\", so `jwt revoke` also refuses newer ones".into());
         }
         (steps, identity)
@@ -142,20 +155,22 @@ impl Authenticator for AppTokens {
 
     async fn check_token(&self, token: &Secret) -> Outcome {
         let checked = self.authenticate(token).await;
-        let checked =
-            checked.inspect_err(|cause| tracing::debug!(host = self.host, %cause, "an app's token was not accepted"));
-        let (result, outcome) = match checked {
+        if let Err(cause) = &checked {
+            tracing::debug!(host = self.host, %cause, "an app's token was not accepted");
+        }
+        let (metric_label, outcome) = match checked {
             Ok(identity) => ("valid", Outcome::Accepted(Some(identity))),
             Err(Refusal::Unrecognized(_)) => ("refused", Outcome::Unknown),
             Err(Refusal::Invalid(_)) => ("refused", Outcome::Rejected),
             Err(Refusal::Expired { .. }) => ("expired", Outcome::Rejected),
             Err(Refusal::Unavailable(_)) => ("unavailable", Outcome::Unavailable),
         };
-        metrics::count_jwt_check(result);
+        metrics::count_jwt_check(metric_label);
         outcome
     }
 
     fn token_issued_at(&self, token: &Secret) -> Option<Timestamp> {
-        Some(rules::issued_at(&parse(token)?.claims).unwrap_or(Timestamp(0)))
+        let jwt = parse(token)?;
+        Some(rules::issued_at(&jwt.claims).unwrap_or(UNKNOWN_ISSUE_TIME))
     }
 }

@@ -21,7 +21,7 @@ pub(super) struct RemoteKeys {
 }
 
 impl RemoteKeys {
-    /// The operator has chosen the URL, so its host may have a private address.
+    /// Sends no request yet. The operator has chosen the URL, so its host may have a private address.
     pub(super) fn new(url: Url, config: &Config) -> Result<Self, String> {
         let allowed = AllowList { host: url.host_str().map(str::to_owned), ..AllowList::default() };
         let http = Client::new(allowed, config.ca_file.as_deref(), config.timeout.0)
@@ -33,6 +33,7 @@ impl RemoteKeys {
         })
     }
 
+    /// Returns the cached keys. Fetches them first if they have expired, or were loaded before `loaded_since`.
     pub(super) async fn get(&self, loaded_since: Option<Instant>) -> Result<Arc<KeySet>, String> {
         let load = async {
             let keys = Box::pin(self.fetch()).await;
@@ -42,6 +43,7 @@ impl RemoteKeys {
         self.cache.get(loaded_since, load).await
     }
 
+    /// Downloads the document at the URL, which is either a key set or a JSON object of certificates.
     async fn fetch(&self) -> Result<KeySet, String> {
         let request = self.http.request(Method::GET, self.url.as_str())?;
         let (status, body) = vesta_common::http::send(request, DOCUMENT_BYTES_MAX)

@@ -11,7 +11,8 @@ use crate::token::jwt::{Jwt, LEEWAY_SECONDS};
 use crate::token::kind::TokenKind;
 use crate::{account_from_username, sanitize_vcard_field};
 
-/// A later time is in milliseconds by mistake, and would make a token permanent.
+/// The limit for a time in a claim, in seconds. A larger value is in milliseconds by mistake, and would make a token
+/// permanent.
 const TIME_MAX: f64 = 1e12;
 
 /// Why a token does not log in.
@@ -54,6 +55,7 @@ pub(super) fn algorithm(header: &Value) -> Result<Algorithm, String> {
         .ok_or_else(|| format!("the token's algorithm {name} is not supported; use HS256, RS256, ES256 or EdDSA"))
 }
 
+/// Checks `iss`, if an issuer is configured, and `aud`. Without configured audiences, `aud` must name `host`.
 pub(super) fn check_issuer_and_audience(config: &Config, host: &String, claims: &Value) -> Result<(), String> {
     let issuer = &claims["iss"];
     let audience = audience(claims);
@@ -68,6 +70,7 @@ pub(super) fn check_issuer_and_audience(config: &Config, host: &String, claims: 
     Err(format!("the token's audience is {audience}; set \"aud\" to one of {accepted:?}, or change audiences"))
 }
 
+/// The time in the claim `name`, in seconds since 1970. `None` if the claim is absent.
 fn seconds(claims: &Value, name: &str) -> Result<Option<u64>, Refusal> {
     let Some(value) = claims.get(name) else { return Ok(None) };
     match value.as_f64().filter(|time| (0.0..TIME_MAX).contains(time)) {
@@ -82,7 +85,7 @@ pub(super) fn issued_at(claims: &Value) -> Option<Timestamp> {
     seconds(claims, "iat").ok()?.map(|time| Timestamp(time * 1000))
 }
 
-/// `now` is in seconds since 1970.
+/// Checks `exp`, `nbf` and `iat`, with some leeway for clock skew. `now` is in seconds since 1970.
 pub(super) fn check_lifetime(claims: &Value, now: u64) -> Result<(), Refusal> {
     let expiry =
         seconds(claims, "exp")?.ok_or_else(|| Refusal::Invalid(describe_missing("exp") + "; give it an expiry"))?;
@@ -98,6 +101,7 @@ pub(super) fn check_lifetime(claims: &Value, now: u64) -> Result<(), Refusal> {
     Ok(())
 }
 
+/// Checks that the token is a bearer access token, and has the required claims.
 pub(super) fn check_purpose(config: &Config, jwt: &Jwt<'_>) -> Result<(), String> {
     if matches!(TokenKind::declared_by(jwt), Some(TokenKind::Refresh | TokenKind::Logout)) {
         return Err("the token is a refresh or logout token; send an access token".into());
@@ -108,7 +112,8 @@ pub(super) fn check_purpose(config: &Config, jwt: &Jwt<'_>) -> Result<(), String
     RequiredClaims(&config.required_claims).check(&jwt.claims, describe_missing)
 }
 
-/// A number beyond 64 bits is no id, because rounding would give several users the same one.
+/// A string or integer claim as text. A number beyond 64 bits is refused,
+/// because rounding would give several users the same one.
 fn id_text(claim: &Value) -> Option<String> {
     match claim {
         Value::String(text) => Some(text.clone()),
@@ -117,6 +122,23 @@ fn id_text(claim: &Value) -> Option<String> {
     }
 }
 
+/// The localpart of `name`, if it is a full JID (`local@domain/resource`) at `domain`.
+fn localpart_of_full_jid<'a>(name: &'a str, domain: &str) -> Option<&'a str> {
+    let (local, rest) = name.split_once('@')?;
+    let (name_domain, resource) = rest.split_once('/')?;
+    let is_full_jid_at_domain = name_domain.eq_ignore_ascii_case(domain) && !resource.contains('@');
+    is_full_jid_at_domain.then_some(local)
+}
+
+/// The part of `name`, the value of the claim `key`, that names the account. `None` if `name` is unusable.
+fn localpart<'a>(key: &str, name: &'a str, domain: &str) -> Option<&'a str> {
+    let local = localpart_of_full_jid(name, domain).or_else(|| user_name(key, name, domain))?;
+    // Only an opaque id that is taken as a whole may contain `@`.
+    let is_whole_name = local == name;
+    if is_whole_name || !local.contains('@') { Some(local) } else { None }
+}
+
+/// Maps verified claims to an account on `host`, with its subject and its profile.
 pub(super) fn identity(config: &Config, host: &str, claims: &Value) -> Result<Identity, String> {
     let key = &config.username_claim;
     let name = id_text(claim(claims, key)).ok_or_else(|| {
@@ -128,22 +150,15 @@ pub(super) fn identity(config: &Config, host: &str, claims: &Value) -> Result<Id
         );
     }
     let domain = if config.username_domain.is_empty() { host } else { &config.username_domain };
-    // A JID may have a resource.
-    let bare = name.split_once('@').and_then(|(local, rest)| {
-        let (name_domain, resource) = rest.split_once('/')?;
-        (name_domain.eq_ignore_ascii_case(domain) && !resource.contains('@')).then_some(local)
-    });
-    // A localpart that was split off must not contain another `@`. An unusable name becomes empty, and is refused
-    // below.
-    let local = bare
-        .or_else(|| user_name(key, &name, domain))
-        .filter(|it| *it == name || !it.contains('@'))
-        .unwrap_or_default();
+    // An unusable name becomes empty, which the next step refuses.
+    let local = localpart(key, &name, domain).unwrap_or_default();
     let account = account_from_username(local, host)
         .ok_or_else(|| format!("{name:?} is not a user name at {domain}; check username_claim and username_domain"))?;
     // The subject keeps its letter case, so ids that differ only in case never share an account.
-    let subject = id_text(&claims["sub"])
-        .map(|sub| sanitize_vcard_field(if sub == name { local } else { &sub }))
-        .unwrap_or_default();
+    let subject = match id_text(&claims["sub"]) {
+        Some(sub) if sub == name => sanitize_vcard_field(local),
+        Some(sub) => sanitize_vcard_field(&sub),
+        None => String::new(),
+    };
     Ok(Identity { subject, profile: profile(claims), ..Identity::new(PROVIDER_NAME, account) })
 }
