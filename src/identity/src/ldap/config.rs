@@ -137,27 +137,31 @@ pub struct Attributes {
 
 impl Default for Attributes {
     fn default() -> Self {
-        let [name, given_name, family_name, email, phone, organisation, title] =
-            ["displayName cn", "givenName", "sn", "mail", "telephoneNumber", "company o", "title"]
-                .map(|names| names.split(' ').map(Into::into).collect());
-        Self { name, given_name, family_name, email, phone, organisation, title }
+        Self {
+            name: vec!["displayName".into(), "cn".into()],
+            given_name: vec!["givenName".into()],
+            family_name: vec!["sn".into()],
+            email: vec!["mail".into()],
+            phone: vec!["telephoneNumber".into()],
+            organisation: vec!["company".into(), "o".into()],
+            title: vec!["title".into()],
+        }
     }
 }
 
 impl Attributes {
     /// Each mapped field's path in the vCard, with its attributes.
     pub(super) fn fields(&self) -> impl Iterator<Item = (&'static str, &[String])> {
-        let paths = ["FN", "N/GIVEN", "N/FAMILY", "EMAIL/USERID", "TEL/NUMBER", "ORG/ORGNAME", "TITLE"];
-        let lists = [
-            &self.name,
-            &self.given_name,
-            &self.family_name,
-            &self.email,
-            &self.phone,
-            &self.organisation,
-            &self.title,
+        let fields = [
+            ("FN", self.name.as_slice()),
+            ("N/GIVEN", self.given_name.as_slice()),
+            ("N/FAMILY", self.family_name.as_slice()),
+            ("EMAIL/USERID", self.email.as_slice()),
+            ("TEL/NUMBER", self.phone.as_slice()),
+            ("ORG/ORGNAME", self.organisation.as_slice()),
+            ("TITLE", self.title.as_slice()),
         ];
-        paths.into_iter().zip(lists.map(Vec::as_slice)).filter(|(_, attributes)| !attributes.is_empty())
+        fields.into_iter().filter(|(_, attributes)| !attributes.is_empty())
     }
 }
 
@@ -167,14 +171,7 @@ impl Config {
     /// # Errors
     /// A message that names the first invalid key and the value that it needs.
     pub fn validate(&self, domain: &str) -> Result<(), Notice> {
-        let is_server = |text: &String| {
-            url::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "ldap" | "ldaps") && url.has_host())
-        };
-        let is_filter = |filter: &str| ldap3::parse_filter(parenthesized(filter)).is_ok();
-        let is_name = |name: &str| {
-            !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '-' || it == '.')
-        };
-        if self.urls.is_empty() || !self.urls.iter().all(is_server) {
+        if self.urls.is_empty() || !self.urls.iter().all(|url| is_server_url(url)) {
             let example = "ldaps://ldap.example.com";
             return Err(notice!("ldap-urls-invalid", "urls must list servers such as {example:?}", domain).at("urls"));
         }
@@ -186,7 +183,9 @@ impl Config {
             (is_name(&self.username_attribute), "username_attribute", "must be an attribute's name, such as \"uid\""),
             (names_each_group, "unshared_groups", "must name each group; \"*\" is not allowed"),
         ])?;
-        if self.rooms().count() != self.room_members.len() {
+        // `rooms` skips the malformed entries.
+        let has_malformed_room = self.rooms().count() != self.room_members.len();
+        if has_malformed_room {
             let rule = "each entry of room_members must look like \"sales@rooms.example.com=Sales\"";
             return Err(Notice::from(rule).at("room_members"));
         }
@@ -220,6 +219,19 @@ impl Config {
             Some((room, entry[separator + 1..].trim()))
         })
     }
+}
+
+fn is_server_url(text: &str) -> bool {
+    url::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "ldap" | "ldaps") && url.has_host())
+}
+
+fn is_filter(filter: &str) -> bool {
+    ldap3::parse_filter(parenthesized(filter)).is_ok()
+}
+
+/// Whether `name` can be an attribute's name or OID.
+fn is_name(name: &str) -> bool {
+    !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '-' || it == '.')
 }
 
 /// Adds a filter's outer parentheses if they are missing, because people often omit them.

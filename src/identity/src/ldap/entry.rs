@@ -55,27 +55,42 @@ fn first_value<'a>(entry: &'a SearchEntry, attribute: &str) -> Option<&'a str> {
 /// Whether the entry is disabled or expired. A lockout after failed logins does not count, or an attacker could end
 /// anyone's sessions.
 fn is_disabled(entry: &SearchEntry, unix_seconds: u64) -> bool {
-    let number = |attribute| first_value(entry, attribute).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
-    let now = DateTime::from_unix_ms(unix_seconds * 1000);
-    // Kerberos writes the Unix epoch for "never".
-    let has_passed =
-        |attribute| first_value(entry, attribute).and_then(parse_time).is_some_and(|it| (1..=now.0).contains(&it.0));
-    let has_disabled_bit = number("userAccountControl") & ACCOUNT_DISABLED_BIT != 0;
-    // In these two expiry attributes, 0 means "never".
-    let windows_expiry_seconds = number("accountExpires") / WINDOWS_TICKS_PER_SECOND;
-    let has_windows_expiry_passed = (1..unix_seconds + WINDOWS_EPOCH_SECONDS).contains(&windows_expiry_seconds);
-    let has_shadow_expiry_passed = (1..=unix_seconds / SECONDS_PER_DAY).contains(&number("shadowExpire"));
-    let is_locked = first_value(entry, "nsAccountLock").is_some_and(|value| value.eq_ignore_ascii_case("true"));
+    is_locked(entry) || has_expired(entry, unix_seconds)
+}
+
+/// Whether an administrator has disabled the entry, in the way of any of the supported directories.
+fn is_locked(entry: &SearchEntry) -> bool {
+    let has_disabled_bit = number_or_zero(entry, "userAccountControl") & ACCOUNT_DISABLED_BIT != 0;
+    let has_account_lock = first_value(entry, "nsAccountLock").is_some_and(|value| value.eq_ignore_ascii_case("true"));
     // OpenLDAP's ppolicy marks a permanent lock with a time in the year 0.
     let is_locked_permanently =
         first_value(entry, "pwdAccountLockedTime").is_some_and(|value| value.starts_with("00000101"));
-    has_disabled_bit
-        || has_windows_expiry_passed
+    has_disabled_bit || has_account_lock || is_locked_permanently
+}
+
+/// Whether one of the entry's expiry attributes has passed. In each of them, 0 means "never".
+fn has_expired(entry: &SearchEntry, unix_seconds: u64) -> bool {
+    let windows_expiry_seconds = number_or_zero(entry, "accountExpires") / WINDOWS_TICKS_PER_SECOND;
+    let has_windows_expiry_passed =
+        windows_expiry_seconds > 0 && windows_expiry_seconds < unix_seconds + WINDOWS_EPOCH_SECONDS;
+    let shadow_expiry_day = number_or_zero(entry, "shadowExpire");
+    let has_shadow_expiry_passed = shadow_expiry_day > 0 && shadow_expiry_day <= unix_seconds / SECONDS_PER_DAY;
+    has_windows_expiry_passed
         || has_shadow_expiry_passed
-        || has_passed("krbPrincipalExpiration")
-        || has_passed("pwdEndTime")
-        || is_locked
-        || is_locked_permanently
+        || has_time_passed(entry, "krbPrincipalExpiration", unix_seconds)
+        || has_time_passed(entry, "pwdEndTime", unix_seconds)
+}
+
+/// Whether the Generalized Time in `attribute` has passed. Kerberos writes the Unix epoch for "never".
+fn has_time_passed(entry: &SearchEntry, attribute: &str, unix_seconds: u64) -> bool {
+    let Some(DateTime(time)) = first_value(entry, attribute).and_then(parse_time) else { return false };
+    let DateTime(now) = DateTime::from_unix_ms(unix_seconds * 1000);
+    time > 0 && time <= now
+}
+
+/// An attribute's first value as a number. An absent or malformed value counts as 0.
+fn number_or_zero(entry: &SearchEntry, attribute: &str) -> u64 {
+    first_value(entry, attribute).and_then(|value| value.parse().ok()).unwrap_or(0)
 }
 
 /// Parses a Generalized Time (RFC 4517 §3.3.13), without its fraction.
@@ -84,6 +99,7 @@ fn parse_time(text: &str) -> Option<DateTime> {
         return None;
     }
     let (time, zone) = text.split_at(text.find(['Z', '+', '-'])?);
+    // Minutes and seconds are optional, so the time is padded with zeros to `YYYYMMDDhhmmss`, and the zone to `+hhmm`.
     let digits = format!("{:0<14}", time.split(['.', ',']).next()?);
     let offset = format!("{:0<5}", zone.replace('Z', "+"));
     let [year, month, day, hour, minute, second] = [0..4, 4..6, 6..8, 8..10, 10..12, 12..14].map(|part| &digits[part]);
@@ -93,6 +109,7 @@ fn parse_time(text: &str) -> Option<DateTime> {
 /// A value that changes with the user's password. Empty if the directory records no changes.
 fn password_stamp(entry: &SearchEntry) -> String {
     match PASSWORD_CHANGE_ATTRIBUTES.iter().find_map(|attribute| first_value(entry, attribute)) {
+        // Active Directory always has this attribute, so the service account lacks the permission to read it.
         None if withheld_attributes(entry).contains(&"pwdLastSet") => Identity::WITHHELD_STAMP.into(),
         value => sanitize_vcard_field(value.unwrap_or_default()),
     }
@@ -102,8 +119,11 @@ fn password_stamp(entry: &SearchEntry) -> String {
 pub(super) fn withheld_attributes(entry: &SearchEntry) -> Vec<&'static str> {
     let has = |attribute: &str| first_value(entry, attribute).is_some();
     let is_active_directory = has("userAccountControl") || has("primaryGroupID");
+    if !is_active_directory {
+        return Vec::new();
+    }
     let expected = ["userAccountControl", "accountExpires", "pwdLastSet"];
-    expected.into_iter().filter(|attribute| is_active_directory && !has(attribute)).collect()
+    expected.into_iter().filter(|attribute| !has(attribute)).collect()
 }
 
 /// The id by which users name their primary group.
@@ -114,15 +134,18 @@ pub(super) enum GroupId {
 }
 
 impl GroupId {
+    /// A group's ids: its SID and its POSIX number, as far as it has them.
     pub(super) fn of_group(entry: &SearchEntry) -> impl Iterator<Item = Self> {
         object_sid(entry).map(|sid| Self::Sid(sid.into())).into_iter().chain(Self::posix(entry))
     }
 
+    /// The id of a user's primary group.
     pub(super) fn primary_of_user(entry: &SearchEntry) -> Option<Self> {
         let Some(relative_id) = first_value(entry, "primaryGroupID") else { return Self::posix(entry) };
-        // A SID is its domain's SID followed by a relative id.
-        let (domain, _) = object_sid(entry)?.split_last_chunk::<4>()?;
-        Some(Self::Sid([domain, &relative_id.parse::<u32>().ok()?.to_le_bytes()[..]].concat()))
+        // A SID is its domain's SID followed by a relative id of four bytes. The group is in the user's domain.
+        let (domain, _user_relative_id) = object_sid(entry)?.split_last_chunk::<4>()?;
+        let group_relative_id = relative_id.parse::<u32>().ok()?.to_le_bytes();
+        Some(Self::Sid([domain, &group_relative_id[..]].concat()))
     }
 
     fn posix(entry: &SearchEntry) -> Option<Self> {
@@ -130,7 +153,8 @@ impl GroupId {
     }
 }
 
-/// The LDAP library takes a binary value for text if it happens to be valid UTF-8.
+/// An entry's binary SID. It may be among the text attributes, because the LDAP library takes a binary value for text
+/// if it happens to be valid UTF-8.
 fn object_sid(entry: &SearchEntry) -> Option<&[u8]> {
     match entry.bin_attrs.iter().find(|(name, _)| name.eq_ignore_ascii_case("objectSid")) {
         Some((_, values)) => values.first().map(Vec::as_slice),
@@ -155,9 +179,9 @@ impl Ldap {
             .chain([KEY_CHANGE_ATTRIBUTE])
             .chain(ACCOUNT_STATE_ATTRIBUTES)
             .chain(MEMBERSHIP_ATTRIBUTES);
-        let mut all = Vec::from_iter(
-            profile.cloned().chain(built_in.filter(|it| self.config.preset.has_attribute(it)).map(Into::into)),
-        );
+        let supported = built_in.filter(|attribute| self.config.preset.has_attribute(attribute));
+        let mut all = Vec::from_iter(profile.cloned());
+        all.extend(supported.map(String::from));
         all.sort();
         all.dedup();
         all
@@ -165,7 +189,8 @@ impl Ldap {
 
     /// Converts a value of the user name attribute to the account's JID, escaped by XEP-0106.
     pub(super) fn account_of(&self, value: &str) -> Option<BareJid> {
-        let (name, suffix) = value.split_at_checked(value.len().checked_sub(self.username_suffix.len())?)?;
+        let name_length = value.len().checked_sub(self.username_suffix.len())?;
+        let (name, suffix) = value.split_at_checked(name_length)?;
         if !suffix.eq_ignore_ascii_case(&self.username_suffix) {
             return None;
         }
@@ -174,32 +199,33 @@ impl Ldap {
 
     /// One user for each of the entry's names that is a valid localpart.
     pub(super) fn users_from_entry(&self, entry: &SearchEntry) -> Vec<User> {
-        let field = |(path, attributes): (&str, &[String])| {
-            (
-                path.to_owned(),
-                sanitize_vcard_field(
-                    attributes.iter().find_map(|attribute| first_value(entry, attribute)).unwrap_or_default(),
-                ),
-            )
+        let names = attribute_values(entry, &self.config.username_attribute);
+        let accounts = names.iter().filter_map(|name| self.account_of(name));
+        accounts.map(|account| self.user_from_entry(entry, account)).collect()
+    }
+
+    fn user_from_entry(&self, entry: &SearchEntry, account: BareJid) -> User {
+        let identity = Identity {
+            password_stamp: password_stamp(entry),
+            profile: self.profile_from_entry(entry),
+            ..Identity::new(super::PROVIDER_NAME, account)
         };
-        let user = |account| {
-            let identity = Identity {
-                password_stamp: password_stamp(entry),
-                profile: self.config.vcard.fields().map(field).collect(),
-                ..Identity::new(super::PROVIDER_NAME, account)
-            }
-            .with_key_stamp(first_value(entry, KEY_CHANGE_ATTRIBUTE).map(sanitize_vcard_field).as_deref());
-            User {
-                dn: entry.dn.clone(),
-                identity,
-                is_disabled: is_disabled(entry, jsonwebtoken::get_current_timestamp()),
-            }
-        };
-        attribute_values(entry, &self.config.username_attribute)
-            .iter()
-            .filter_map(|value| self.account_of(value))
-            .map(user)
-            .collect()
+        let key_stamp = first_value(entry, KEY_CHANGE_ATTRIBUTE).map(sanitize_vcard_field);
+        User {
+            dn: entry.dn.clone(),
+            identity: identity.with_key_stamp(key_stamp.as_deref()),
+            is_disabled: is_disabled(entry, jsonwebtoken::get_current_timestamp()),
+        }
+    }
+
+    /// The path and the value of each mapped vCard field. The value is empty if the entry has none of its attributes.
+    fn profile_from_entry(&self, entry: &SearchEntry) -> Vec<(String, String)> {
+        let mut profile = Vec::new();
+        for (path, attributes) in self.config.vcard.fields() {
+            let value = attributes.iter().find_map(|attribute| first_value(entry, attribute));
+            profile.push((path.to_owned(), sanitize_vcard_field(value.unwrap_or_default())));
+        }
+        profile
     }
 }
 

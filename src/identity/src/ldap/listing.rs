@@ -24,9 +24,11 @@ pub struct DirectoryListing {
     pub problems: Vec<String>,
     /// The server's limits that have only slowed the listing, each with its remedy.
     pub(super) notes: Vec<String>,
+    /// The account of each enabled entry, by its normalized DN.
     pub(super) users_by_dn: HashMap<String, BareJid>,
     pub(super) follows_nested_groups: bool,
     groups: Vec<Group>,
+    /// The values of this map and the next are indexes into `groups`.
     groups_by_dn: HashMap<String, usize>,
     groups_by_lowercase_name: HashMap<String, Vec<usize>>,
 }
@@ -49,13 +51,14 @@ impl DirectoryListing {
         self.groups.push(group);
     }
 
-    /// The indexes of the groups with this DN or `cn`.
+    /// The indexes of the groups with this DN or `cn`. FreeIPA's copies of a group count only if it has no original.
     fn find_groups(&self, name: &str) -> Vec<usize> {
         if let Some(index) = self.groups_by_dn.get(&normalize_dn(name)) {
             return vec![*index];
         }
-        let named = self.groups_by_lowercase_name.get(&name.to_lowercase()).into_iter().flatten().copied();
-        let (copies, originals): (Vec<_>, Vec<_>) = named.partition(|index| is_auxiliary(&self.groups[*index].dn));
+        let Some(named) = self.groups_by_lowercase_name.get(&name.to_lowercase()) else { return Vec::new() };
+        let (copies, originals): (Vec<usize>, Vec<usize>) =
+            named.iter().copied().partition(|index| is_auxiliary(&self.groups[*index].dn));
         if originals.is_empty() { copies } else { originals }
     }
 
@@ -88,17 +91,20 @@ impl DirectoryListing {
         Ok((&self.groups[index].dn, members.filter(|account| self.users.contains_key(*account)).collect()))
     }
 
-    /// Whether a group, or one nested in it, names a member that may be a missing group.
+    /// Whether a group, or one nested in it, names a member that is neither a known user nor a known group. Such a
+    /// member may be a nested group that the listing lacks.
     pub fn may_lack_nested_groups(&self, name: &str) -> bool {
         let mut members = self.with_nested_groups(self.find_groups(name)).flat_map(|group| &group.member_dns);
         self.follows_nested_groups
             && members.any(|dn| !self.users_by_dn.contains_key(dn) && !self.groups_by_dn.contains_key(dn))
     }
 
+    /// The groups with these indexes and, if nested groups are followed, all groups within them. Each appears once.
     fn with_nested_groups(&self, mut to_visit: Vec<usize>) -> impl Iterator<Item = &Group> {
         let mut seen = HashSet::new();
         while let Some(index) = to_visit.pop() {
-            if seen.insert(index) && self.follows_nested_groups {
+            let is_new = seen.insert(index);
+            if is_new && self.follows_nested_groups {
                 to_visit.extend(self.groups[index].member_dns.iter().filter_map(|dn| self.groups_by_dn.get(dn)));
             }
         }

@@ -53,6 +53,16 @@ pub struct Ldap {
     pool: Pool,
 }
 
+/// What follows the user name in the user name attribute. By default it is `@host` if that attribute holds addresses.
+fn username_suffix(config: &Config, host: &str) -> String {
+    if let Some(suffix) = &config.username_suffix {
+        return suffix.clone();
+    }
+    let holds_addresses =
+        ["userPrincipalName", "mail"].iter().any(|name| name.eq_ignore_ascii_case(&config.username_attribute));
+    if holds_addresses { format!("@{host}") } else { String::new() }
+}
+
 impl Ldap {
     /// Creates the provider. Connections are opened on first use.
     ///
@@ -60,12 +70,7 @@ impl Ldap {
     /// The configuration is invalid.
     pub fn new(config: &Config, host: &str) -> Result<Self, String> {
         config.validate(host)?;
-        let has_domain =
-            ["userPrincipalName", "mail"].iter().any(|name| name.eq_ignore_ascii_case(&config.username_attribute));
-        let username_suffix = config
-            .username_suffix
-            .clone()
-            .unwrap_or_else(|| if has_domain { format!("@{host}") } else { String::new() });
+        let username_suffix = username_suffix(config, host);
         let config = Arc::new(config.clone());
         Ok(Self { pool: Pool::new(config.clone())?, config, host: host.into(), username_suffix })
     }
@@ -73,12 +78,14 @@ impl Ldap {
     /// An account's possible values of the user name attribute, which may be escaped or not.
     fn directory_names(&self, account: &BareJid) -> BTreeSet<String> {
         let local = account.local().unwrap_or_default();
-        // The lower case of `İ` has two characters, which directories do not match with it.
+        // A JID has `İ` in lower case, as two characters. Directories do not match those with `İ`, so both spellings
+        // are searched.
         let spellings = |name: String| [name.replace("i\u{307}", "İ"), name];
         let names = [unescape_local(local), local.to_owned()].into_iter().flat_map(spellings);
         names.map(|name| name + &self.username_suffix).collect()
     }
 
+    /// The search filter for the users that have one of the account's names.
     fn filter_for(&self, account: &BareJid) -> String {
         let condition = |name| format!("({}={})", self.config.username_attribute, ldap_escape(name));
         let conditions = Vec::from_iter(self.directory_names(account).into_iter().map(condition));
@@ -97,7 +104,9 @@ impl Ldap {
                 .await?
                 .success()
         };
-        let ((entries, _), server) = self.pool.with_connection(ConnectionPurpose::Search, None, search).await?;
+        let preferred_server = None;
+        let ((entries, _), server) =
+            self.pool.with_connection(ConnectionPurpose::Search, preferred_server, search).await?;
         let users = entries.into_iter().flat_map(|entry| self.users_from_entry(&SearchEntry::construct(entry)));
         let mut users = Vec::from_iter(users.filter(|user| user.identity.account == *account));
         entry::remove_copies(&mut users);
@@ -119,7 +128,8 @@ impl Ldap {
         Ok(is_accepted)
     }
 
-    /// Binds as a user who does not exist. Servers refuse that with various codes.
+    /// Binds as a user who does not exist. Servers refuse that with various codes, so only a failure of the server
+    /// counts as an error.
     async fn bind_decoy(&self, server: usize) -> Result<(), String> {
         let dn = &format!("cn=vesta-unknown-user,{}", self.config.base_dn);
         let bind = |mut ldap: ldap3::Ldap| async move {
@@ -132,15 +142,17 @@ impl Ldap {
         self.pool.with_connection(ConnectionPurpose::Bind, Some(server), bind).await.map(drop)
     }
 
+    /// Finds the account's entry, and binds as it. An error means that the directory is unavailable.
     async fn check_login(&self, account: &BareJid, password: &Secret) -> Result<Outcome, String> {
         let (mut users, server) = self.find_users(account).await?;
-        let is_sendable = password.expose().len() <= PASSWORD_BYTES_MAX;
         if users.len() > 1 {
             tracing::warn!(%account, "login refused: several directory entries have this user name");
         }
         let refusal = if users.is_empty() { Outcome::Unknown } else { Outcome::Rejected };
-        let is_unique = users.len() == 1;
-        let Some(user) = users.pop().filter(|user| is_unique && !user.is_disabled && is_sendable) else {
+        let is_sendable = password.expose().len() <= PASSWORD_BYTES_MAX;
+        let is_one_enabled_user = matches!(users.as_slice(), [user] if !user.is_disabled);
+        let user = if is_one_enabled_user && is_sendable { users.pop() } else { None };
+        let Some(user) = user else {
             // Send as many requests as for a known user, so that timing does not reveal which users exist (threat T14).
             self.bind_decoy(server).await?;
             return Ok(refusal);

@@ -40,6 +40,7 @@ pub(super) enum ConnectionPurpose {
 pub(super) struct Pool {
     config: Arc<Config>,
     tls: Arc<rustls::ClientConfig>,
+    /// Limits the concurrent requests to `pool_size`.
     permits: Semaphore,
     /// The idle connections, indexed by [`ConnectionPurpose`].
     idle_connections: [Mutex<Vec<Connection>>; 2],
@@ -50,6 +51,7 @@ pub(super) struct Pool {
 /// A failed attempt on one server.
 struct Failure {
     cause: String,
+    /// Whether other requests to that server would fail too.
     is_server_failure: bool,
 }
 
@@ -104,6 +106,7 @@ impl Pool {
         bound.map(drop).map_err(|error| format!("cannot bind as {bind_dn}: {}", describe_error(&error)))
     }
 
+    /// Connects to one server. A connection for searches is also bound as the service account.
     async fn open(&self, server: usize, purpose: ConnectionPurpose) -> Result<Connection, String> {
         let mut connection = self.connect(server).await?;
         if matches!(purpose, ConnectionPurpose::Search) {
@@ -125,65 +128,87 @@ impl Pool {
     {
         let permit = tokio::time::timeout(self.config.timeout.0, self.permits.acquire()).await;
         let _permit = permit.map_err(|_| "too many logins are waiting for the directory; raise pool_size")?;
-        let idle = &self.idle_connections[purpose as usize];
-        let request = &request;
-        let attempt = |connection: Connection| async move {
-            let server = connection.server_index;
-            let outcome = request(connection.ldap.clone()).await;
-            metrics::count_request(
-                "ldap",
-                if matches!(purpose, ConnectionPurpose::Search) { "search" } else { "bind" },
-                outcome.is_ok(),
-            );
-            let value = outcome.map_err(|error| Failure {
-                cause: format!("{}: {}", self.config.urls[server], describe_error(&error)),
-                is_server_failure: is_server_failure(&error),
-            })?;
-            idle.lock().push(connection);
-            Ok::<_, Failure>((value, server))
-        };
         if let Some(connection) = self.take_idle(purpose, preferred_server) {
-            match attempt(connection).await {
+            match self.attempt(connection, purpose, &request).await {
                 Ok(answer) => return Ok(answer),
                 // The other idle connections have probably been closed too.
-                Err(failure) if failure.is_server_failure => idle.lock().clear(),
+                Err(failure) if failure.is_server_failure => self.idle(purpose).lock().clear(),
                 Err(_) => {}
             }
         }
-        let mut servers = Vec::from_iter(0..self.config.urls.len());
         let mut causes = Vec::new();
-        // The sort is stable, so the preferred server comes first and the others keep their configured order.
-        servers.sort_by_key(|server| Some(*server) != preferred_server);
-        for server in servers {
+        for server in self.servers_in_order(preferred_server) {
             if let Some(cause) = self.recent_failure(server) {
                 causes.push(cause);
                 continue;
             }
             let outcome = match self.open(server, purpose).await {
-                Ok(connection) => attempt(connection).await,
+                Ok(connection) => self.attempt(connection, purpose, &request).await,
                 Err(cause) => Err(Failure { cause, is_server_failure: true }),
             };
-            self.record_server_state(
-                server,
-                outcome.as_ref().err().filter(|it| it.is_server_failure).map(|it| &it.cause),
-            );
+            self.record_outcome(server, outcome.as_ref().err());
             match outcome {
                 Ok(answer) => return Ok(answer),
-                Err(Failure { cause, is_server_failure }) => {
-                    if !is_server_failure {
-                        tracing::warn!(cause, "an LDAP server has refused a request; run `vesta ctl ldap test`");
-                    }
-                    causes.push(cause);
-                }
+                Err(failure) => causes.push(failure.cause),
             }
         }
         Err(causes.join("; "))
     }
 
+    /// Runs a request on one connection, and returns its result with the index of the connection's server. The
+    /// connection returns to the pool only if the request succeeds.
+    async fn attempt<T, F>(
+        &self,
+        connection: Connection,
+        purpose: ConnectionPurpose,
+        request: &impl Fn(ldap3::Ldap) -> F,
+    ) -> Result<(T, usize), Failure>
+    where
+        F: Future<Output = Result<T, LdapError>>,
+    {
+        let server = connection.server_index;
+        let outcome = request(connection.ldap.clone()).await;
+        let operation = match purpose {
+            ConnectionPurpose::Search => "search",
+            ConnectionPurpose::Bind => "bind",
+        };
+        metrics::count_request("ldap", operation, outcome.is_ok());
+        let value = outcome.map_err(|error| Failure {
+            cause: format!("{}: {}", self.config.urls[server], describe_error(&error)),
+            is_server_failure: is_server_failure(&error),
+        })?;
+        self.idle(purpose).lock().push(connection);
+        Ok((value, server))
+    }
+
+    /// The indexes of all servers: the preferred one first, and the others in their configured order.
+    fn servers_in_order(&self, preferred_server: Option<usize>) -> Vec<usize> {
+        let mut servers = Vec::from_iter(0..self.config.urls.len());
+        // The sort is stable, and `false` sorts before `true`.
+        servers.sort_by_key(|server| Some(*server) != preferred_server);
+        servers
+    }
+
+    /// Records the outcome of an attempt on a new connection. A server that has only refused the request still works.
+    fn record_outcome(&self, server: usize, failure: Option<&Failure>) {
+        match failure {
+            Some(Failure { cause, is_server_failure: true }) => self.record_server_state(server, Some(cause)),
+            Some(Failure { cause, is_server_failure: false }) => {
+                self.record_server_state(server, None);
+                tracing::warn!(cause, "an LDAP server has refused a request; run `vesta ctl ldap test`");
+            }
+            None => self.record_server_state(server, None),
+        }
+    }
+
+    fn idle(&self, purpose: ConnectionPurpose) -> &Mutex<Vec<Connection>> {
+        &self.idle_connections[purpose as usize]
+    }
+
     /// Takes an idle connection to `server`, or to any server if it is `None` or has just failed.
     fn take_idle(&self, purpose: ConnectionPurpose, server: Option<usize>) -> Option<Connection> {
         let server = server.filter(|server| self.recent_failure(*server).is_none());
-        let mut idle = self.idle_connections[purpose as usize].lock();
+        let mut idle = self.idle(purpose).lock();
         idle.retain(|connection| connection.opened_at.elapsed() < CONNECTION_AGE_MAX);
         let index = idle.iter().rposition(|connection| server.is_none_or(|it| it == connection.server_index))?;
         Some(idle.remove(index))
@@ -195,7 +220,7 @@ impl Pool {
         (at.elapsed() < FAILED_SERVER_BACKOFF).then_some(cause)
     }
 
-    /// Records a server's failure or recovery. Logs only when its state changes.
+    /// Records the cause of a server's failure, or with `None` that it works. Logs only when its state changes.
     fn record_server_state(&self, server: usize, failure: Option<&String>) {
         let before = std::mem::replace(
             &mut self.last_failure_by_server.lock()[server],

@@ -25,6 +25,7 @@ pub enum Preset {
 }
 
 impl Preset {
+    /// The default configuration for this product.
     fn defaults(self) -> Config {
         let generic = Config::default();
         match self {
@@ -60,6 +61,7 @@ impl Config {
     pub fn apply_preset(&mut self, is_set: impl Fn(&str) -> bool) {
         let preset = self.preset.defaults();
         let generic = Self::default();
+        // Replaces a field that still has its generic default, unless the operator has set it to that value.
         macro_rules! apply {
             ($($field:ident).+) => {
                 if self.$($field).+ == generic.$($field).+ && !is_set(&[$(stringify!($field)),+].join(".")) {

@@ -14,7 +14,8 @@ use super::result_codes::{describe_error, is_server_failure};
 use super::search::{ENTRIES_MAX, Limit, Query, Search};
 use super::{Ldap, User};
 
-/// After this time, users are looked up by name. Groups get longer, because they have no such fallback.
+/// How long a search that has met a size limit may read parts (see the module `search`). After this time, users are
+/// looked up by name. Groups get longer, because they have no such fallback.
 const USER_PARTS_TIME_MAX: Duration = Duration::from_secs(10);
 const GROUP_PARTS_TIME_MAX: Duration = Duration::from_secs(120);
 const GROUP_ATTRIBUTES: [&str; 6] = ["cn", "member", "uniqueMember", "memberUid", "gidNumber", "objectSid"];
@@ -81,17 +82,20 @@ impl Ldap {
         }
     }
 
-    /// Reads as much of the directory as the server allows. If the listing lacks one of `accounts`, so does the
-    /// directory.
+    /// Reads as much of the directory as the server allows. Even a partial listing has all of `accounts` that the
+    /// directory has.
     ///
     /// # Errors
     /// No server could answer for all of `accounts`.
     pub async fn list_including(&self, accounts: &[BareJid]) -> Result<DirectoryListing, String> {
         let read = |ldap| self.read_listing(ldap, accounts);
-        let (listing, _server) = self.pool.with_connection(ConnectionPurpose::Search, None, read).await?;
+        let preferred_server = None;
+        let (listing, _server) = self.pool.with_connection(ConnectionPurpose::Search, preferred_server, read).await?;
         Ok(listing)
     }
 
+    /// Reads the groups and then the users from one server. If the server refuses to list all groups, the listing
+    /// records that problem and still gets the users.
     pub(super) async fn read_listing(
         &self,
         ldap: ldap3::Ldap,
@@ -105,12 +109,15 @@ impl Ldap {
                 listing.notes.push(format!("the groups are read in parts, which is slower, because {description}"));
                 None
             }
-            Ok(limit) => limit.map(|it| it.description),
+            Ok(Some(Limit { description, is_overcome: false })) => Some(description),
+            Ok(None) => None,
             Err(error) if is_server_failure(&error) => return Err(error),
             Err(error) => Some(format!("{}; check group_base_dn and group_filter", describe_error(&error))),
         };
-        listing.has_partial_groups = failure.is_some();
-        listing.problems.extend(failure.map(|cause| format!("groups and roles are not updated, because {cause}")));
+        if let Some(cause) = failure {
+            listing.has_partial_groups = true;
+            listing.problems.push(format!("groups and roles are not updated, because {cause}"));
+        }
         let index = self.read_users(ldap, accounts, &groups, &mut listing).await?;
         for entry in groups {
             listing.add_group(self.group_from_entry(&entry, &index));
@@ -124,16 +131,22 @@ impl Ldap {
         let mut names = BTreeSet::from_iter(accounts.iter().flat_map(|account| self.directory_names(account)));
         let rdn_prefix = format!("{}=", self.config.username_attribute.to_lowercase());
         for group in groups {
-            names.extend(
-                member_dns(group).filter_map(|dn| Some(dn.strip_prefix(&rdn_prefix)?.split(',').next()?.to_owned())),
-            );
-            names.extend(
-                attribute_values(group, "memberUid").iter().map(|uid| format!("{uid}{}", self.username_suffix)),
-            );
+            // A member's DN gives the name only if it begins with the user name attribute, as in `uid=ann,ou=people`.
+            for dn in member_dns(group) {
+                if let Some(rest) = dn.strip_prefix(&rdn_prefix) {
+                    let name = rest.split(',').next().unwrap_or(rest);
+                    names.insert(name.to_owned());
+                }
+            }
+            for uid in attribute_values(group, "memberUid") {
+                names.insert(format!("{uid}{}", self.username_suffix));
+            }
         }
         Vec::from_iter(names)
     }
 
+    /// Adds the users to `listing`, and returns the index through which groups find them. If the server cannot list all
+    /// users, those that `accounts` and `groups` name are looked up.
     async fn read_users(
         &self,
         ldap: ldap3::Ldap,
@@ -144,14 +157,7 @@ impl Ldap {
         let mut index = MemberIndex::default();
         let mut by_account = BTreeMap::<BareJid, Vec<User>>::new();
         let mut withheld = WithheldState::default();
-        let query = Query {
-            base: &self.config.base_dn,
-            filter: &self.config.user_filter,
-            name_attribute: &self.config.username_attribute,
-            attributes: self.user_attributes(),
-            parts_time_max: USER_PARTS_TIME_MAX,
-        };
-        let mut search = Search::new(ldap, &self.config, query, |entry: SearchEntry| {
+        let mut search = Search::new(ldap, &self.config, self.user_query(), |entry: SearchEntry| {
             let users = self.users_from_entry(&entry);
             // This also counts an entry without a usable name, which has no users.
             if users.iter().all(|user| user.is_disabled) {
@@ -177,24 +183,26 @@ impl Ldap {
                 listing.problems.push(format!("some users are unknown until their first login, because {description}"));
             }
         }
+        // The search borrows the collections that it fills.
         drop(search);
         listing.problems.extend(withheld.into_problem());
-        for (account, mut namesakes) in by_account {
-            remove_copies(&mut namesakes);
-            if namesakes.iter().any(|user| user.is_disabled) {
-                listing.disabled_accounts.insert(account.clone());
-            }
-            namesakes.retain(|user| !user.is_disabled);
-            match <[User; 1]>::try_from(namesakes) {
-                Ok([user]) => {
-                    listing.users.insert(account, user);
-                }
-                Err(ambiguous) => listing.skipped_entry_count += ambiguous.len(),
-            }
+        for (account, namesakes) in by_account {
+            add_account(listing, account, namesakes);
         }
         Ok(index)
     }
 
+    fn user_query(&self) -> Query<'_> {
+        Query {
+            base: &self.config.base_dn,
+            filter: &self.config.user_filter,
+            name_attribute: &self.config.username_attribute,
+            attributes: self.user_attributes(),
+            parts_time_max: USER_PARTS_TIME_MAX,
+        }
+    }
+
+    /// Appends the groups to `entries`, each with all its members. Returns the limit that the search has met, if any.
     async fn read_groups(
         &self,
         mut ldap: ldap3::Ldap,
@@ -222,11 +230,15 @@ impl Ldap {
         Ok(limit)
     }
 
+    /// Collects a group's members: those that it lists by DN or by `uid`, and the users whose primary group it is.
     fn group_from_entry(&self, entry: &SearchEntry, index: &MemberIndex) -> Group {
         let mut member_dns = Vec::from_iter(member_dns(entry));
         if self.config.primary_groups {
-            member_dns
-                .extend(GroupId::of_group(entry).filter_map(|id| index.by_primary_group.get(&id)).flatten().cloned());
+            for id in GroupId::of_group(entry) {
+                if let Some(dns) = index.by_primary_group.get(&id) {
+                    member_dns.extend_from_slice(dns);
+                }
+            }
         }
         let mut member_uid_accounts = Vec::new();
         let is_named_by_uid = self.config.username_attribute.eq_ignore_ascii_case("uid");
@@ -241,12 +253,15 @@ impl Ldap {
         Group { name, dn: normalize_dn(&entry.dn), member_dns, member_uid_accounts }
     }
 
+    /// Reads the members of a group that come in ranges. Empty for any other group.
+    ///
     /// Active Directory returns a large group's members in ranges, as `member;range=0-1499` and so on until
     /// `member;range=N-*`.
     async fn ranged_members(&self, ldap: &mut ldap3::Ldap, entry: &SearchEntry) -> Result<Vec<String>, LdapError> {
         let mut members = Vec::new();
-        let mut next = None;
-        while let Some((end, more)) = member_range(next.as_ref().unwrap_or(entry))
+        // The first range is in `entry`. Each further one is in the response to a request of its own.
+        let mut last_response = None;
+        while let Some((end, more)) = member_range(last_response.as_ref().unwrap_or(entry))
             && members.len() < ENTRIES_MAX
         {
             members.extend_from_slice(more);
@@ -260,9 +275,25 @@ impl Ldap {
                 .await?
                 .success()?;
             let Some(found) = entries.into_iter().next() else { break };
-            next = Some(SearchEntry::construct(found));
+            last_response = Some(SearchEntry::construct(found));
         }
         Ok(members)
+    }
+}
+
+/// Enters an account into the listing, given all entries that have its name. It becomes a user only if exactly one of
+/// those entries is enabled.
+fn add_account(listing: &mut DirectoryListing, account: BareJid, mut namesakes: Vec<User>) {
+    remove_copies(&mut namesakes);
+    if namesakes.iter().any(|user| user.is_disabled) {
+        listing.disabled_accounts.insert(account.clone());
+    }
+    namesakes.retain(|user| !user.is_disabled);
+    match <[User; 1]>::try_from(namesakes) {
+        Ok([user]) => {
+            listing.users.insert(account, user);
+        }
+        Err(ambiguous) => listing.skipped_entry_count += ambiguous.len(),
     }
 }
 
@@ -274,8 +305,9 @@ fn member_dns(group: &SearchEntry) -> impl Iterator<Item = String> {
 
 /// Finds an entry's attribute `member;range=START-END`, and returns `END` and the attribute's values.
 fn member_range(entry: &SearchEntry) -> Option<(&str, &[String])> {
-    entry
-        .attrs
-        .iter()
-        .find_map(|(name, values)| Some((name.strip_prefix("member;range=")?.split_once('-')?.1, values.as_slice())))
+    entry.attrs.iter().find_map(|(name, values)| {
+        let range = name.strip_prefix("member;range=")?;
+        let (_start, end) = range.split_once('-')?;
+        Some((end, values.as_slice()))
+    })
 }

@@ -20,6 +20,9 @@ pub(super) const ENTRIES_MAX: usize = 1_000_000;
 /// The maximum number of parts of one search, which bounds the load on the server.
 const PARTS_MAX: usize = 2_000;
 const NAMES_PER_REQUEST: usize = 50;
+/// The arguments of a request that is not restricted to a part.
+const NO_CONDITIONS: &str = "";
+const NO_PREFIX: &str = "";
 
 /// The entries that a search wants.
 pub(super) struct Query<'a> {
@@ -53,20 +56,27 @@ struct Part {
 impl Part {
     /// The operands for an AND filter.
     fn conditions(&self, attribute: &str) -> String {
-        let own = format!("({attribute}={}{})", ldap_escape(&self.prefix), if self.is_exact { "" } else { "*" });
-        self.excluded.iter().fold(own, |all, excluded| all + "(!" + excluded + ")")
+        let wildcard = if self.is_exact { "" } else { "*" };
+        let mut conditions = format!("({attribute}={}{wildcard})", ldap_escape(&self.prefix));
+        for excluded in &self.excluded {
+            conditions.push_str("(!");
+            conditions.push_str(excluded);
+            conditions.push(')');
+        }
+        conditions
     }
 
-    /// Divides the part by some of its names. Empty if that makes no progress.
+    /// Divides the part by some of its names: one new part for each next character, and a last part for all other
+    /// names. Empty if that makes no progress.
     fn divide(mut self, attribute: &str, names: &[String]) -> Vec<Self> {
+        if self.is_exact {
+            return Vec::new();
+        }
         let mut parts = Vec::new();
         for name in names {
-            // Servers differ in how they match a space at the end of a prefix.
-            let rest = name.strip_prefix(&self.prefix).unwrap_or_default();
-            let next = rest.char_indices().find(|(_, character)| *character != ' ');
-            let length = next.map_or(name.len(), |(index, character)| self.prefix.len() + index + character.len_utf8());
-            let part = Self { prefix: name[..length].into(), is_exact: next.is_none(), excluded: BTreeSet::new() };
-            if !self.is_exact && self.excluded.insert(part.conditions(attribute)) {
+            let part = self.subpart_for(name);
+            let is_new = self.excluded.insert(part.conditions(attribute));
+            if is_new {
                 parts.push(part);
             }
         }
@@ -74,6 +84,20 @@ impl Part {
             parts.push(self);
         }
         parts
+    }
+
+    /// The smaller part that contains `name`. Its prefix is longer by the name's next character. If the name has no
+    /// next character, the part is exactly that name.
+    fn subpart_for(&self, name: &str) -> Self {
+        let rest = name.strip_prefix(&self.prefix).unwrap_or_default();
+        // Servers differ in how they match a space at the end of a prefix, so the prefix extends past any spaces.
+        match rest.char_indices().find(|(_, character)| *character != ' ') {
+            Some((index, character)) => {
+                let length = self.prefix.len() + index + character.len_utf8();
+                Self { prefix: name[..length].into(), is_exact: false, excluded: BTreeSet::new() }
+            }
+            None => Self { prefix: name.into(), is_exact: true, excluded: BTreeSet::new() },
+        }
     }
 }
 
@@ -98,6 +122,12 @@ impl Truncated {
     }
 }
 
+/// The first of `names` that begins with `prefix`, or else the first of all, in lower case.
+fn preferred_name(names: &[String], prefix: &str) -> Option<String> {
+    // `false` sorts before `true`, and the first of several equal keys wins.
+    names.iter().map(|name| name.to_lowercase()).min_by_key(|name| !name.starts_with(prefix))
+}
+
 /// Runs the requests of one query, and passes each entry on once.
 pub(super) struct Search<'a, F> {
     ldap: ldap3::Ldap,
@@ -105,7 +135,7 @@ pub(super) struct Search<'a, F> {
     query: Query<'a>,
     on_entry: F,
     is_paged: bool,
-    /// The DNs so far, and whether a complete answer has contained each.
+    /// The DNs so far, and whether each is confirmed, which means that a complete answer has contained it.
     seen: HashMap<String, bool>,
 }
 
@@ -114,13 +144,13 @@ impl<'a, F: FnMut(SearchEntry)> Search<'a, F> {
         Self { ldap, config, query, on_entry, is_paged: true, seen: HashMap::new() }
     }
 
-    /// Reads all entries, as far as the server allows.
+    /// Reads all entries, as far as the server allows. Returns the limit that the search has met, if any.
     pub(super) async fn read_all(&mut self) -> Result<Option<Limit>, LdapError> {
-        let mut answer = self.request("", "").await?;
+        let mut answer = self.request(NO_CONDITIONS, NO_PREFIX).await?;
         // This is OpenLDAP's answer if paging is disabled, or the page is too large.
         if answer.as_ref().is_some_and(|it| it.result.rc == ADMIN_LIMIT_EXCEEDED && it.entry_count == 0) {
             self.is_paged = false;
-            answer = self.request("", "").await?;
+            answer = self.request(NO_CONDITIONS, NO_PREFIX).await?;
         }
         let Some(truncated) = answer else { return Ok(None) };
         let is_overcome = match self.read_parts(&truncated.names).await {
@@ -133,15 +163,18 @@ impl<'a, F: FnMut(SearchEntry)> Search<'a, F> {
         Ok(Some(Limit { description: truncated.describe(), is_overcome }))
     }
 
-    /// Returns whether the parts have covered all entries.
+    /// Divides a truncated search by the `names` that it has returned, and reads the parts. Returns whether they have
+    /// covered all entries. Gives up after too many parts or too much time, or at a part that cannot be divided.
     async fn read_parts(&mut self, names: &[String]) -> Result<bool, LdapError> {
         let attribute = self.query.name_attribute;
         let started_at = Instant::now();
         let mut parts = Part::default().divide(attribute, names);
         for _ in 0..PARTS_MAX {
             let Some(part) = parts.pop() else {
-                // Without a substring rule for the attribute, neither a prefix nor its negation matches any entry.
-                return Ok(!names.is_empty() && self.seen.values().all(|is_confirmed| *is_confirmed));
+                // If the server has no substring rule for the attribute, neither a prefix nor its negation matches any
+                // entry, and all parts are empty. So the parts count only if they have returned each entry seen so far.
+                let are_all_confirmed = self.seen.values().all(|is_confirmed| *is_confirmed);
+                return Ok(!names.is_empty() && are_all_confirmed);
             };
             if started_at.elapsed() > self.query.parts_time_max {
                 break;
@@ -163,7 +196,7 @@ impl<'a, F: FnMut(SearchEntry)> Search<'a, F> {
         let mut batches = Vec::from_iter(names.chunks(NAMES_PER_REQUEST));
         while let Some(batch) = batches.pop() {
             let any = String::from_iter(batch.iter().map(|name| format!("({attribute}={})", ldap_escape(name))));
-            match self.request(&format!("(|{any})"), "").await? {
+            match self.request(&format!("(|{any})"), NO_PREFIX).await? {
                 // The answer is truncated, so the batch is halved.
                 Some(_) if batch.len() > 1 => batches.extend(batch.chunks(batch.len() / 2)),
                 // The server returns nothing even for a single name.
@@ -174,8 +207,8 @@ impl<'a, F: FnMut(SearchEntry)> Search<'a, F> {
         Ok(())
     }
 
-    /// Reads the entries that also meet `conditions`. Of an entry's names, a truncated answer prefers one that begins
-    /// with `prefix`.
+    /// Reads the entries that also meet `conditions`, and passes the new ones to `on_entry`. Returns `None` if the
+    /// answer is complete. Of an entry's names, a truncated answer prefers one that begins with `prefix`.
     async fn request(&mut self, conditions: &str, prefix: &str) -> Result<Option<Truncated>, LdapError> {
         let mut adapters: Vec<Box<dyn Adapter<String, Vec<String>>>> = vec![Box::new(EntriesOnly::new())];
         if self.is_paged {
@@ -195,12 +228,12 @@ impl<'a, F: FnMut(SearchEntry)> Search<'a, F> {
                 return Err(std::io::Error::other(format!("more than {ENTRIES_MAX} entries match {filter}")).into());
             }
             let entry = SearchEntry::construct(entry);
-            let values = attribute_values(&entry, self.query.name_attribute);
-            let name = values.iter().map(|it| it.to_lowercase()).min_by_key(|it| !it.starts_with(prefix));
+            let name = preferred_name(attribute_values(&entry, self.query.name_attribute), prefix);
             dns.push(entry.dn.clone());
             if !self.seen.contains_key(&entry.dn) {
-                // No part can contain an entry without a name.
-                self.seen.insert(entry.dn.clone(), name.is_none());
+                // No part can contain an entry without a name, so such an entry needs no confirmation.
+                let is_confirmed = name.is_none();
+                self.seen.insert(entry.dn.clone(), is_confirmed);
                 (self.on_entry)(entry);
             }
             names.extend(name);
@@ -210,6 +243,7 @@ impl<'a, F: FnMut(SearchEntry)> Search<'a, F> {
             return Ok(Some(Truncated { result, entry_count: dns.len(), names }));
         }
         result.success()?;
+        // The answer is complete, which confirms its entries.
         self.seen.extend(dns.into_iter().map(|dn| (dn, true)));
         Ok(None)
     }
