@@ -5,17 +5,21 @@ use serde_json::Value;
 use super::Config;
 use crate::token::claims::claim;
 
+/// Recognizes an access token of Okta by the claims and id prefixes that are peculiar to it.
 pub(super) fn is_okta_access_token(claims: &Value) -> bool {
     let starts_with = |name: &str, prefix| claims[name].as_str().is_some_and(|id| id.starts_with(prefix));
     starts_with("jti", "AT.") || (claims["cid"].is_string() && (claims["scp"].is_array() || starts_with("uid", "00u")))
 }
 
-/// `tid` and `oid` are not enough, because another provider's `oid` may name an organization.
+/// Recognizes a token of Entra ID. The claims `tid` and `oid` are not enough,
+/// because another provider's `oid` may name an organization.
 fn is_entra_token(claims: &Value) -> bool {
     claims["tid"].is_string() && matches!(claims["ver"].as_str(), Some("1.0" | "2.0"))
 }
 
-/// The user's id that is the same in all tokens, if `sub` is not. In Okta's access tokens, `sub` is the login name.
+/// The user's permanent id, for a provider whose `sub` differs between one user's tokens. `None` for other providers.
+///
+/// In Okta's access tokens, `sub` is the login name.
 /// Entra ID has a different `sub` for each application.
 pub(super) fn shared_id(config: &Config, claims: &Value) -> Option<String> {
     let name = match config.subject_claim_name() {
@@ -33,8 +37,14 @@ pub(super) fn shared_id(config: &Config, claims: &Value) -> Option<String> {
 
 /// Whether two sets of claims describe one user: either id of the first equals either id of the second.
 pub(super) fn is_same_user(config: &Config, first: &Value, second: &Value) -> bool {
-    let [first, second] = [first, second].map(|it| [it["sub"].as_str().map(str::to_owned), shared_id(config, it)]);
-    first.iter().any(|id| id.is_some() && second.contains(id))
+    let second_ids = user_ids(config, second);
+    user_ids(config, first).iter().any(|id| second_ids.contains(id))
+}
+
+/// The ids by which the claims name their user: `sub` and the shared id, as far as they are present.
+fn user_ids(config: &Config, claims: &Value) -> Vec<String> {
+    let subject = claims["sub"].as_str().map(str::to_owned);
+    [subject, shared_id(config, claims)].into_iter().flatten().collect()
 }
 
 /// Copies the claims that `claims` lacks. `email_verified` is copied only for the same address.

@@ -5,11 +5,12 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::Value;
 use vesta_xmpp::Secret;
 use vesta_xmpp::sasl::Hash;
 
 use super::claims::{add_missing, is_same_user, shared_id};
-use super::{Failure, Oidc, User, refusal_error, rules};
+use super::{Config, Failure, Oidc, User, refusal_error, rules};
 use crate::token::jwt::Jwt;
 use crate::token::parse_secure_url;
 
@@ -17,8 +18,29 @@ fn sha256_base64url(text: &str) -> String {
     URL_SAFE_NO_PAD.encode(Hash::Sha256.compute_digest(text.as_bytes()))
 }
 
+/// Derives one of a login's values from the secret in the browser's cookie. `purpose` keeps the values distinct.
 fn derive_from_secret(purpose: &str, secret: &str) -> String {
     sha256_base64url(&format!("{purpose} {secret}"))
+}
+
+/// Whether the `state` in the provider's redirect belongs to the login of the browser that holds `secret`.
+fn is_state_of_login(state: &str, secret: &str) -> bool {
+    !secret.is_empty() && Secret::from(state).matches(derive_from_secret("state", secret).as_bytes())
+}
+
+/// Adds the claims that only the access token has, such as Keycloak's roles and Okta's `uid`, to those of the ID token.
+/// The access token came straight from the provider, so its signature needs no check.
+fn add_access_token_claims(config: &Config, claims: &mut Value, access_token: &str) {
+    let Some(Jwt { claims: access, .. }) = Jwt::parse(access_token) else { return };
+    if access["iss"] != claims["iss"] || !is_same_user(config, claims, &access) {
+        return;
+    }
+    add_missing(claims, &access);
+    // The account may be linked to either of the user's two ids. If `sub` only repeats the shared id, it is replaced
+    // with the access token's `sub`, so that the claims have both.
+    if access["sub"].is_string() && shared_id(config, claims).as_deref() == claims["sub"].as_str() {
+        claims["sub"] = access["sub"].clone();
+    }
 }
 
 impl Oidc {
@@ -54,7 +76,7 @@ impl Oidc {
         state: &str,
         code: &str,
     ) -> Result<User, Failure> {
-        if secret.is_empty() || !Secret::from(state).matches(derive_from_secret("state", secret).as_bytes()) {
+        if !is_state_of_login(state, secret) {
             return Err(refusal_error("the login has expired, or was begun in another browser"));
         }
         let config = &self.config;
@@ -73,18 +95,8 @@ impl Oidc {
         if claims["nonce"] != *derive_from_secret("nonce", secret) {
             return Err(refusal_error("the ID token belongs to another login"));
         }
-        // Keycloak's roles and Okta's `uid` are only in the access token. It came straight from the provider, so its
-        // signature needs no check.
-        if let Some(Jwt { claims: access, .. }) = Jwt::parse(access_token)
-            && access["iss"] == claims["iss"]
-            && is_same_user(config, &claims, &access)
-        {
-            add_missing(&mut claims, &access);
-            // Keep both of the user's ids, because the account may be linked to either.
-            if access["sub"].is_string() && shared_id(config, &claims).as_deref() == claims["sub"].as_str() {
-                claims["sub"] = access["sub"].clone();
-            }
-        }
-        self.user_from_claims(claims, access_token, true).await
+        add_access_token_claims(config, &mut claims, access_token);
+        let needs_role = true;
+        self.user_from_claims(claims, access_token, needs_role).await
     }
 }

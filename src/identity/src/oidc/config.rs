@@ -120,14 +120,22 @@ impl Config {
         format!("{}/.well-known/openid-configuration", self.issuer.trim_end_matches('/'))
     }
 
+    /// The scopes that a client is told to ask for, separated by spaces.
+    fn challenge_scope(&self) -> String {
+        if !self.client_scopes.is_empty() {
+            self.client_scopes.join(" ")
+        } else if let Some(scope) = &self.required_scope {
+            scope.clone()
+        } else if self.username_claim == "email" {
+            "openid profile email".into()
+        } else {
+            "openid profile".into()
+        }
+    }
+
     /// The SASL error challenge for a client with a missing or invalid token (RFC 7628 §3.2.2).
     pub fn error_challenge(&self) -> String {
-        let scope = match &self.required_scope {
-            _ if !self.client_scopes.is_empty() => self.client_scopes.join(" "),
-            Some(scope) => scope.clone(),
-            None if self.username_claim == "email" => "openid profile email".into(),
-            None => "openid profile".into(),
-        };
+        let scope = self.challenge_scope();
         serde_json::json!({ "status": "invalid_token", "scope": scope, "openid-configuration": self.discovery_url() })
             .to_string()
     }

@@ -37,6 +37,7 @@ pub(super) fn is_outage(status: StatusCode) -> bool {
 }
 
 impl Oidc {
+    /// Starts a request to an endpoint of the provider. Refuses a URL that is not secure.
     pub(super) fn request(&self, method: Method, url: &str) -> Result<RequestBuilder, Failure> {
         parse_secure_url(url).ok_or_else(|| {
             Failure::Unavailable(format!(
@@ -46,14 +47,15 @@ impl Oidc {
         Ok(self.http.request(method, url).map_err(Failure::Unavailable)?.header("accept", "application/json"))
     }
 
-    /// Sends a request. A response that is not JSON counts as `null`.
+    /// Sends a request, and counts it in the metrics as `operation`. A response that is not JSON counts as `null`.
     pub(super) async fn send(
         &self,
         operation: &'static str,
         request: RequestBuilder,
     ) -> Result<(StatusCode, Value), Failure> {
         let response = vesta_common::http::send(request, DOCUMENT_BYTES_MAX).await;
-        metrics::count_request("oidc", operation, response.as_ref().is_ok_and(|(status, _)| !is_outage(*status)));
+        let is_provider_working = response.as_ref().is_ok_and(|(status, _)| !is_outage(*status));
+        metrics::count_request("oidc", operation, is_provider_working);
         let (status, body) = response.map_err(|cause| {
             Failure::Unavailable(format!(
                 "the {operation} request has failed: {cause}; check issuer, ca_file and the network"
@@ -62,6 +64,7 @@ impl Oidc {
         Ok((status, serde_json::from_slice(&body).unwrap_or_default()))
     }
 
+    /// Downloads a JSON object.
     async fn get(&self, operation: &'static str, url: &str) -> Result<Value, Failure> {
         match self.send(operation, self.request(Method::GET, url)?).await? {
             (StatusCode::OK, document) if document.is_object() => Ok(document),
@@ -71,6 +74,7 @@ impl Oidc {
         }
     }
 
+    /// Downloads the provider's metadata, checks its issuer, and downloads the keys that it names.
     async fn fetch_provider_info(&self) -> Result<ProviderInfo, Failure> {
         let url = self.config.discovery_url();
         let metadata = serde_json::from_value::<Metadata>(self.get("discovery", &url).await?);

@@ -11,8 +11,13 @@ const GOOGLE_ACCESS_TOKEN_PREFIX: &str = "ya29.";
 
 /// Describes an error response (RFC 6749 §5.2).
 fn describe_error(status: StatusCode, body: &Value) -> String {
-    let details = ["error", "error_description"].into_iter().filter_map(|name| body[name].as_str());
-    details.fold(status.to_string(), |text, detail| format!("{text}, {:?}", crate::sanitize_vcard_field(detail)))
+    let mut text = status.to_string();
+    for name in ["error", "error_description"] {
+        if let Some(detail) = body[name].as_str() {
+            text = format!("{text}, {:?}", crate::sanitize_vcard_field(detail));
+        }
+    }
+    text
 }
 
 /// Whether an error response is about Vesta's client credentials.
@@ -20,7 +25,27 @@ fn refuses_client(status: StatusCode, body: &Value) -> bool {
     match body["error"].as_str() {
         Some("invalid_client" | "unauthorized_client") => true,
         Some("invalid_token" | "invalid_grant") => false,
+        // A response with `"active": false` is about the token, whatever its status.
         _ => matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) && body["active"] != false,
+    }
+}
+
+/// The token's claims in an introspection response, or `None` if the token is not active.
+fn read_introspection_response(status: StatusCode, body: Value) -> Result<Option<Value>, Failure> {
+    let unavailable = |remedy: &str| {
+        Failure::Unavailable(format!("introspection has answered {}; {remedy}", describe_error(status, &body)))
+    };
+    if refuses_client(status, &body) {
+        return Err(unavailable("check client_id and client_secret"));
+    }
+    match status.as_u16() {
+        200 if body.is_object() => {
+            let is_active = body["active"] == true;
+            Ok(is_active.then_some(body))
+        }
+        // The provider refuses the token itself, which counts as an inactive token.
+        400 | 401 | 403 | 413 | 422 => Ok(None),
+        _ => Err(unavailable("check the provider and any proxy in front of it")),
     }
 }
 
@@ -74,40 +99,34 @@ impl Oidc {
         ];
         let (status, body) = self.post_form("token", &self.token_endpoint().await?, &fields).await?;
         let cause = format!("the token endpoint has answered {}", describe_error(status, &body));
-        match status {
-            StatusCode::OK => Ok(body),
-            _ if refuses_client(status, &body) => {
-                Err(Failure::Unavailable(format!("{cause}; check client_id and client_secret")))
-            }
-            _ if is_outage(status) => Err(Failure::Unavailable(format!("{cause}; try again later"))),
-            _ => Err(Failure::Refused(cause)),
+        if status == StatusCode::OK {
+            Ok(body)
+        } else if refuses_client(status, &body) {
+            Err(Failure::Unavailable(format!("{cause}; check client_id and client_secret")))
+        } else if is_outage(status) {
+            Err(Failure::Unavailable(format!("{cause}; try again later")))
+        } else {
+            Err(Failure::Refused(cause))
         }
     }
 
     /// Asks the provider about a token. Returns its claims, or `None` if it is not active.
     pub(super) async fn request_introspection(&self, token: &str) -> Result<Option<Value>, Failure> {
-        let endpoint = match self.discover(None).await?.metadata.introspection_endpoint.clone() {
-            None if token.starts_with(GOOGLE_ACCESS_TOKEN_PREFIX) => return self.request_tokeninfo(token).await,
-            None => {
-                return Err(refusal_error(
-                    "the provider offers no introspection; use JWT access tokens, and leave introspect off",
-                ));
+        let endpoint = self.discover(None).await?.metadata.introspection_endpoint.clone();
+        let Some(endpoint) = endpoint else {
+            if token.starts_with(GOOGLE_ACCESS_TOKEN_PREFIX) {
+                return self.request_tokeninfo(token).await;
             }
-            Some(_) if self.client_secret()?.is_none() => {
-                return Err(refusal_error("introspection needs a client secret; set client_secret"));
-            }
-            Some(endpoint) => endpoint,
+            return Err(refusal_error(
+                "the provider offers no introspection; use JWT access tokens, and leave introspect off",
+            ));
         };
+        if self.client_secret()?.is_none() {
+            return Err(refusal_error("introspection needs a client secret; set client_secret"));
+        }
         let fields = [("token", token), ("token_type_hint", "access_token")];
         let (status, body) = self.post_form("introspection", &endpoint, &fields).await?;
-        let remedy = match status.as_u16() {
-            _ if refuses_client(status, &body) => "check client_id and client_secret",
-            200 if body.is_object() => return Ok((body["active"] == true).then_some(body)),
-            // The provider refuses the token itself, which counts as an inactive token.
-            400 | 401 | 403 | 413 | 422 => return Ok(None),
-            _ => "check the provider and any proxy in front of it",
-        };
-        Err(Failure::Unavailable(format!("introspection has answered {}; {remedy}", describe_error(status, &body))))
+        read_introspection_response(status, body)
     }
 
     /// Google has `/tokeninfo` next to `/token` instead of introspection. Its metadata does not name that endpoint.

@@ -75,9 +75,12 @@ impl Authenticator for Oidc {
     }
 
     async fn check_token(&self, token: &Secret) -> Outcome {
-        let checked = self.authenticate_token(token, false).await;
-        match checked.inspect_err(|cause| tracing::debug!(host = self.host, %cause, "an access token was not accepted"))
-        {
+        let needs_role = false;
+        let checked = self.authenticate_token(token, needs_role).await;
+        if let Err(cause) = &checked {
+            tracing::debug!(host = self.host, %cause, "an access token was not accepted");
+        }
+        match checked {
             Ok(user) => Outcome::Accepted(Some(user.identity)),
             Err(Failure::Refused(_)) => Outcome::Unknown,
             Err(Failure::Unavailable(_)) => Outcome::Unavailable,

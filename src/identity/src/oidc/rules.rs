@@ -10,11 +10,12 @@ use crate::token::kind::TokenKind;
 
 const MICROSOFT_GRAPH_AUDIENCES: [&str; 2] = ["00000003-0000-0000-c000-000000000000", "https://graph.microsoft.com"];
 
-/// Accepts claims without an issuer, which introspection may omit.
+/// Checks that `iss` is the configured issuer. Accepts claims without an issuer, which introspection may omit.
 pub(super) fn check_issuer(config: &Config, claims: &Value) -> Result<(), Failure> {
     let issuer = &claims["iss"];
     let expected = config.issuer.as_str();
-    if issuer.is_null() || issuer == expected || (expected == GOOGLE_ISSUER && issuer == "accounts.google.com") {
+    let is_google_without_scheme = expected == GOOGLE_ISSUER && issuer == "accounts.google.com";
+    if issuer.is_null() || issuer == expected || is_google_without_scheme {
         return Ok(());
     }
     let remedy = if MICROSOFT_GRAPH_AUDIENCES.iter().any(|graph| has_value(&claims["aud"], graph)) {
@@ -41,23 +42,29 @@ pub(super) fn check_audience(audiences: &[String], claims: &Value) -> Result<(),
     Err(refusal_error(format!("the token's audience is not one of {audiences:?}, but {audience}; {remedy}")))
 }
 
+/// Accepts access tokens, and ID tokens if they are configured.
 pub(super) fn check_kind(config: &Config, kind: TokenKind) -> Result<(), Failure> {
-    Err(refusal_error(match kind {
+    let reason = match kind {
         TokenKind::Access => return Ok(()),
         TokenKind::Id if config.accept_id_tokens => return Ok(()),
         TokenKind::Id => "the token is an ID token; send an access token with a scope, or set accept_id_tokens",
         TokenKind::Refresh => "the token is a refresh token; send the access token",
         TokenKind::Logout => "the token is a logout token; send the access token",
-    }))
+    };
+    Err(refusal_error(reason))
 }
 
 /// Checks that the verified claims let their bearer log in to Vesta.
 pub(super) fn check_bearer(config: &Config, claims: &Value, kind: TokenKind) -> Result<(), Failure> {
     check_audience(config.accepted_audiences(), claims)?;
-    if let Some(scope) = config.required_scope.as_ref().filter(|scope| !scope.is_empty() && !has_scope(claims, scope)) {
+    if let Some(scope) = &config.required_scope
+        && !scope.is_empty()
+        && !has_scope(claims, scope)
+    {
         return Err(refusal_error(format!("the token lacks the scope {scope:?}; the client must ask for it")));
     }
-    // With `subject_claim`, an access token's `sub` may be a reused login name. An ID token's `sub` is never reused.
+    // If `subject_claim` is set, an access token's `sub` may be a login name that is later given to another user. So
+    // the token must have that claim. An ID token need not, because its `sub` is never reused.
     if let Some(name) = config.subject_claim_name()
         && kind == TokenKind::Access
         && shared_id(config, claims).is_none()

@@ -12,6 +12,7 @@ use crate::token::jwt::Jwt;
 use crate::token::kind::TokenKind;
 
 impl Oidc {
+    /// Validates a token and returns its user. With `needs_role`, missing groups are fetched too.
     pub(super) async fn authenticate_token(&self, token: &Secret, needs_role: bool) -> Result<User, Failure> {
         let config = &self.config;
         let token = String::from_utf8_lossy(token.expose());
@@ -28,6 +29,7 @@ impl Oidc {
         self.user_from_claims(claims, &token, needs_role).await
     }
 
+    /// Validates a JWT by its signature, or by introspection if that is configured. Returns its claims and its kind.
     async fn validate_jwt(&self, jwt: Jwt<'_>, token: &str) -> Result<(Value, TokenKind), Failure> {
         // Unverified claims are enough to refuse a token, which then costs no request.
         rules::check_issuer(&self.config, &jwt.claims)?;
@@ -41,35 +43,40 @@ impl Oidc {
         if let Some(declared_kind) = TokenKind::declared_in(&claims) {
             rules::check_kind(&self.config, declared_kind)?;
         }
-        // The response need not repeat all of the JWT's claims. Those count only with a signature that Vesta can
-        // verify.
+        // The introspection response need not repeat all of the JWT's claims. The missing ones are taken from the JWT,
+        // but only if Vesta can verify its signature.
         let provider = self.discover(None).await?;
-        if matches!(jwt.algorithm().and_then(|algorithm| jwt.verify(algorithm, &provider.keys)), Ok(true)) {
+        let is_verified = jwt.algorithm().and_then(|algorithm| jwt.verify(algorithm, &provider.keys)).unwrap_or(false);
+        if is_verified {
             add_missing(&mut claims, &jwt.claims);
         }
         Ok((claims, kind))
     }
 
+    /// Validates a token that is not a JWT, by introspection. Returns its claims and its kind.
     async fn validate_opaque(&self, token: &str) -> Result<(Value, TokenKind), Failure> {
         let claims = self.introspect(token).await?;
         let kind = match TokenKind::of_opaque(&claims) {
             Some(kind) => kind,
-            // Only an access token authenticates a UserInfo request.
+            // The claims do not show the kind. A UserInfo request does, because only an access token authenticates it.
             None => match self.request_userinfo(token).await? {
                 Some((StatusCode::BAD_REQUEST | StatusCode::UNAUTHORIZED, _)) => TokenKind::Refresh,
                 _ => TokenKind::Access,
             },
         };
-        rules::check_kind(&self.config, kind).map(|()| (claims, kind))
+        rules::check_kind(&self.config, kind)?;
+        Ok((claims, kind))
     }
 
+    /// The claims that the provider reports for a token. Refuses a token that is not active.
     async fn introspect(&self, token: &str) -> Result<Value, Failure> {
         let claims = self.request_introspection(token).await?.ok_or_else(|| {
             refusal_error(
                 "the token has expired, was revoked or is unknown; get a new access token for Vesta's audience",
             )
         })?;
-        rules::check_issuer(&self.config, &claims).map(|()| claims)
+        rules::check_issuer(&self.config, &claims)?;
+        Ok(claims)
     }
 
     /// Verifies a JWT's signature and lifetime. If no cached key fits, the keys are reloaded, because a new key need

@@ -58,12 +58,15 @@ impl UserClaims<'_> {
     /// The user's groups, or why they are unknown. Providers omit the claim for a user without groups.
     fn groups(&self) -> Result<Vec<String>, String> {
         let name = &self.config.groups_claim;
+        if self.has_group_overage() {
+            return Err("the user has too many groups, so the provider has replaced them by a reference \
+                (group overage); send only the groups assigned to the application, or use app roles with groups_claim = \"roles\"".into());
+        }
         match claim(&self.claims, name) {
-            _ if self.has_group_overage() => Err("the user has too many groups, so the provider has replaced them by a reference \
-                (group overage); send only the groups assigned to the application, or use app roles with groups_claim = \"roles\"".into()),
-            Value::Null if self.userinfo_problem.is_some() => {
-                Err(format!("{}; assign the user a group, and put the groups into the token", self.describe_missing(name)))
-            }
+            Value::Null if self.userinfo_problem.is_some() => Err(format!(
+                "{}; assign the user a group, and put the groups into the token",
+                self.describe_missing(name)
+            )),
             // Zitadel maps each role to its organizations.
             Value::Object(roles) if name.starts_with("urn:zitadel:") => Ok(roles.keys().cloned().collect()),
             Value::Object(_) => Err(format!("the claim {name:?} is an object; set groups_claim to a list in it")),
@@ -77,6 +80,7 @@ impl UserClaims<'_> {
             .map_err(Failure::Refused)
     }
 
+    /// The account at `host` that `username_claim` names. An email address counts only if it is verified.
     fn account(&self, host: &str) -> Result<BareJid, Failure> {
         let key = &self.config.username_claim;
         let name = claim(&self.claims, key).as_str().ok_or_else(|| {
@@ -102,7 +106,21 @@ impl UserClaims<'_> {
         })?;
         let profile = profile(&self.claims);
         let identity = Identity { subject, profile, ..Identity::new(PROVIDER_NAME, self.account(host)?) };
-        Ok(identity.with_shared_id(shared_id(self.config, &self.claims).map(|id| sanitize_vcard_field(&id)).as_deref()))
+        let id = shared_id(self.config, &self.claims).map(|id| sanitize_vcard_field(&id));
+        Ok(identity.with_shared_id(id.as_deref()))
+    }
+
+    /// The highest role that one of the groups has. Unknown groups are an error only if roles are configured.
+    fn highest_role(&self, groups: &Result<Vec<String>, String>) -> Result<Option<&'static str>, String> {
+        match groups {
+            Ok(own) => {
+                let roles = self.config.roles.groups_by_role();
+                let highest = roles.into_iter().find(|(_, configured)| is_member(own, configured));
+                Ok(highest.map(|(role, _)| role))
+            }
+            Err(cause) if self.config.has_roles() => Err(cause.clone()),
+            Err(_) => Ok(None),
+        }
     }
 
     /// The user, if the settings admit them.
@@ -120,14 +138,7 @@ impl UserClaims<'_> {
                 )));
             }
         }
-        let role = match &groups {
-            Ok(own) => {
-                let highest = config.roles.groups_by_role().into_iter().find(|(_, groups)| is_member(own, groups));
-                Ok(highest.map(|(role, _)| role))
-            }
-            Err(cause) if config.has_roles() => Err(cause.clone()),
-            Err(_) => Ok(None),
-        };
+        let role = self.highest_role(&groups);
         Ok(User { identity, role, groups: groups.unwrap_or_default(), has_group_overage: self.has_group_overage() })
     }
 }
