@@ -16,6 +16,15 @@ pub(crate) const RELOAD_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// After a failed load, logins use the expired cache for this time, instead of waiting for another attempt.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
+/// A finished load.
+#[derive(Clone, Debug)]
+struct Attempt {
+    finished_at: Instant,
+    /// `None` if the load succeeded.
+    error: Option<String>,
+}
+
+/// A value that is loaded on demand, and loaded again once it is older than `ttl`.
 #[derive(Debug)]
 pub(crate) struct Cache<T> {
     ttl: Duration,
@@ -23,8 +32,7 @@ pub(crate) struct Cache<T> {
     warning: &'static str,
     /// The value, and when it was loaded.
     current: Mutex<Option<(Arc<T>, Instant)>>,
-    /// When the last load finished, and its error if it failed.
-    last_attempt: Mutex<Option<(Instant, Option<String>)>>,
+    last_attempt: Mutex<Option<Attempt>>,
     /// Allows only one load at a time.
     load_permit: Semaphore,
 }
@@ -50,32 +58,43 @@ impl<T> Cache<T> {
             return Ok(cached);
         }
         let _loading = self.load_permit.acquire().await;
-        let (attempted_at, error) = self.last_attempt.lock().clone().unzip();
-        let mut error = error.flatten();
-        // If another task finished a load while this one waited for the permit, reuse its result.
-        if attempted_at.is_none_or(|at| at < requested_at) {
-            tokio::time::sleep_until(attempted_at.map_or(requested_at, |at| at + RELOAD_INTERVAL_MIN)).await;
-            let new_error = match load.await {
-                Ok(value) => {
-                    self.set(value);
-                    None
-                }
-                Err(cause) => Some(cause),
-            };
-            if let Some(cause) = new_error.as_ref()
-                && new_error != error
-            {
-                tracing::warn!(cause, "{}", self.warning);
+        let last_attempt = self.last_attempt.lock().clone();
+        let error = match last_attempt {
+            // Another task finished a load while this one waited for the permit, so its result is reused.
+            Some(attempt) if attempt.finished_at >= requested_at => attempt.error,
+            previous => {
+                let due_at = previous.as_ref().map_or(requested_at, |it| it.finished_at + RELOAD_INTERVAL_MIN);
+                tokio::time::sleep_until(due_at).await;
+                let outcome = load.await;
+                self.record_load(outcome, previous)
             }
-            error = new_error;
-            *self.last_attempt.lock() = Some((Instant::now(), error.clone()));
-        }
+        };
         // A load that has succeeded is recent enough. After a failure, an older value serves only a caller who did not
         // ask for a newer one.
         let loaded_since = if error.is_some() { loaded_since } else { None };
         self.cached(STALE_AGE_MAX, loaded_since).ok_or_else(|| error.unwrap_or_default())
     }
 
+    /// Stores the outcome of a load, and returns its error. Logs the error unless the previous load had the same one.
+    fn record_load(&self, outcome: Result<T, String>, previous: Option<Attempt>) -> Option<String> {
+        let error = match outcome {
+            Ok(value) => {
+                self.set(value);
+                None
+            }
+            Err(cause) => Some(cause),
+        };
+        let previous_error = previous.and_then(|attempt| attempt.error);
+        if let Some(cause) = error.as_ref()
+            && error != previous_error
+        {
+            tracing::warn!(cause, "{}", self.warning);
+        }
+        *self.last_attempt.lock() = Some(Attempt { finished_at: Instant::now(), error: error.clone() });
+        error
+    }
+
+    /// The value, unless it has reached `age_max` or was loaded before `loaded_since`.
     fn cached(&self, age_max: Duration, loaded_since: Option<Instant>) -> Option<Arc<T>> {
         let (value, loaded_at) = self.current.lock().clone()?;
         (loaded_at.elapsed() < age_max && loaded_since.is_none_or(|since| loaded_at >= since)).then_some(value)
@@ -84,9 +103,9 @@ impl<T> Cache<T> {
     /// Whether the last load has failed, and another one is either in progress or not due yet.
     fn is_failing(&self) -> bool {
         let is_loading = self.load_permit.available_permits() == 0;
-        self.last_attempt
-            .lock()
-            .as_ref()
-            .is_some_and(|(at, error)| error.is_some() && (is_loading || at.elapsed() < RETRY_INTERVAL.min(self.ttl)))
+        self.last_attempt.lock().as_ref().is_some_and(|attempt| {
+            let is_too_early_to_retry = attempt.finished_at.elapsed() < RETRY_INTERVAL.min(self.ttl);
+            attempt.error.is_some() && (is_loading || is_too_early_to_retry)
+        })
     }
 }

@@ -14,6 +14,7 @@ pub(crate) fn claim<'a>(claims: &'a Value, name: &str) -> &'a Value {
     claims.get(name).unwrap_or_else(|| name.split('.').fold(claims, |value, part| &value[part]))
 }
 
+/// The elements of a claim that is a list, or else the claim as the only element.
 fn items(claim: &Value) -> &[Value] {
     claim.as_array().map_or(std::slice::from_ref(claim), Vec::as_slice)
 }
@@ -48,15 +49,18 @@ pub(crate) fn user_name<'a>(claim_name: &str, name: &'a str, domain: &str) -> Op
     if name_domain.eq_ignore_ascii_case(domain) { Some(local) } else { is_opaque.then_some(name) }
 }
 
+/// Whether at least one of the named claims is present.
 pub(crate) fn has_any(claims: &Value, names: &[&str]) -> bool {
     names.iter().any(|name| !claims[name].is_null())
 }
 
+/// Whether `scope` or `scp` names the scope. Each may be a list, or a string with spaces between the scopes.
 pub(crate) fn has_scope(claims: &Value, wanted: &str) -> bool {
     let lists = claim_strings(&claims["scope"]).chain(claim_strings(&claims["scp"]));
     lists.flat_map(str::split_whitespace).any(|scope| scope == wanted)
 }
 
+/// The vCard fields that the claims fill, as pairs of path and value.
 pub(crate) fn profile(claims: &Value) -> Vec<(String, String)> {
     PROFILE_CLAIMS
         .iter()
@@ -68,7 +72,7 @@ pub(crate) fn profile(claims: &Value) -> Vec<(String, String)> {
 pub(crate) struct RequiredClaims<'a>(pub(crate) &'a [String]);
 
 impl RequiredClaims<'_> {
-    /// The name and the value of each entry.
+    /// The name and the value of each entry. Both are empty for an entry without `=`, which `validate` rejects.
     pub(crate) fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
         let pairs = self.0.iter().map(|entry| entry.split_once('=').unwrap_or_default());
         pairs.map(|(name, value)| (name.trim(), value.trim()))
@@ -79,6 +83,7 @@ impl RequiredClaims<'_> {
         crate::check_rules(&[(is_complete, "required_claims", "must each be NAME=VALUE, such as hd=example.com")])
     }
 
+    /// Fails unless each required claim has one of its allowed values. Entries with the same name are alternatives.
     pub(crate) fn check(&self, claims: &Value, describe_missing: impl Fn(&str) -> String) -> Result<(), String> {
         for (name, _) in self.pairs() {
             let actual = claim(claims, name);

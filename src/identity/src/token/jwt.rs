@@ -43,6 +43,7 @@ impl<'a> Jwt<'a> {
     /// an HMAC secret.
     fn candidates<'k>(&'k self, algorithm: Algorithm, keys: &'k KeySet) -> impl Iterator<Item = &'k DecodingKey> {
         let id = self.header["kid"].as_str();
+        // The ids are compared only if both the token and the key have one.
         let named = keys.usable.iter().filter(move |key| id.is_none() || key.id.is_none() || key.id.as_deref() == id);
         named.map(|it| &it.key).filter(move |key| key.family().algorithms().contains(&algorithm))
     }
@@ -64,7 +65,7 @@ impl<'a> Jwt<'a> {
         validation.validate_aud = false;
         for key in self.candidates(algorithm, keys) {
             let Err(error) = jsonwebtoken::decode::<Value>(self.text, key, &validation) else { return Ok(true) };
-            return Err(Failure::Refused(match error.kind() {
+            let reason: String = match error.kind() {
                 ErrorKind::ExpiredSignature => "the token has expired; get a new one, or check the clocks".into(),
                 ErrorKind::ImmatureSignature => "the token is not valid yet; check the clocks".into(),
                 ErrorKind::MissingRequiredClaim(name) => {
@@ -72,7 +73,8 @@ impl<'a> Jwt<'a> {
                 }
                 // This key does not verify the token, but another one may.
                 _ => continue,
-            }));
+            };
+            return Err(Failure::Refused(reason));
         }
         Ok(false)
     }

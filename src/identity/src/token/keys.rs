@@ -7,6 +7,8 @@ use serde_json::Value;
 
 use super::pem::parse_pem;
 
+const RSA_BITS_MIN: usize = 2048;
+
 #[derive(Debug)]
 pub(crate) struct SigningKey {
     pub(crate) id: Option<String>,
@@ -21,6 +23,7 @@ pub(crate) struct KeySet {
 }
 
 impl KeySet {
+    /// Reads a JSON Web Key Set, without the keys that are meant for encryption.
     pub(crate) fn parse(document: &Value) -> Self {
         let mut set = Self::default();
         for jwk in document["keys"].as_array().into_iter().flatten().filter(|jwk| jwk["use"] != "enc") {
@@ -33,9 +36,10 @@ impl KeySet {
     pub(crate) fn from_certificates(document: &Value) -> Option<Self> {
         let mut set = Self::default();
         for (id, text) in document.as_object().filter(|it| !it.is_empty())? {
-            let keys = parse_pem(text.as_str().filter(|it| it.contains("-----BEGIN"))?);
+            let pem = text.as_str().filter(|it| it.contains("-----BEGIN"))?;
             // Further certificates are the first one's chain.
-            set.add(Some(id), keys.ok().and_then(|it| it.into_iter().next()));
+            let first_key = parse_pem(pem).ok().and_then(|keys| keys.into_iter().next());
+            set.add(Some(id), first_key);
         }
         Some(set)
     }
@@ -48,16 +52,19 @@ impl KeySet {
     }
 }
 
+/// Reads one JSON Web Key. `None` if it is malformed, too weak or of an unsupported type.
+///
 /// Tolerates base64 padding, and the leading zero that Java's `BigInteger` adds to a modulus (RFC 7518 §6.3.1.1).
 pub(crate) fn public_key(jwk: &Value) -> Option<DecodingKey> {
     let text = |name: &str| jwk[name].as_str().map(|it| it.trim_end_matches('='));
     let integer = |name: &str| {
-        let bytes = Vec::from_iter(URL_SAFE_NO_PAD.decode(text(name)?).ok()?.into_iter().skip_while(|it| *it == 0));
+        let decoded = URL_SAFE_NO_PAD.decode(text(name)?).ok()?;
+        let bytes = Vec::from_iter(decoded.into_iter().skip_while(|byte| *byte == 0));
         (!bytes.is_empty()).then_some(bytes)
     };
     match (text("kty")?, text("crv")) {
         ("RSA", _) => {
-            let modulus = integer("n").filter(|bytes| bytes.len() * 8 >= 2048)?;
+            let modulus = integer("n").filter(|bytes| bytes.len() * 8 >= RSA_BITS_MIN)?;
             Some(DecodingKey::from_rsa_raw_components(&modulus, &integer("e")?))
         }
         ("EC", Some("P-256" | "P-384")) => DecodingKey::from_ec_components(text("x")?, text("y")?).ok(),

@@ -43,7 +43,9 @@ pub(crate) fn refusal_error(reason: impl Into<String>) -> Failure {
 
 /// Advice for a token that may be too large to log in with. `contents` names the usual cause.
 pub(crate) fn describe_large_token(size: usize, contents: &str) -> Option<String> {
-    let limit = (size * 4 / 3).div_ceil(1024) + 1;
+    let base64_bytes = size * 4 / 3;
+    // In KiB, with one to spare for the XML around the token.
+    let limit = base64_bytes.div_ceil(1024) + 1;
     (size > LARGE_TOKEN_BYTES).then(|| format!("the token has {size} bytes; send fewer {contents}, or set limits.stanza_before_login to at least {limit} KiB"))
 }
 

@@ -8,6 +8,7 @@ use x509_parser::public_key::{PublicKey, RSAPublicKey};
 
 pub(crate) const SUPPORTED_KEYS: &str = "use RSA with at least 2048 bits, P-256, P-384 or Ed25519";
 
+/// Reads one key from each block, which is a certificate, a `SubjectPublicKeyInfo` or a PKCS #1 RSA key.
 pub(crate) fn parse_pem(text: &str) -> Result<Vec<DecodingKey>, String> {
     if text.contains("PRIVATE KEY-----") {
         return Err("this is a private key; extract its public key with `openssl pkey -pubout`".into());
@@ -27,6 +28,7 @@ pub(crate) fn parse_pem(text: &str) -> Result<Vec<DecodingKey>, String> {
     Ok(keys)
 }
 
+/// `None` if the key is malformed, or none of the `SUPPORTED_KEYS`.
 fn key_from_info(info: &SubjectPublicKeyInfo<'_>) -> Option<DecodingKey> {
     let bytes = &info.subject_public_key.data;
     match info.parsed().ok()? {
