@@ -32,28 +32,42 @@ fn unclosed_quote(line: usize) -> Notice {
     line_error(line, reason)
 }
 
-fn decode_bytes<'a>(bytes: &'a [u8], report: &mut Report) -> Result<Cow<'a, str>, Notice> {
+/// Fails for a file that is too large, or that begins like a file of another format.
+fn check_is_text(bytes: &[u8]) -> Result<(), Notice> {
+    const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
+    const XLS_MAGIC: &[u8] = b"\xd0\xcf\x11\xe0";
+    const GZIP_MAGIC: &[u8] = b"\x1f\x8b";
     if bytes.len() > FILE_BYTES_MAX {
         return Err(notice!("csv-too-large", "the file is larger than 64 MiB; split it"));
-    } else if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0") {
+    }
+    if bytes.starts_with(ZIP_MAGIC) || bytes.starts_with(XLS_MAGIC) {
         return Err(notice!("csv-is-spreadsheet", "this is a spreadsheet file; save it as CSV"));
-    } else if bytes.starts_with(b"\x1f\x8b") {
+    }
+    if bytes.starts_with(GZIP_MAGIC) {
         return Err(notice!("csv-is-compressed", "the file is compressed; unpack it with gunzip"));
     }
+    Ok(())
+}
+
+/// Decodes UTF-8 or UTF-16. A file that shows no sign of either is read as Windows-1252, which is reported.
+fn decode_bytes<'a>(bytes: &'a [u8], report: &mut Report) -> Result<Cow<'a, str>, Notice> {
+    check_is_text(bytes)?;
     // Without a byte order mark, a zero byte in the first character shows UTF-16.
-    let (encoding, start) = Encoding::for_bom(bytes).unwrap_or(match bytes {
+    let (encoding, bom_length) = Encoding::for_bom(bytes).unwrap_or(match bytes {
         [0, _, ..] => (UTF_16BE, 0),
         [_, 0, ..] => (UTF_16LE, 0),
         _ => (UTF_8, 0),
     });
-    let (text, has_errors) = encoding.decode_without_bom_handling(&bytes[start..]);
+    let (text, has_errors) = encoding.decode_without_bom_handling(&bytes[bom_length..]);
     if !has_errors {
         return Ok(text);
     }
-    let line = text.split('\u{fffd}').next().unwrap_or_default().matches('\n').count() + 1;
+    let before_first_error = text.split(char::REPLACEMENT_CHARACTER).next().unwrap_or_default();
+    let line = before_first_error.matches('\n').count() + 1;
     // A byte order mark, UTF-16, or one valid character beyond ASCII shows that the file is not simply Windows-1252.
-    let is_partly_unicode =
-        start > 0 || encoding != UTF_8 || text.contains(|it: char| !it.is_ascii() && it != '\u{fffd}');
+    let is_partly_unicode = bom_length > 0
+        || encoding != UTF_8
+        || text.contains(|it: char| !it.is_ascii() && it != char::REPLACEMENT_CHARACTER);
     if is_partly_unicode {
         let encoding = encoding.name();
         let reason =
@@ -62,7 +76,8 @@ fn decode_bytes<'a>(bytes: &'a [u8], report: &mut Report) -> Result<Cow<'a, str>
     }
     let reason = notice!("csv-encoding-guessed", "not UTF-8, so it was read as Windows-1252 (Western European)");
     report.record(Outcome::Changed, "files", line_label(line), reason);
-    Ok(WINDOWS_1252.decode_without_bom_handling(bytes).0)
+    let (text, _) = WINDOWS_1252.decode_without_bom_handling(bytes);
+    Ok(text)
 }
 
 /// Returns the file's text, with `\n` as the line ending.
@@ -120,6 +135,7 @@ impl<'a> Records<'a> {
         Err(line_error(record.line, notice!("csv-too-wide", "more than {limit} fields", limit = CELLS_MAX)))
     }
 
+    /// Adds the next cell to the record, and stops before the separator or the line ending.
     fn read_cell(&mut self, record: &mut Record<'a>) -> Result<(), Notice> {
         let is_padding = |it: char| it.is_whitespace() && it != '\n' && it != self.separator;
         let Some(quoted) = self.rest.trim_start_matches(is_padding).strip_prefix('"') else {
@@ -129,7 +145,9 @@ impl<'a> Records<'a> {
         let end = closing_quote(quoted).ok_or_else(|| unclosed_quote(self.line))?;
         let text = &quoted[..end];
         self.rest = &quoted[end + 1..];
-        if !self.read_to_separator().trim().is_empty() {
+        let after_quote = self.read_to_separator();
+        if !after_quote.trim().is_empty() {
+            // Across lines, the supposed closing mark probably opens a cell of a later record.
             if text.contains('\n') {
                 return Err(unclosed_quote(self.line));
             }

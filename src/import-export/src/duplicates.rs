@@ -29,7 +29,7 @@ fn hash(value: impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }
 
-/// The hashes of recent rows' contents, by the hashes of their keys.
+/// The hashes of recent rows' contents, by the hashes of their keys. When `current` is full, it replaces `previous`.
 #[derive(Default)]
 pub(crate) struct RecentRows {
     current: HashMap<u64, u64>,
@@ -48,7 +48,8 @@ impl RecentRows {
             Row::Properties(json) => (["properties", "", ""], Some(hash(json))),
             _ => return true,
         };
-        let Some(earlier) = self.claim(hash((owner, key)), content.unwrap_or_default()) else { return true };
+        let earlier = self.insert_if_new(hash((owner, key)), content.unwrap_or_default());
+        let Some(earlier) = earlier else { return true };
         let is_identical = content == Some(earlier);
         if !is_identical {
             let name = Vec::from_iter(key.into_iter().filter(|part| !part.is_empty())).join(" ");
@@ -57,12 +58,15 @@ impl RecentRows {
         false
     }
 
+    /// Returns whether to write the message. A repeated message is dropped. If a different message has its id, it tries
+    /// spare ids until one is free.
     fn admit_message(&mut self, owner: &BareJid, entry: &mut MessageEntry, report: &mut Report) -> bool {
         let content = if entry.archived && entry.waiting { LISTED_TWICE } else { hash(&entry.stanza) };
         let time = entry.id.arrival_time();
         let subject = || format!("{owner} message at {} ms", time.0);
         for attempt in 0..ID_ATTEMPTS_MAX {
-            match self.claim(hash((owner, entry.id.0)), content) {
+            let earlier_content = self.insert_if_new(hash((owner, entry.id.0)), content);
+            match earlier_content {
                 None if attempt == 0 => return true,
                 None => {
                     let reason = "another message has the same time and number; both are kept, in either order";
@@ -72,7 +76,8 @@ impl RecentRows {
                 Some(LISTED_TWICE) => return false,
                 Some(earlier) if earlier == content => {
                     // A note to oneself arrives once as sent and once as received.
-                    if entry.peer.bare_str() != owner.as_str() || entry.waiting {
+                    let is_note_to_self = entry.peer.bare_str() == owner.as_str() && !entry.waiting;
+                    if !is_note_to_self {
                         report.record_skipped(COUNTED_ROWS, subject(), DUPLICATE);
                     }
                     return false;
@@ -84,8 +89,8 @@ impl RecentRows {
         false
     }
 
-    /// Records a key, or returns the content of the row that has it.
-    fn claim(&mut self, key: u64, content: u64) -> Option<u64> {
+    /// Records a new key, and returns `None`. For a known key, returns the content of the row that has it.
+    fn insert_if_new(&mut self, key: u64, content: u64) -> Option<u64> {
         if let Some(earlier) = self.current.get(&key).or_else(|| self.previous.get(&key)) {
             return Some(*earlier);
         }
@@ -100,5 +105,6 @@ impl RecentRows {
 /// Another id in the same millisecond. It depends only on the message, so that a resumed import finds it again.
 fn spare_id(entry: &MessageEntry, attempt: u8) -> StoredId {
     let number = digest128(&[&entry.stanza[..], &entry.id.0.to_be_bytes(), &[attempt]]) as u64 % SPARE_NUMBERS;
-    StoredId(StoredId::first_at_or_after(entry.id.arrival_time()).0 + SPARE_NUMBERS_START + number).opaque()
+    let StoredId(first_of_millisecond) = StoredId::first_at_or_after(entry.id.arrival_time());
+    StoredId(first_of_millisecond + SPARE_NUMBERS_START + number).opaque()
 }

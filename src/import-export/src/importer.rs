@@ -97,6 +97,22 @@ enum AccountState {
     Skipped,
 }
 
+impl AccountState {
+    /// Why this import must not write an account that is in this state. `None` if it may.
+    fn skip_reason(self, overwrite: bool) -> Option<&'static str> {
+        match self {
+            Self::Importing | Self::Skipped => Some("duplicate entry in the input"),
+            Self::BeingRemoved => Some("its removal is not complete; run the import again in a few minutes"),
+            Self::Exists | Self::UnfinishedFromOtherSource if overwrite => None,
+            Self::Exists => Some("already there; --overwrite replaces it"),
+            Self::UnfinishedFromOtherSource => {
+                Some("another import of it was interrupted; run that again, or use --overwrite")
+            }
+            Self::Unfinished(_) => None,
+        }
+    }
+}
+
 /// The list that an imported message belongs to. Each list numbers its messages separately.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum MessageCategory {
@@ -137,6 +153,26 @@ pub(crate) fn random_bytes<const N: usize>() -> [u8; N] {
     bytes
 }
 
+/// Starts the thread that writes batches to the database.
+fn start_writer(
+    runtime: &Handle,
+    store: &Arc<SqlStore>,
+    options: &Options,
+    report: &Report,
+    is_resumed: bool,
+) -> Result<WriterHandle> {
+    let mut writer = runtime.block_on(store.import_writer(options.source_id.clone(), options.now))?;
+    // A resumed import writes rows again that the interrupted run has stored.
+    if !is_resumed {
+        writer.reject_duplicates();
+    }
+    let runtime = runtime.clone();
+    let report = report.new_part();
+    let batch_writer = BatchWriter { runtime, writer, report, rejected_accounts: Default::default() };
+    let (sender, batches) = sync_channel(1);
+    Ok((sender, std::thread::spawn(move || batch_writer.run(batches))))
+}
+
 impl Importer {
     /// Loads the existing accounts, and starts the writer thread unless this is a dry run.
     pub fn new(
@@ -158,16 +194,8 @@ impl Importer {
             && !options.dry_run
         {
             room_secret_seed = runtime.block_on(store.deployment_secret("import", random_bytes()))?;
-            let mut writer = runtime.block_on(store.import_writer(options.source_id.clone(), options.now))?;
             let is_resumed = accounts.values().any(|state| matches!(state, AccountState::Unfinished(_)));
-            if !is_resumed {
-                writer.reject_duplicates();
-            }
-            let runtime = runtime.clone();
-            let report = report.new_part();
-            let batch_writer = BatchWriter { runtime, writer, report, rejected_accounts: Default::default() };
-            let (sender, batches) = sync_channel(1);
-            writer_thread = Some((sender, std::thread::spawn(move || batch_writer.run(batches))));
+            writer_thread = Some(start_writer(&runtime, store, &options, &report, is_resumed)?);
         }
         Ok(Self {
             options,
@@ -211,19 +239,7 @@ impl Importer {
     ) -> Result<bool> {
         let kind = kind.into();
         let state = self.accounts.get(jid).copied();
-        let refusal = match state {
-            Some(AccountState::Importing | AccountState::Skipped) => Some("duplicate entry in the input"),
-            Some(AccountState::BeingRemoved) => {
-                Some("its removal is not complete; run the import again in a few minutes")
-            }
-            _ if self.options.overwrite => None,
-            Some(AccountState::Exists) => Some("already there; --overwrite replaces it"),
-            Some(AccountState::UnfinishedFromOtherSource) => {
-                Some("another import of it was interrupted; run that again, or use --overwrite")
-            }
-            Some(AccountState::Unfinished(_)) | None => None,
-        };
-        if let Some(reason) = refusal {
+        if let Some(reason) = state.and_then(|state| state.skip_reason(self.options.overwrite)) {
             self.report.record_skipped(kind, name, reason);
             if state != Some(AccountState::Importing) {
                 self.accounts.insert(jid.clone(), AccountState::Skipped);
@@ -236,23 +252,26 @@ impl Importer {
         }
         self.report.record_imported(kind, 1);
         self.accounts.insert(jid.clone(), AccountState::Importing);
-        if !matches!(state, Some(AccountState::Unfinished(_))) {
-            // Without a flush in between, so that a renamed account never exists without its origin.
-            self.batch.push((jid.clone(), Row::Account { created, replaces }));
-            if kind == ItemKind::Accounts {
-                // A replaced account keeps its id, as it keeps its grants.
-                let id = if replaces {
-                    self.id_of(jid)
-                } else {
-                    AccountId::from_number(u128::from_le_bytes(random_bytes()))
-                };
-                self.ids.insert(jid.clone(), id.clone());
-                self.batch.push((jid.clone(), Row::Id(id)));
-            }
-            self.add_changes(jid, self.renames.origin_change(jid))?;
-            self.flush_if_full()?;
+        let was_created_by_interrupted_run = matches!(state, Some(AccountState::Unfinished(_)));
+        if !was_created_by_interrupted_run {
+            self.add_creation_rows(kind, jid, created, replaces)?;
         }
         Ok(true)
+    }
+
+    /// Adds the rows that create an account or entity. There is no flush between them, so that a renamed account never
+    /// exists without the record of its old name.
+    fn add_creation_rows(&mut self, kind: ItemKind, jid: &BareJid, created: Timestamp, replaces: bool) -> Result<()> {
+        self.batch.push((jid.clone(), Row::Account { created, replaces }));
+        if kind == ItemKind::Accounts {
+            // A replaced account keeps its id, as it keeps its grants.
+            let id =
+                if replaces { self.id_of(jid) } else { AccountId::from_number(u128::from_le_bytes(random_bytes())) };
+            self.ids.insert(jid.clone(), id.clone());
+            self.batch.push((jid.clone(), Row::Id(id)));
+        }
+        self.add_changes(jid, self.renames.origin_change(jid))?;
+        self.flush_if_full()
     }
 
     /// The permanent id of an existing, imported or remote account.
@@ -309,8 +328,8 @@ impl Importer {
         let mut host = self.ensure_host(domain);
         if !host.muc_subdomains.iter().any(|known| known == subdomain) {
             host.muc_subdomains.push(subdomain.into());
-            self.settings
-                .insert((domain.into(), "modules.muc.additional_services"), host.muc_subdomains[1..].join(","));
+            let additional_services = host.muc_subdomains[1..].join(",");
+            self.settings.insert((domain.into(), "modules.muc.additional_services"), additional_services);
             self.options.hosts.insert(domain.into(), host);
         }
     }
@@ -320,6 +339,7 @@ impl Importer {
         HEXLOWER.encode(&scram::server_signature(Hash::Sha256, &self.room_secret_seed, room.as_str().as_bytes()))
     }
 
+    /// Adds a row to the batch, unless it duplicates a recent one.
     pub(crate) fn add_row(&mut self, jid: &BareJid, mut row: Row) -> Result<()> {
         if !self.recent_rows.admit(jid, &mut row, &mut self.report) {
             return Ok(());
@@ -345,12 +365,15 @@ impl Importer {
         self.add_changes(account, card.map(|card| stored::put_element(stored::VCARD_KEY, &card)))
     }
 
-    /// Returns the stored `<query/>`, unless there are no elements.
+    /// Stores an account's private XML. Returns the stored `<query/>`, or `None` if there are no elements.
     pub(crate) fn add_private_xml(&mut self, account: &BareJid, elements: Vec<Element>) -> Result<Option<Element>> {
         self.report.record_imported("private XML elements", elements.len());
-        let query = (!elements.is_empty()).then(|| Element::new(ns::PRIVATE, "query").with_children(elements));
-        self.add_changes(account, query.iter().map(|query| stored::put_element(stored::PRIVATE_XML_KEY, query)))?;
-        Ok(query)
+        if elements.is_empty() {
+            return Ok(None);
+        }
+        let query = Element::new(ns::PRIVATE, "query").with_children(elements);
+        self.add_changes(account, [stored::put_element(stored::PRIVATE_XML_KEY, &query)])?;
+        Ok(Some(query))
     }
 
     pub(crate) fn add_password(&mut self, account: &BareJid, password: Secret) -> Result<()> {
@@ -418,12 +441,16 @@ impl Importer {
         Ok(self.report)
     }
 
+    /// Waits until the writer thread has written all batches. `None` if there is no such thread.
     fn join_writer(&mut self) -> Result<Option<BatchWriter>> {
         let Some((sender, thread)) = self.writer_thread.take() else { return Ok(None) };
         drop(sender);
-        Ok(Some(thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?))
+        let outcome = thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        Ok(Some(outcome?))
     }
 
+    /// Saves the settings, and sends the batch with the hashed passwords to the writer thread. A dry run has no such
+    /// thread, and drops the batch.
     fn flush(&mut self) -> Result<()> {
         let mut batch = std::mem::take(&mut self.batch);
         let passwords = std::mem::take(&mut self.pending_passwords);
@@ -432,7 +459,11 @@ impl Importer {
         let Some((sender, _)) = &self.writer_thread else { return Ok(()) };
         batch.extend(derive_credentials(&passwords, self.options.scram_iterations));
         // Sending fails only if the writer thread has stopped with an error, so join the thread to get that error.
-        if sender.send(batch).is_err() { self.join_writer().map(drop) } else { Ok(()) }
+        let has_stopped = sender.send(batch).is_err();
+        if has_stopped {
+            self.join_writer()?;
+        }
+        Ok(())
     }
 
     fn save_settings(&mut self) -> Result<()> {
@@ -470,16 +501,19 @@ pub(crate) fn message_entry(
     Ok(MessageEntry { id, peer, ingress: None, origin: None, archived: !is_offline, waiting: is_offline, stanza })
 }
 
+/// Hashes the passwords on all cores, and returns a row of credentials for each.
 fn derive_credentials(passwords: &[(BareJid, Secret)], iterations: u32) -> Batch {
     let row = |(account, password): &(BareJid, Secret)| {
-        let salts = [(); 3].map(|()| random_bytes::<16>().into());
+        let salts = [(); SCRAM_HASH_COUNT].map(|()| random_bytes::<16>().into());
         (account.clone(), Row::Credentials(Credentials::from_existing_password(password, salts, iterations)))
     };
-    let chunk_size = passwords.len().div_ceil(std::thread::available_parallelism().map_or(1, Into::into)).max(1);
+    let cores: usize = std::thread::available_parallelism().map_or(1, Into::into);
+    let chunk_size = passwords.len().div_ceil(cores).max(1);
     std::thread::scope(|scope| {
-        let threads = Vec::from_iter(
-            passwords.chunks(chunk_size).map(|part| scope.spawn(move || Vec::from_iter(part.iter().map(row)))),
-        );
+        let mut threads = Vec::new();
+        for chunk in passwords.chunks(chunk_size) {
+            threads.push(scope.spawn(move || Vec::from_iter(chunk.iter().map(row))));
+        }
         threads
             .into_iter()
             .flat_map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
@@ -498,6 +532,8 @@ async fn load_ids(store: &SqlStore) -> Result<HashMap<BareJid, AccountId>, Store
     }
 }
 
+/// The state of each account in the database. Until an import finishes, its accounts hold its source id under
+/// `UNFINISHED_IMPORT_KEY`.
 async fn load_account_states(store: &SqlStore, source: &str) -> Result<HashMap<BareJid, AccountState>, StoreError> {
     let mut accounts = HashMap::new();
     let mut after = String::new();
@@ -508,18 +544,20 @@ async fn load_account_states(store: &SqlStore, source: &str) -> Result<HashMap<B
         }
         for AccountValue { account, created_at, value } in rows {
             after = account;
-            let state = match value {
-                other if other.is_empty() => AccountState::Exists,
-                own if own == source.as_bytes() => AccountState::Unfinished(Timestamp(created_at)),
-                _ => AccountState::UnfinishedFromOtherSource,
+            let state = if value.is_empty() {
+                AccountState::Exists
+            } else if value == source.as_bytes() {
+                AccountState::Unfinished(Timestamp(created_at))
+            } else {
+                AccountState::UnfinishedFromOtherSource
             };
             let jid =
                 BareJid::from_prepared(&after).map_err(|error| StoreError::Broken(format!("{after}: {error}")))?;
             accounts.insert(jid, state);
         }
     }
-    accounts.extend(
-        store.pending_removals(None, u32::MAX).await?.into_iter().map(|account| (account, AccountState::BeingRemoved)),
-    );
+    for account in store.pending_removals(None, u32::MAX).await? {
+        accounts.insert(account, AccountState::BeingRemoved);
+    }
     Ok(accounts)
 }

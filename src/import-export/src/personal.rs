@@ -23,7 +23,9 @@ use crate::xep0227::{Exporter, NS_VESTA, write_line};
 /// The file storage, or why it cannot be used.
 pub type FileStoreResult = Result<std::sync::Arc<dyn ObjectStore>, String>;
 
+/// A file that the account has uploaded.
 struct Upload {
+    /// The segments of its path in the file storage. The last one is the file's id.
     object_path: Vec<String>,
     name: String,
 }
@@ -64,14 +66,17 @@ fn add_file(
     options: SimpleFileOptions,
 ) -> Result<Option<String>> {
     let path = Path::from_iter(upload.object_path.iter().map(String::as_str));
-    let get = |store: &dyn ObjectStore| exporter.runtime.block_on(store.get(&path)).map_err(|error| error.to_string());
-    let mut parts = match files.clone().and_then(|store| get(&*store)) {
+    let store = match files {
+        Ok(store) => store,
+        Err(reason) => return Ok(Some(reason.clone())),
+    };
+    let mut parts = match exporter.runtime.block_on(store.as_ref().get(&path)) {
         Ok(object) => object.into_stream(),
-        Err(reason) => return Ok(Some(reason)),
+        Err(error) => return Ok(Some(error.to_string())),
     };
     let id = upload.object_path.last().map_or("", String::as_str);
-    zip.start_file(format!("files/{id}/{}", upload.name.replace(['/', '\\'], "_")), options)
-        .map_err(std::io::Error::other)?;
+    let file_name = upload.name.replace(['/', '\\'], "_");
+    zip.start_file(format!("files/{id}/{file_name}"), options).map_err(std::io::Error::other)?;
     while let Some(part) = exporter.runtime.block_on(parts.next()) {
         zip.write_all(&part.map_err(std::io::Error::other)?)?;
     }
@@ -107,7 +112,8 @@ fn write_elsewhere(
                 Element::new(NS_VESTA, "membership").with("kind", kind).with("in", entity).with_children(details)
             }
             ExportPart::Message { archive_owner, message } => {
-                Exporter::archive_result(&archive_owner, &message, false)?
+                let with_audit_data = false;
+                Exporter::archive_result(&archive_owner, &message, with_audit_data)?
             }
             ExportPart::Element(element) => element,
             ExportPart::File { object_path, name } => {

@@ -48,6 +48,7 @@ pub struct Line {
     pub subjects: Vec<Notice>,
 }
 
+/// Identifies a line of the report.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
     outcome: Outcome,
@@ -55,6 +56,7 @@ struct Key {
     reason: String,
 }
 
+/// The items that one line of the report counts and names.
 #[derive(Debug, Default)]
 struct Items {
     /// The key's reason, with its code.
@@ -80,7 +82,8 @@ impl Report {
     /// Adds the numbers of imported items to the file, if there is one, and flushes it.
     pub fn finish_file(&self) -> io::Result<()> {
         for (key, items) in self.items.iter().filter(|(key, _)| key.outcome == Outcome::Imported) {
-            self.write_to_file(key, items.count, "");
+            let no_subject = "";
+            self.write_to_file(key, items.count, no_subject);
         }
         self.file.as_ref().map_or(Ok(()), |file| file.lock().finish())
     }
@@ -88,7 +91,8 @@ impl Report {
     fn write_to_file(&self, key: &Key, count: u64, subject: &str) {
         if let Some(file) = &self.file {
             let outcome = format!("{:?}", key.outcome).to_lowercase();
-            let [subject, reason] = [subject, &key.reason].map(to_printable);
+            let subject = to_printable(subject);
+            let reason = to_printable(&key.reason);
             file.lock().write([&outcome, key.kind.label(), &count.to_string(), &subject, &reason]);
         }
     }
@@ -121,6 +125,8 @@ impl Report {
         self.add(key, Items { reason, count: 1, subjects, is_truncated: false });
     }
 
+    /// Adds items to their line. If the report has too many lines, items with a new reason go to the line "other
+    /// reasons".
     fn add(&mut self, mut key: Key, mut new: Items) {
         let is_fully_listed = key.kind.is_fully_listed();
         let reasons_max = if is_fully_listed { FULL_LIST_MAX } else { REASONS_MAX };
@@ -143,7 +149,8 @@ impl Report {
         }
     }
 
-    /// Records a run-time setting that the import has changed, unless it is already in the report.
+    /// Records a run-time setting that the import has changed, unless it is already in the report. An empty `value`
+    /// means that the domain itself was added.
     pub(crate) fn record_setting(&mut self, domain: &str, key: &str, value: &str) {
         let text = if value.is_empty() {
             format!("the domain {domain} is added")
@@ -222,7 +229,9 @@ impl Display for Report {
             }
             let kind = kind.label();
             writeln!(out, "{count:>9} {kind}{}{}", if reason.is_empty() { "" } else { ": " }, to_printable(reason))?;
-            subjects.iter().try_for_each(|subject| writeln!(out, "{:12}{}", "", to_printable(subject.english())))?;
+            for subject in subjects {
+                writeln!(out, "{:12}{}", "", to_printable(subject.english()))?;
+            }
             if *is_truncated {
                 writeln!(out, "{:12}and more", "")?;
             }

@@ -54,6 +54,8 @@ impl Stream {
         Ok(paths)
     }
 
+    /// Calls `visit` with each regular file of the archive. Fails if the archive is truncated, or has a link or another
+    /// special file.
     pub(crate) fn for_each_file(self, mut visit: impl FnMut(Member<'_>) -> io::Result<()>) -> io::Result<()> {
         if !self.is_archive {
             return Err(io::Error::other("it is not a tar archive"));
@@ -62,9 +64,11 @@ impl Stream {
         for entry in archive.entries()? {
             let mut entry = entry?;
             let name = relative_name(&entry.path()?)?;
+            if is_macos_metadata(&name) {
+                continue;
+            }
             match entry.header().entry_type() {
                 EntryType::Directory | EntryType::XGlobalHeader => {}
-                _ if is_macos_metadata(&name) => {}
                 EntryType::Regular | EntryType::GNUSparse => {
                     let modified_at = Duration::from_secs(entry.header().mtime()?);
                     visit(Member { name, modified_at, content: &mut entry })?;
@@ -76,8 +80,9 @@ impl Stream {
             }
         }
         // An archive ends with two empty blocks, of which one has been read. gzip's checksum follows any padding.
-        let rest = io::copy(&mut archive.into_inner().0, &mut io::sink())?;
-        if rest < BLOCK_BYTES { Err(truncated()) } else { Ok(()) }
+        let EndlessReader(mut stream) = archive.into_inner();
+        let remaining_bytes = io::copy(&mut stream, &mut io::sink())?;
+        if remaining_bytes < BLOCK_BYTES { Err(truncated()) } else { Ok(()) }
     }
 }
 
@@ -117,6 +122,7 @@ fn truncated() -> io::Error {
     io::Error::other("it is truncated; transfer it again")
 }
 
+/// Replaces an unexpected end of file with an error that names the remedy.
 fn name_truncation(error: io::Error) -> io::Error {
     if error.kind() == ErrorKind::UnexpectedEof { truncated() } else { error }
 }

@@ -41,6 +41,7 @@ impl BatchWriter {
             Err(WriteError::Rejected(reason)) => reason,
         };
         match &batch[..] {
+            // An empty batch has no row that could be at fault.
             [] => return Err(StoreError::Broken(reason)),
             [(account, row)] => {
                 self.report.record_skipped(COUNTED_ROWS, account, reason);

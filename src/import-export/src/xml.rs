@@ -46,8 +46,10 @@ pub(crate) fn parse_payload(text: &str) -> Result<Element, SkipReason> {
 
 /// Parses a stanza whose namespace may be missing or `jabber:server`.
 pub(crate) fn parse_stanza(text: &str) -> Result<Envelope, SkipReason> {
-    parse_envelope(text.as_bytes())
-        .or_else(|reason| to_client_stanza(&Element::parse(text.as_bytes()).map_err(|_| reason)?))
+    parse_envelope(text.as_bytes()).or_else(|first_reason| {
+        let element = Element::parse(text.as_bytes()).map_err(|_| first_reason)?;
+        to_client_stanza(&element)
+    })
 }
 
 /// Converts a stanza from any namespace to `jabber:client`, and validates it.
@@ -58,6 +60,8 @@ pub(crate) fn to_client_stanza(element: &Element) -> Result<Envelope, SkipReason
     }
 }
 
+/// Moves an element and its descendants from the namespace `from` to `jabber:client`. An element in another namespace
+/// stays as it is, with all its content.
 fn with_client_namespace(element: &Element, from: &str) -> Element {
     if element.namespace() != from {
         return element.clone();
@@ -82,7 +86,8 @@ pub(crate) fn with_profile(mut card: Element, name: Option<&str>, email: Option<
         Element::new(ns::VCARD, "EMAIL").with_child(Element::new(ns::VCARD, "INTERNET")).with_child(text("USERID", it))
     });
     let is_filled = |field: &Element| !field.child(ns::VCARD, "USERID").unwrap_or(field).text().trim().is_empty();
-    for field in name.map(|name| text("FN", name)).into_iter().chain(email) {
+    let full_name = name.map(|name| text("FN", name));
+    for field in [full_name, email].into_iter().flatten() {
         let keeps_existing = !replaces && card.children().any(|it| it.name() == field.name() && is_filled(it));
         if !keeps_existing {
             card.take_child(ns::VCARD, field.name());
