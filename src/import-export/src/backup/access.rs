@@ -1,4 +1,5 @@
-//! Keeps root from reading or writing, for the author of a symbolic link or a record, what that user cannot access.
+//! Keeps another user from misusing a command that root runs. That user may own a symbolic link, or a file that records
+//! a path. Root follows such a reference only if its owner could access the target too.
 //!
 //! The checks use owners and modes. They do not see access through supplementary groups or ACLs.
 
@@ -37,12 +38,14 @@ impl Author {
         Some(Self { user: metadata.uid(), group: metadata.gid() })
     }
 
+    /// Whether the author owns the file, or its mode gives the author all of these permission bits.
     fn is_permitted(&self, file: &Metadata, bits: u32) -> bool {
         // The shift moves the group's permission bits to the place of the others' bits. An owner is always permitted.
         let mode = if file.gid() == self.group { file.mode() >> 3 } else { file.mode() };
         file.uid() == self.user || mode & bits == bits
     }
 
+    /// Whether the author can reach `path`, and has this access to everything below it.
     fn can_access(&self, path: &Path, access: Access) -> bool {
         // A path that cannot be resolved has nothing to read, but a write may create it.
         let Ok(path) = path.canonicalize() else { return access == Access::Read || self.can_create(path) };
@@ -55,10 +58,12 @@ impl Author {
         let entries =
             WalkDir::new(path).follow_links(true).into_iter().filter_entry(|it| it.file_name() != LOST_AND_FOUND);
         let mut contents = entries.filter_map(|entry| entry.ok()?.metadata().ok());
-        ancestors.iter().skip(1).all(|it| self.is_permitted(it, SEARCH))
-            && contents.all(|it| self.is_permitted(&it, if it.is_dir() { directory_bits } else { READ }))
+        // The first of the ancestors is the path itself.
+        let is_reachable = ancestors.iter().skip(1).all(|directory| self.is_permitted(directory, SEARCH));
+        is_reachable && contents.all(|it| self.is_permitted(&it, if it.is_dir() { directory_bits } else { READ }))
     }
 
+    /// Whether the author can write to the nearest existing ancestor. A path with `..` never passes.
     fn can_create(&self, path: &Path) -> bool {
         let parent = path.ancestors().find_map(|it| it.metadata().ok());
         !path.iter().any(|part| part == "..") && parent.is_some_and(|it| self.is_permitted(&it, WRITE | SEARCH))
@@ -69,7 +74,8 @@ fn is_root() -> bool {
     rustix::process::geteuid().is_root()
 }
 
-/// Fails for root if the owner of `source`, a link or a record that leads to `target`, has no such access to `target`.
+/// Checks a reference from `source`, which is a link or a file that records a path, to `target`. Fails if root runs the
+/// command, and the owner of `source` lacks this access to `target`.
 pub fn check_reference(source: &Path, target: &Path, access: Access) -> Result<()> {
     match Author::of(source) {
         Some(author) if !author.can_access(target, access) => Err(BackupError::Refused(format!(

@@ -45,6 +45,7 @@ pub struct Backup {
     /// The uploads that the database lists, and that are not among `files`.
     pub(super) absent_uploads: Vec<Upload>,
     pub(super) has_manifest: bool,
+    /// The first fault of each file, by the file's name.
     faults: BTreeMap<String, String>,
     /// Remarks that do not make the backup incomplete.
     pub notes: Vec<String>,
@@ -84,15 +85,7 @@ impl Backup {
         streamed: &BTreeMap<String, Checksum>,
     ) -> Result<Self> {
         let manifest = Manifest::read(directory)?;
-        if manifest.is_none() && !directory.join(DATABASE).is_file() {
-            return Err(BackupError::Refused(format!("{} is not a backup: it has no {DATABASE}", directory.display())));
-        }
-        if directory.join(WRITE_AHEAD_LOG).metadata().is_ok_and(|it| it.len() > 0) {
-            return Err(BackupError::Refused(format!(
-                "a server has used {0} as its data directory; make a backup of it with `vesta backup NEW --data {0}`",
-                directory.display()
-            )));
-        }
+        check_is_unused_backup(directory, manifest.as_ref())?;
         check_links(directory, Access::Read)?;
         let mut backup = Self { directory: directory.into(), has_manifest: manifest.is_some(), ..Self::default() };
         let names = list_files(directory, &[]).into_iter().collect::<Result<Vec<_>>>()?;
@@ -104,8 +97,9 @@ impl Backup {
             }
         }
         if backup.files.contains_key(DATABASE) {
+            let without_uploads = manifest.is_some_and(|it| it.without_uploads);
             match runtime.block_on(check_database(&directory.join(DATABASE), now)) {
-                Ok(uploads) => backup.compare_uploads(uploads, manifest.is_some_and(|it| it.without_uploads)),
+                Ok(uploads) => backup.compare_uploads(uploads, without_uploads),
                 Err(error) => backup.add_fault(DATABASE, error.to_string()),
             }
         }
@@ -127,6 +121,7 @@ impl Backup {
         self.faults.entry(name.into()).or_insert(reason);
     }
 
+    /// Records each file of the manifest as intact or faulty. `names` are the files that the directory really has.
     fn compare_with(&mut self, manifest: &Manifest, names: &[String], streamed: &BTreeMap<String, Checksum>) {
         for (name, expected) in &manifest.files {
             self.files.insert(name.clone(), expected.bytes);
@@ -145,7 +140,9 @@ impl Backup {
         self.notes.extend(unlisted.map(|name| format!("{name} is not in the manifest, and is ignored.")));
     }
 
+    /// Records the files of a backup that has no manifest as intact.
     fn accept_without_checksums(&mut self, names: Vec<String>) -> Result<()> {
+        // The command that writes this file also writes a manifest, so the manifest has been lost.
         if self.directory.join(BACKUP_CONFIGURATION).exists() {
             self.add_fault(MANIFEST, "missing".into());
         }
@@ -158,6 +155,7 @@ impl Backup {
         Ok(())
     }
 
+    /// Records which of the uploads that the database lists are missing or have the wrong size.
     fn compare_uploads(&mut self, uploads: Vec<Upload>, are_left_out: bool) {
         if are_left_out {
             self.notes.push("The backup was made with --without-uploads.".into());
@@ -174,6 +172,21 @@ impl Backup {
     }
 }
 
+/// Fails if the directory is no backup, or if a server has run on it.
+fn check_is_unused_backup(directory: &Path, manifest: Option<&Manifest>) -> Result<()> {
+    if manifest.is_none() && !directory.join(DATABASE).is_file() {
+        return Err(BackupError::Refused(format!("{} is not a backup: it has no {DATABASE}", directory.display())));
+    }
+    if directory.join(WRITE_AHEAD_LOG).metadata().is_ok_and(|it| it.len() > 0) {
+        return Err(BackupError::Refused(format!(
+            "a server has used {0} as its data directory; make a backup of it with `vesta backup NEW --data {0}`",
+            directory.display()
+        )));
+    }
+    Ok(())
+}
+
+/// Why a file of size `found` is not the expected one. `found` is `None` for a missing file.
 pub(super) fn size_fault(found: Option<u64>, expected: u64) -> Option<String> {
     match found {
         None => Some("missing".into()),
@@ -200,6 +213,7 @@ fn checksum_fault(found: Option<&Checksum>, expected: &Checksum) -> Option<Strin
     (found != Some(expected)).then(|| "altered: its checksum differs".into())
 }
 
+/// Checks the schema and the integrity, and returns the uploads that the database lists.
 async fn check_database(path: &Path, now: Timestamp) -> Result<Vec<Upload>> {
     let mut database = SqliteFile::open_immutable(path).await?;
     database.check_schema().await?;

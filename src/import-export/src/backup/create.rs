@@ -13,7 +13,7 @@ use vesta_storage::secrets::KEY_FILE_NAME;
 use vesta_xmpp::payload::date_time::DateTime;
 
 use super::check::size_fault;
-use super::disk::{self, Owner, PRIVATE_DIRECTORY, parent_of, write_private_file};
+use super::disk::{self, DEFAULT_DIRECTORY, Owner, PRIVATE_DIRECTORY, parent_of, write_private_file};
 use super::layout::{
     BACKUP_CONFIGURATION, CERTIFICATES, DATABASE, LAST_BACKUP, LOST_AND_FOUND, MANIFEST, PARTIAL_BACKUP_PREFIX,
     UPLOADS, is_same_file, list_files,
@@ -76,7 +76,9 @@ pub fn create_archive(
     let mut writer = Writer { source, directory: scratch, files: BTreeMap::new(), archive: Some(Packer::new(output)) };
     let created = runtime.block_on(Box::pin(writer.write(options)))?;
     writer.move_to_archive(MANIFEST)?;
-    writer.archive.map_or(Ok(()), Packer::finish).map_err(archive_error)?;
+    if let Some(archive) = writer.archive {
+        archive.finish().map_err(archive_error)?;
+    }
     Ok(created)
 }
 
@@ -84,8 +86,8 @@ fn archive_error(error: io::Error) -> BackupError {
     BackupError::Write(format!("the archive: {error}"))
 }
 
-/// An existing destination holds the partial backup itself, because it may be a mount point, or its parent may be
-/// read-only.
+/// Creates the temporary directory in which the backup is written, normally beside the destination. If the destination
+/// exists, the directory is inside it, because it may be a mount point, or its parent may be read-only.
 fn create_partial_directory(destination: &Path) -> Result<TempDir> {
     let is_ignored = |entry: io::Result<std::fs::DirEntry>| {
         let name = entry.map(|it| it.file_name()).unwrap_or_default();
@@ -99,7 +101,7 @@ fn create_partial_directory(destination: &Path) -> Result<TempDir> {
         )));
     }
     let parent = if destination.exists() { destination } else { parent_of(destination) };
-    Owner::default().create_directory(parent, 0o777).map_err(write_error(destination))?;
+    Owner::default().create_directory(parent, DEFAULT_DIRECTORY).map_err(write_error(destination))?;
     let permissions = Permissions::from_mode(PRIVATE_DIRECTORY);
     tempfile::Builder::new()
         .prefix(PARTIAL_BACKUP_PREFIX)
@@ -128,6 +130,7 @@ fn publish(partial: &Path, destination: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// Writes the files of one backup to `directory`, and collects their checksums for the manifest.
 struct Writer<'a> {
     source: &'a mut Installation,
     directory: &'a Path,
@@ -137,6 +140,7 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
+    /// Writes the whole backup. The manifest comes last.
     async fn write(&mut self, options: &CreateOptions) -> Result<Created> {
         let database = self.directory.join(DATABASE);
         let failed = |error| BackupError::Write(format!("a copy of the database to {}: {error}", database.display()));
@@ -157,10 +161,19 @@ impl Writer<'_> {
             created.missing_uploads = self.find_missing(&uploads).await?;
         }
         disk::sync(&database).map_err(write_error(&database))?;
-        let configuration = self.directory.join(BACKUP_CONFIGURATION);
-        write_private_file(&configuration, options.configuration.as_bytes()).map_err(write_error(&configuration))?;
-        self.add_file(BACKUP_CONFIGURATION)?;
+        self.write_configuration(&options.configuration)?;
         self.add_file(DATABASE)?;
+        self.write_manifest(options, read_errors)?;
+        Ok(created)
+    }
+
+    fn write_configuration(&mut self, content: &str) -> Result<()> {
+        let path = self.directory.join(BACKUP_CONFIGURATION);
+        write_private_file(&path, content.as_bytes()).map_err(write_error(&path))?;
+        self.add_file(BACKUP_CONFIGURATION)
+    }
+
+    fn write_manifest(&mut self, options: &CreateOptions, read_errors: Vec<String>) -> Result<()> {
         let manifest = Manifest {
             format: FORMAT,
             created_at: DateTime::from_unix_ms(options.now.0).to_string(),
@@ -168,10 +181,10 @@ impl Writer<'_> {
             read_errors,
             files: std::mem::take(&mut self.files),
         };
-        manifest.write(self.directory)?;
-        Ok(created)
+        manifest.write(self.directory)
     }
 
+    /// Records the checksum of a finished file, and moves the file to the archive if there is one.
     fn add_file(&mut self, name: &str) -> Result<()> {
         let path = self.directory.join(name);
         self.files.insert(name.into(), Checksum::of(&path).map_err(read_error(&path))?);
@@ -210,7 +223,8 @@ impl Writer<'_> {
         let uploads = self.source.files.directory().unwrap_or(&default_uploads);
         let mut names = list_files(&data, &[&default_uploads, uploads, &data.join(CERTIFICATES)]);
         names.retain(|name| !name.as_ref().is_ok_and(|name| self.files.contains_key(name)));
-        self.copy_files(&FileStorage::Directory(data), names, "").await
+        let no_prefix = "";
+        self.copy_files(&FileStorage::Directory(data), names, no_prefix).await
     }
 
     /// Returns the read errors.
@@ -219,7 +233,8 @@ impl Writer<'_> {
         self.copy_files(&storage, storage.names(uploads), &format!("{UPLOADS}/")).await
     }
 
-    /// Returns the read errors.
+    /// Copies files into the backup, with `prefix` before each name. Returns the read errors, and fails on any other
+    /// error.
     async fn copy_files(
         &mut self,
         from: &FileStorage,
@@ -237,7 +252,8 @@ impl Writer<'_> {
                 outcome => outcome?,
             }
             // The bucket's client has retried already, and would wait as long for every further object.
-            if from.directory().is_none() && !read_errors.is_empty() {
+            let is_bucket = from.directory().is_none();
+            if is_bucket && !read_errors.is_empty() {
                 break;
             }
         }
@@ -249,8 +265,8 @@ impl Writer<'_> {
         if exists { self.add_file(name_in_backup) } else { Ok(()) }
     }
 
-    /// An upload that the server has deleted since the snapshot is not missing. Its record is removed from the snapshot
-    /// too.
+    /// Returns the uploads that the backup lacks. An upload that the server has deleted since the snapshot does not
+    /// count: this function removes its record from the snapshot.
     async fn find_missing(&mut self, uploads: &[Upload]) -> Result<Vec<Problem>> {
         let mut snapshot = SqliteFile::open(&self.directory.join(DATABASE)).await?;
         let mut missing = Vec::new();
@@ -284,6 +300,7 @@ impl Installation {
         Ok(foreign_tables)
     }
 
+    /// Whether the live database still has the record of an upload.
     async fn still_lists(&mut self, upload: &Upload) -> Result<bool> {
         if let Some(postgres) = &mut self.postgres {
             return Ok(postgres.has_data(&upload.entity, &upload.key).await?);
@@ -300,7 +317,8 @@ impl Installation {
             return Ok(self.runtime.block_on(postgres.record_backup(at))?);
         }
         let path = self.data.join(LAST_BACKUP);
-        write_private_file(&path, format!("{}\n", DateTime::from_unix_ms(at.0 / 1000 * 1000)).as_bytes())
+        let whole_second_ms = at.0 / 1000 * 1000;
+        write_private_file(&path, format!("{}\n", DateTime::from_unix_ms(whole_second_ms)).as_bytes())
             .map_err(write_error(&path))
     }
 }

@@ -9,6 +9,10 @@ use tempfile::NamedTempFile;
 
 pub(super) const PRIVATE_FILE: u32 = 0o600;
 pub(super) const PRIVATE_DIRECTORY: u32 = 0o700;
+/// Leaves a directory's permissions to the umask.
+pub(super) const DEFAULT_DIRECTORY: u32 = 0o777;
+/// The bits of a mode without the file type, setuid, setgid and sticky bits.
+const PERMISSION_BITS: u32 = 0o777;
 
 /// The user and group that new files are given to. By default, they stay with the current user.
 #[derive(Clone, Copy, Default)]
@@ -28,6 +32,7 @@ impl Owner {
         Self(self.0.or(other.0))
     }
 
+    /// Whether new files would belong to root.
     pub(super) fn is_root(self) -> bool {
         self.0.is_none() && rustix::process::geteuid().is_root()
     }
@@ -38,7 +43,7 @@ impl Owner {
             return Ok(());
         }
         if parent_of(path) != path {
-            self.create_directory(parent_of(path), 0o777)?;
+            self.create_directory(parent_of(path), DEFAULT_DIRECTORY)?;
         }
         DirBuilder::new().mode(mode).create(path)?;
         if let Some((user, group)) = self.0 {
@@ -49,9 +54,10 @@ impl Owner {
 
     /// Creates a temporary file that [`commit`] can rename to `path`.
     pub(super) fn begin_file(self, path: &Path, mode: u32) -> io::Result<NamedTempFile> {
-        self.create_directory(parent_of(path), 0o777)?;
-        let file =
-            tempfile::Builder::new().permissions(Permissions::from_mode(mode & 0o777)).tempfile_in(parent_of(path))?;
+        self.create_directory(parent_of(path), DEFAULT_DIRECTORY)?;
+        let file = tempfile::Builder::new()
+            .permissions(Permissions::from_mode(mode & PERMISSION_BITS))
+            .tempfile_in(parent_of(path))?;
         if let Some((user, group)) = self.0 {
             std::os::unix::fs::fchown(file.as_file(), Some(user), Some(group))?;
         }
@@ -68,6 +74,7 @@ impl Owner {
     }
 }
 
+/// Syncs a temporary file, and durably renames it to `path`.
 pub(super) fn commit(file: NamedTempFile, path: &Path) -> io::Result<()> {
     file.as_file().sync_all()?;
     file.persist(path)?;

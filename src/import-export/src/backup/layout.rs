@@ -46,15 +46,18 @@ pub(super) fn is_stored_backup(name: &str) -> bool {
     chrono::NaiveDateTime::parse_from_str(name, STORED_BACKUP_FORMAT).is_ok()
 }
 
+/// Whether a backup copies this file as it is, or descends into this directory.
 fn is_copied(entry: &DirEntry, skipped_directories: &[&Path]) -> bool {
     let name = &*entry.file_name().to_string_lossy();
-    if entry.depth() == 1 && (NOT_COPIED.contains(&name) || JOURNALS.contains(&name)) {
+    let is_top_level = entry.depth() == 1;
+    if is_top_level && (NOT_COPIED.contains(&name) || JOURNALS.contains(&name)) {
         return false;
     }
     if is_stored_backup(name) {
         return false;
     }
-    if entry.depth() == 0 || !entry.file_type().is_dir() {
+    let is_root = entry.depth() == 0;
+    if is_root || !entry.file_type().is_dir() {
         return true;
     }
     let is_scratch = [LOST_AND_FOUND, PARTIAL_BACKUP_PREFIX, PARTIAL_RESTORE, REPLACED_PREFIX, SPOOL_PREFIX]
@@ -77,10 +80,14 @@ pub(super) fn list_files(root: &Path, skipped_directories: &[&Path]) -> Vec<Resu
     };
     let entries =
         WalkDir::new(root).follow_links(true).into_iter().filter_entry(|it| is_copied(it, skipped_directories));
-    let names = entries.filter_map(|entry| match entry {
-        Ok(entry) => entry.file_type().is_file().then(|| relative_name(entry.path())),
-        Err(error) if error.io_error().is_some_and(|it| it.kind() == ErrorKind::NotFound) => None,
-        Err(error) => Some(Err(BackupError::Read(format!("all of {}: {error}", root.display())))),
-    });
-    names.collect()
+    let mut names = Vec::new();
+    for entry in entries {
+        match entry {
+            Ok(entry) if entry.file_type().is_file() => names.push(relative_name(entry.path())),
+            Ok(_) => {}
+            Err(error) if error.io_error().is_some_and(|it| it.kind() == ErrorKind::NotFound) => {}
+            Err(error) => names.push(Err(BackupError::Read(format!("all of {}: {error}", root.display())))),
+        }
+    }
+    names
 }

@@ -14,6 +14,8 @@ use super::{Result, read_error, write_error};
 
 /// Rises when an older release could not restore a backup correctly.
 pub(super) const FORMAT: u32 = 1;
+const READ_BUFFER_BYTES: usize = 256 * 1024;
+const BYTE_ORDER_MARK: char = '\u{feff}';
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Manifest {
@@ -39,10 +41,14 @@ impl Checksum {
     }
 
     pub(super) fn of_content(content: impl io::Read) -> io::Result<Self> {
-        let mut file = BufReader::with_capacity(256 << 10, content);
+        let mut file = BufReader::with_capacity(READ_BUFFER_BYTES, content);
         let mut digest = Context::new(&SHA256);
         let mut bytes = 0;
-        while let chunk @ [_, ..] = file.fill_buf()? {
+        loop {
+            let chunk = file.fill_buf()?;
+            if chunk.is_empty() {
+                break;
+            }
             digest.update(chunk);
             let length = chunk.len();
             file.consume(length);
@@ -61,17 +67,19 @@ impl Manifest {
     }
 
     fn parse(text: &str) -> std::result::Result<Self, String> {
-        let manifest: Self = serde_json::from_str(text.trim_start_matches('\u{feff}'))
+        let manifest: Self = serde_json::from_str(text.trim_start_matches(BYTE_ORDER_MARK))
             .map_err(|error| format!("it is damaged ({error}); use another copy of the backup"))?;
         if manifest.format > FORMAT {
             return Err("a newer release has made this backup; use that release".into());
         }
         let is_inside = |name: &str| Path::new(name).components().all(|it| matches!(it, Component::Normal(_)));
-        match manifest.files.keys().find(|name| !is_inside(name)) {
-            Some(name) => Err(format!("it lists {name}, which is outside the backup")),
-            None if !manifest.files.contains_key(DATABASE) => Err(format!("it does not list {DATABASE}")),
-            None => Ok(manifest),
+        if let Some(name) = manifest.files.keys().find(|name| !is_inside(name)) {
+            return Err(format!("it lists {name}, which is outside the backup"));
         }
+        if !manifest.files.contains_key(DATABASE) {
+            return Err(format!("it does not list {DATABASE}"));
+        }
+        Ok(manifest)
     }
 
     pub(super) fn write(&self, backup: &Path) -> Result<()> {

@@ -29,7 +29,8 @@ impl Repository {
         let mut backups = match &self.0 {
             FileStorage::Directory(root) => list_directory(root).map_err(read_error(root))?,
             FileStorage::Bucket { store, .. } => {
-                let (store, _) = self.0.locate(store, "")?;
+                let top_level = "";
+                let (store, _) = self.0.locate(store, top_level)?;
                 let listing = store.list_with_delimiter(None).await.map_err(|error| self.0.unreadable(error))?;
                 listing
                     .objects
@@ -55,12 +56,14 @@ impl Repository {
         Ok(name)
     }
 
-    /// Reads the object back, and deletes it if it differs.
+    /// Uploads the archive, and verifies the upload by downloading it over the local file. Deletes the object if it
+    /// differs.
     async fn upload(&self, archive: &Path, name: &str) -> Result<()> {
         let expected = Checksum::of(archive).map_err(read_error(archive))?;
         self.0.put(name, archive, Owner::default()).await?;
         std::fs::remove_file(archive).map_err(write_error(archive))?;
-        if self.0.get(name, archive).await? && Checksum::of(archive).map_err(read_error(archive))? == expected {
+        let was_downloaded = self.0.get(name, archive).await?;
+        if was_downloaded && Checksum::of(archive).map_err(read_error(archive))? == expected {
             return Ok(());
         }
         self.remove(name).await?;
@@ -79,8 +82,8 @@ impl Repository {
         })
     }
 
-    /// Deletes the oldest backups until `keep` are left, and returns their names. `added` stays even if the clock was
-    /// set back.
+    /// Deletes the oldest backups until `keep` are left, and returns their names. The backup named `added` is never
+    /// deleted, even if it seems the oldest because the clock was set back.
     pub async fn prune(&self, keep: usize, added: &str) -> Result<Vec<String>> {
         let mut names = Vec::from_iter(self.list().await?.into_iter().map(|backup| backup.name));
         let surplus = names.len().saturating_sub(keep);

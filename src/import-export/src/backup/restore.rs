@@ -73,11 +73,13 @@ pub fn delete_replaced(data: &Path) -> Result<usize> {
     Ok(count)
 }
 
-/// Root may own a mount point that serves as the data directory, so the database's owner counts too.
+/// The user who gets the restored files. Root may own a mount point that serves as the data directory, so the
+/// database's owner counts too.
 fn server_user(data: &Path, backup: &Path) -> Owner {
     if data.exists() { Owner::of(&[data, &data.join(DATABASE)]) } else { Owner::of(&[parent_of(data), backup]) }
 }
 
+/// One restore. Each of its `refuse_` methods fails if the restore must not go on.
 struct Restore<'a> {
     backup: &'a Backup,
     target: &'a mut Installation,
@@ -95,6 +97,7 @@ fn refuse(reason: impl Into<String>) -> Result<()> {
 }
 
 impl Restore<'_> {
+    /// Fails if the data directory or the directory of the uploads is inside the backup.
     fn refuse_overlap(&self) -> Result<()> {
         let backup = self.backup.directory.canonicalize().map_err(read_error(&self.backup.directory))?;
         for path in self.target.files.directory().into_iter().chain([self.target.data.as_path()]) {
@@ -107,22 +110,13 @@ impl Restore<'_> {
         Ok(())
     }
 
-    /// Backups without uploads, and those without a manifest, may rely on the uploads that the target's storage still
-    /// has.
+    /// Fails if the backup's database is unusable, or if other files are lost and the operator has not allowed that.
     async fn refuse_damage(&mut self) -> Result<()> {
         let RestoreOptions { allow_missing_files, discard_uploads, .. } = *self.options;
         if !self.backup.files.contains_key(DATABASE) {
             return Err(BackupError::Read("the backup's database, so nothing was restored".into()));
         }
-        let needs_own_uploads = self.backup.has_manifest && !discard_uploads;
-        let mut lost = self.backup.problems().iter().filter(|it| !it.is_upload() || needs_own_uploads).count();
-        if lost == 0 && !discard_uploads {
-            for upload in &self.backup.absent_uploads {
-                if !self.target.files.holds(upload).await? {
-                    lost += 1;
-                }
-            }
-        }
+        let lost = self.count_lost_files().await?;
         if lost > 0 && !allow_missing_files {
             return Err(BackupError::Read(format!(
                 "{lost} of the files that the backup should have, so nothing was restored; use another backup, or restore the rest with \
@@ -137,6 +131,22 @@ impl Restore<'_> {
         Ok(())
     }
 
+    /// The number of files that cannot be restored. A backup without uploads, or without a manifest, may rely on the
+    /// uploads that the target's storage still has.
+    async fn count_lost_files(&self) -> Result<usize> {
+        let discard_uploads = self.options.discard_uploads;
+        let needs_own_uploads = self.backup.has_manifest && !discard_uploads;
+        let mut lost = self.backup.problems().iter().filter(|it| !it.is_upload() || needs_own_uploads).count();
+        if lost == 0 && !discard_uploads {
+            for upload in &self.backup.absent_uploads {
+                if !self.target.files.holds(upload).await? {
+                    lost += 1;
+                }
+            }
+        }
+        Ok(lost)
+    }
+
     async fn refuse_running_server(&mut self) -> Result<()> {
         if UnixStream::connect(self.target.data.join(ADMIN_SOCKET)).is_ok() {
             return refuse(format!("a server is running in {}; stop it first", self.target.data.display()));
@@ -149,6 +159,7 @@ impl Restore<'_> {
         Ok(())
     }
 
+    /// Fails if the target has a database that may not be replaced.
     async fn refuse_existing_data(&mut self) -> Result<()> {
         let Some(postgres) = &mut self.target.postgres else {
             let database = self.target.data.join(DATABASE);
@@ -161,11 +172,12 @@ impl Restore<'_> {
             return Ok(());
         };
         match postgres.schema_version().await {
+            Ok(_) => {}
             Err(SnapshotError::NewerSchema { .. }) => {
                 return refuse("a newer release has migrated the PostgreSQL database; restore to an empty one");
             }
-            version => version?,
-        };
+            Err(error) => return Err(error.into()),
+        }
         if !self.options.overwrite && !postgres.is_empty().await? {
             return refuse(
                 "the PostgreSQL database has data already; use an empty one, or --overwrite to delete all that is in it",
@@ -199,6 +211,7 @@ impl Restore<'_> {
         Ok(names)
     }
 
+    /// Locks the data directory, writes the backup, and adds the final notes. `names` is from `select_data_files`.
     async fn run(&mut self, names: &[String]) -> Result<()> {
         let data = self.target.data.clone();
         self.owner.create_directory(&data, PRIVATE_DIRECTORY).map_err(write_error(&data))?;
@@ -209,7 +222,9 @@ impl Restore<'_> {
         }
         self.remove_partial()?;
         let outcome = self.write(names).await;
-        outcome.and(self.remove_partial())?;
+        let cleanup = self.remove_partial();
+        outcome?;
+        cleanup?;
         if self.replaced.exists() {
             self.notes.push(format!(
                 "The replaced files are in {}. Delete it when the server works.",
@@ -229,6 +244,7 @@ impl Restore<'_> {
         if_exists(std::fs::remove_dir_all(&self.partial)).map(drop).map_err(write_error(&self.partial))
     }
 
+    /// Copies the files to `partial` and the uploads to their storage. Then replaces the database, and the other files.
     async fn write(&mut self, names: &[String]) -> Result<()> {
         self.owner.create_directory(&self.partial, PRIVATE_DIRECTORY).map_err(write_error(&self.partial))?;
         for name in names.iter().map(String::as_str).chain([DATABASE]) {
@@ -240,7 +256,7 @@ impl Restore<'_> {
         } else {
             self.write_uploads().await?;
         }
-        // The copies may have taken hours.
+        // The copies may have taken hours, so a server may have started since the first check.
         self.refuse_running_server().await?;
         match &mut self.target.postgres {
             Some(postgres) => postgres.restore(&self.partial.join(DATABASE)).await?,
@@ -253,7 +269,8 @@ impl Restore<'_> {
         Ok(())
     }
 
-    /// No name is ever used for two uploads, so this harms no file of the old database.
+    /// Copies the uploads to the target's storage. No name is ever used for two uploads, so this overwrites no other
+    /// file of the old database.
     async fn write_uploads(&self) -> Result<()> {
         let storage = &self.target.files;
         let owner = Owner::of(storage.directory().as_slice()).or(self.owner);
@@ -279,9 +296,8 @@ impl Restore<'_> {
         // A corrupt or deleted database may have left a journal, which SQLite would apply to the new one.
         for name in JOURNALS {
             let journal = self.target.data.join(name);
-            self.keep(name, &journal)
-                .and_then(|()| if_exists(std::fs::remove_file(&journal)))
-                .map_err(write_error(&journal))?;
+            self.keep(name, &journal).map_err(write_error(&journal))?;
+            if_exists(std::fs::remove_file(&journal)).map_err(write_error(&journal))?;
         }
         self.install(DATABASE, &path).map_err(write_error(&path))
     }

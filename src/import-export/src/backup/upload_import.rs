@@ -37,7 +37,10 @@ impl UploadImport<'_> {
         for upload in listed_uploads(snapshot, now).await? {
             if from.holds(&upload).await? {
                 present.push(upload);
-            } else if !to.unwrap_or(from).holds(&upload).await? {
+                continue;
+            }
+            // An upload that the source lacks is no loss if the cluster's storage has it already.
+            if !to.unwrap_or(from).holds(&upload).await? {
                 let reason = format!("missing or truncated in {from}; copy them to the cluster's storage");
                 report.record_skipped(KIND, upload.object, reason);
             }
@@ -49,7 +52,12 @@ impl UploadImport<'_> {
                 report.record_skipped(KIND, from, reason);
                 continue;
             };
-            if dry_run || transfer(&name, from, to, &snapshot.with_file_name("upload")).await? {
+            if dry_run {
+                report.record_imported(KIND, 1);
+                continue;
+            }
+            let is_imported = transfer(&name, from, to, &snapshot.with_file_name("upload")).await?;
+            if is_imported {
                 report.record_imported(KIND, 1);
             }
         }
@@ -57,7 +65,7 @@ impl UploadImport<'_> {
     }
 }
 
-/// Returns `false` if the file has been deleted meanwhile.
+/// Copies one file by way of the local file `scratch`. Returns `false` if it has been deleted meanwhile.
 async fn transfer(name: &str, from: &FileStorage, to: &FileStorage, scratch: &Path) -> Result<bool> {
     let exists = from.get(name, scratch).await?;
     if exists {

@@ -20,6 +20,9 @@ use super::layout::{is_same_file, list_files};
 use super::{BackupError, Result, read_error, write_error};
 use crate::personal::FileStoreResult;
 
+/// Leaves a file's permissions to the umask.
+const DEFAULT_FILE_MODE: u32 = 0o666;
+
 /// A file that clients can download, according to the database.
 pub(super) struct Upload {
     /// The owner and the key of the file's record.
@@ -30,6 +33,7 @@ pub(super) struct Upload {
     pub(super) bytes: u64,
 }
 
+/// The uploads that a snapshot of the database lists, and that are still available at `now`.
 pub(super) async fn listed_uploads(snapshot: &Path, now: Timestamp) -> Result<Vec<Upload>> {
     let mut database = SqliteFile::open_immutable(snapshot).await?;
     let mut uploads = Vec::new();
@@ -104,6 +108,7 @@ impl FileStorage {
         BackupError::Read(format!("{self}: {reason}"))
     }
 
+    /// The client of this bucket, and the path of the object `name`. Fails if the client could not be created.
     pub(super) fn locate(&self, store: &FileStoreResult, name: &str) -> Result<(Arc<dyn ObjectStore>, ObjectPath)> {
         let store = store.clone().map_err(|reason| self.unreadable(reason))?;
         Ok((store, ObjectPath::parse(name).map_err(|error| self.unreadable(error))?))
@@ -144,7 +149,7 @@ impl FileStorage {
             Err(object_store::Error::NotFound { .. }) => return Ok(false),
             Err(error) => return Err(self.unreadable(error)),
         };
-        let mut file = Owner::default().begin_file(to, 0o666).map_err(write_error(to))?;
+        let mut file = Owner::default().begin_file(to, DEFAULT_FILE_MODE).map_err(write_error(to))?;
         while let Some(part) = parts.try_next().await.map_err(|error| self.unreadable(error))? {
             file.write_all(&part).map_err(write_error(to))?;
         }
@@ -167,6 +172,7 @@ impl FileStorage {
     }
 }
 
+/// Returns `false` if `from` does not exist.
 fn copy_if_exists(from: &Path, to: &Path) -> Result<bool> {
     if if_exists(File::open(from)).map_err(read_error(from))?.is_none() {
         return Ok(false);
@@ -178,6 +184,7 @@ fn copy_if_exists(from: &Path, to: &Path) -> Result<bool> {
     }
 }
 
+/// Uploads a file to a bucket, in parts that are large enough to stay within S3's limit on their number.
 async fn send(from: &Path, store: Arc<dyn ObjectStore>, to: ObjectPath) -> std::io::Result<()> {
     const PART_BYTES_MIN: u64 = 10 << 20;
     /// S3's limit for one object.
