@@ -22,11 +22,10 @@ const RESTRICTING_TABLES: [(&str, &str); 6] = [
 pub(super) fn check_restrictions_are_readable(import: &mut Import<'_>) -> Result<()> {
     for (table, content) in RESTRICTING_TABLES {
         import.tables.scan(table, &[], &mut |row| {
-            row.map(drop).map_err(|place| {
-                Error::Input(format!(
-                    "{place}: this row of {table} cannot be read, and may be {content}; repair or delete it"
-                ))
-            })
+            let Err(place) = row else { return Ok(()) };
+            Err(Error::Input(format!(
+                "{place}: this row of {table} cannot be read, and may be {content}; repair or delete it"
+            )))
         })?;
     }
     Ok(())
@@ -34,27 +33,31 @@ pub(super) fn check_restrictions_are_readable(import: &mut Import<'_>) -> Result
 
 /// A column's address without its resource. A resource that only Openfire accepts must not make a ban unreadable.
 pub(super) fn bare_jid(row: &Row<'_>, column: &str) -> RowResult<BareJid> {
-    Ok(xml::parse_jid(row.text(column).split('/').next().unwrap_or_default())?.to_bare())
+    let without_resource = row.text(column).split('/').next().unwrap_or_default();
+    Ok(xml::parse_jid(without_resource)?.to_bare())
 }
 
 impl Context<'_> {
     /// Why `jid` must not get a right that it had in Openfire. `None` if the address still belongs to the same person.
     pub(super) fn grant_refusal(&mut self, jid: &BareJid) -> Result<Option<&'static str>> {
-        if jid.domain() != self.domain || jid.local().is_none() {
+        let is_local_account = jid.domain() == self.domain && jid.local().is_some();
+        if !is_local_account {
             return Ok(None);
         }
         match self.ensure_importing(jid) {
-            Ok(()) => Ok(None),
-            Err(RowError::Import(error)) => Err(error),
-            Err(_) if !self.importer.is_known(jid) => Ok(Some("not an account here")),
-            Err(_) if self.is_directory_account(jid)? => {
-                let reason = "the existing account is from LDAP, but Openfire's was local or locked out; grant this again if it is due";
-                Ok(self.without_ldap_login.contains(jid).then_some(reason))
-            }
-            Err(_) => {
-                Ok(Some("the existing account of this name may be another person's; grant this again if it is not"))
-            }
+            Ok(()) => return Ok(None),
+            Err(RowError::Import(error)) => return Err(error),
+            Err(RowError::Row(_)) => {}
         }
+        // This import does not write the account, so the name is either free or belongs to an existing account.
+        if !self.importer.is_known(jid) {
+            return Ok(Some("not an account here"));
+        }
+        if self.is_directory_account(jid)? {
+            let reason = "the existing account is from LDAP, but Openfire's was local or locked out; grant this again if it is due";
+            return Ok(self.without_ldap_login.contains(jid).then_some(reason));
+        }
+        Ok(Some("the existing account of this name may be another person's; grant this again if it is not"))
     }
 
     /// Skips the current row unless `jid` may keep its rights.

@@ -34,15 +34,19 @@ pub(super) fn import(import: &mut Import<'_>, security: &SecurityConfig) -> Resu
     import_properties(import, &mut users.profiles)?;
     profiles::import(import, users.profiles)?;
     rosters::import(import)?;
-    import.for_each_row("ofpresence", "times of last logout", &["username"], |context, row| {
-        let account = context.row_account(row)?;
-        let at = row.time("offlinedate")?;
-        context.importer.add_row(&account, Imported::Seen(at))?;
-        Ok(context.importer.add_changes(&account, [stored::put_last_activity(at)])?)
-    })?;
+    import.for_each_row("ofpresence", "times of last logout", &["username"], import_last_logout)?;
     administrators.grant_roles(&mut import.context, &users.local_logins)
 }
 
+fn import_last_logout(context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
+    let account = context.row_account(row)?;
+    let at = row.time("offlinedate")?;
+    context.importer.add_row(&account, Imported::Seen(at))?;
+    Ok(context.importer.add_changes(&account, [stored::put_last_activity(at)])?)
+}
+
+/// Creates an account for each row of `ofUser`. The row's password and profile count only if Openfire took them from
+/// its database, and not from another provider.
 fn import_users(import: &mut Import<'_>, security: &SecurityConfig, administrators: &Administrators) -> Result<Users> {
     let mut passwords = PasswordReader::new(import, security)?;
     let auth_providers = Providers::of(&import.context, Subject::Auth);
@@ -55,7 +59,10 @@ fn import_users(import: &mut Import<'_>, security: &SecurityConfig, administrato
             |providers: &Providers| providers.uses_for(Provider::Database, &name, administrators.contains(&account));
         let password = if is_used_by(&auth_providers) { passwords.read(row)? } else { Password::External };
         let created = row.time("creationdate").unwrap_or(context.importer.options.now);
-        if !context.importer.create_account_or_entity(ItemKind::Accounts, &account, account.as_str(), created)? {
+        let is_created =
+            context.importer.create_account_or_entity(ItemKind::Accounts, &account, account.as_str(), created)?;
+        if !is_created {
+            // `grant_refusal` needs to know whether an existing LDAP account of this name is the same person.
             if !auth_providers.uses_for(Provider::Ldap, &name, administrators.contains(&account)) {
                 context.without_ldap_login.insert(account);
             }
@@ -106,6 +113,7 @@ fn import_lockout(context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
     Ok(context.importer.add_row(&account, Imported::Locked)?)
 }
 
+/// Locks every account with a password if Openfire kept its lockouts outside the database.
 fn lock_if_lockouts_are_unknown(context: &mut Context<'_>, local_logins: &BTreeSet<BareJid>) -> Result<()> {
     if Providers::of(context, Subject::Lockout).includes(Provider::Database) {
         return Ok(());
@@ -121,6 +129,7 @@ pub(super) fn properties_row(properties: &[String]) -> Imported {
     Imported::Properties(serde_json::json!({ "properties": properties }).to_string())
 }
 
+/// Imports `ofUserProp`, which also says which fields of the profiles are hidden.
 fn import_properties(import: &mut Import<'_>, profiles: &mut Profiles) -> Result<()> {
     let is_used = Providers::of(&import.context, Subject::UserProperty).includes(Provider::Database);
     let mut all: BTreeMap<BareJid, Vec<String>> = BTreeMap::new();
@@ -132,14 +141,18 @@ fn import_properties(import: &mut Import<'_>, profiles: &mut Profiles) -> Result
             return Err("a preference for Openfire's console".into());
         }
         let property = xml::sanitize(&format!("{}={}", row.text("name"), row.text("propvalue")));
-        all.entry(context.row_account(row)?).or_default().push(property);
+        let account = context.row_account(row)?;
+        all.entry(account).or_default().push(property);
         context.importer.report.record_imported("user properties", 1);
         Ok(())
     })?;
     for (account, profile) in profiles {
         profile.withhold_hidden_fields(&mut import.context, account, all.entry(account.clone()).or_default());
     }
-    all.iter()
-        .filter(|(_, properties)| !properties.is_empty())
-        .try_for_each(|(account, properties)| import.context.importer.add_row(account, properties_row(properties)))
+    for (account, properties) in &all {
+        if !properties.is_empty() {
+            import.context.importer.add_row(account, properties_row(properties))?;
+        }
+    }
+    Ok(())
 }

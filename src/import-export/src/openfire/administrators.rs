@@ -12,6 +12,7 @@ use crate::Result;
 const KIND: &str = "administrators";
 const REMEDY: &str = "name the administrators with `vesta ctl role grant`";
 
+/// The accounts that administer Openfire.
 pub(super) enum Administrators {
     Listed(BTreeSet<BareJid>),
     /// Nobody is listed, so Openfire accepts the user `admin` if there is one.
@@ -32,6 +33,8 @@ impl Administrators {
         }
     }
 
+    /// Reads the list in `admin.authorizedJIDs`. Without that property, the administrator is `admin`, unless the older
+    /// property `admin.authorizedUsernames` leaves that name out.
     fn from_properties(context: &mut Context<'_>) -> Self {
         // Openfire reads this key only from openfire.xml, and moves its names to admin.authorizedJIDs when it starts.
         let usernames =
@@ -48,6 +51,11 @@ impl Administrators {
             let admin = context.importer.renames.new_address("admin", &context.domain);
             return admin.map_or(Self::Unknown, Self::BuiltIn);
         };
+        Self::from_list(context, &list)
+    }
+
+    /// Reads a list of addresses, and reports those that are not local accounts.
+    fn from_list(context: &mut Context<'_>, list: &str) -> Self {
         let mut accounts = BTreeSet::new();
         for entry in list.split([',', ' ', '\t', '\r', '\n']).filter(|entry| !entry.is_empty()) {
             match context.local_account(entry) {
@@ -62,6 +70,7 @@ impl Administrators {
         Self::Listed(accounts)
     }
 
+    /// Reads the members of the group that `GroupBasedAdminProvider` uses.
     fn from_group(import: &mut Import<'_>) -> Result<Self> {
         let context = &import.context;
         let group =
@@ -71,7 +80,9 @@ impl Administrators {
         import.tables.preview("ofgroupuser", |row| {
             if row.text("groupname") == group && !row.flag("administrator") {
                 let name = row.text("username");
-                accounts.extend(context.local_account(name).or_else(|| context.account_jid(name).ok()));
+                if let Some(account) = context.local_account(name).or_else(|| context.account_jid(name).ok()) {
+                    accounts.insert(account);
+                }
             }
         })?;
         if accounts.is_empty() {
@@ -92,7 +103,8 @@ impl Administrators {
         }
     }
 
-    /// `local_logins` are the accounts whose passwords Openfire checked in its own database.
+    /// Gives each administrator the role, or reports why nobody gets it. `local_logins` are the accounts whose
+    /// passwords Openfire checked in its own database.
     pub(super) fn grant_roles(&self, context: &mut Context<'_>, local_logins: &BTreeSet<BareJid>) -> Result<()> {
         let (subject, cause) = match self {
             Self::Listed(accounts) => return accounts.iter().try_for_each(|account| grant_role(context, account)),
@@ -108,6 +120,7 @@ impl Administrators {
 }
 
 impl Context<'_> {
+    /// The account that an address names. `None` unless the address is at Openfire's domain.
     fn local_account(&self, address: &str) -> Option<BareJid> {
         let (name, domain) = address.split_once('@')?;
         let is_local = vesta_xmpp::jid::prepare_domain(domain).is_ok_and(|domain| domain == self.domain);
@@ -119,7 +132,8 @@ fn grant_role(context: &mut Context<'_>, account: &BareJid) -> Result<()> {
     match context.ensure_importing(account) {
         Ok(()) => {
             context.importer.report.record_imported(KIND, 1);
-            context.importer.add_row(account, Imported::Role("administrator".into(), String::new()))?;
+            let all_hosts = String::new();
+            context.importer.add_row(account, Imported::Role("administrator".into(), all_hosts))?;
         }
         Err(RowError::Row(reason)) => context.importer.report.record_skipped(KIND, account, reason),
         Err(RowError::Import(error)) => return Err(error),

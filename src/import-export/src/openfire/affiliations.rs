@@ -10,7 +10,7 @@ use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::Affiliation;
 
 use super::access::bare_jid;
-use super::group_tables::{AFFILIATION_TABLES, Groups, Origin, find_group, group_name};
+use super::group_tables::{AFFILIATION_TABLES, Group, Groups, Origin, find_group, group_name};
 use super::rooms::Room;
 use super::tables::Row;
 use super::{Context, Import, RowResult};
@@ -40,8 +40,8 @@ pub(super) fn import(import: &mut Import<'_>, rooms: &mut BTreeMap<i64, Room>, g
     let mut all: BTreeMap<BareJid, RoomAffiliations> = BTreeMap::new();
     for table in AFFILIATION_TABLES {
         import.for_each_row(table, KIND, &["roomid", "jid"], |context, row| {
-            let room =
-                &row.number("roomid").and_then(|id| rooms.get(&id)).ok_or("their room is not imported")?.stored.jid;
+            let room = row.number("roomid").and_then(|id| rooms.get(&id)).ok_or("their room is not imported")?;
+            let room = &room.stored.jid;
             let affiliation = match table {
                 "ofmucmember" => Affiliation::Member,
                 _ => read_affiliation(row, room, &mut context.importer.report)?,
@@ -64,6 +64,7 @@ pub(super) fn import(import: &mut Import<'_>, rooms: &mut BTreeMap<i64, Room>, g
     Ok(())
 }
 
+/// Reads Openfire's code for an affiliation in `ofMucAffiliation`.
 fn read_affiliation(row: &Row<'_>, room: &BareJid, report: &mut Report) -> RowResult<Affiliation> {
     match row.number("affiliation") {
         Some(10) => Ok(Affiliation::Owner),
@@ -80,6 +81,8 @@ fn read_affiliation(row: &Row<'_>, room: &BareJid, report: &mut Report) -> RowRe
 }
 
 impl RoomAffiliations {
+    /// Adds the affiliation of the user or domain that the row names. A ban always applies. Any other affiliation is
+    /// kept only if the address still belongs to the same person.
     fn add_address(
         &mut self,
         context: &mut Context<'_>,
@@ -98,6 +101,7 @@ impl RoomAffiliations {
         Ok(())
     }
 
+    /// Adds a group's affiliation. If the group is not imported, its members get personal affiliations instead.
     fn add_group(
         &mut self,
         groups: &Groups,
@@ -109,19 +113,7 @@ impl RoomAffiliations {
         let (name, group) =
             find_group(groups, name).ok_or_else(|| format!("the group {name:?} is not in the database"))?;
         if affiliation == Affiliation::Outcast {
-            match group.origin {
-                Origin::Database => {
-                    // The members whose accounts are not imported have left the group, so each gets a personal ban.
-                    for member in &group.removed_members {
-                        self.add_person(member.clone(), affiliation, None);
-                    }
-                }
-                Origin::Directory if group.imported_name.is_some() => {
-                    let reason = "the ban takes effect at the directory's first synchronization; wait for that before users log in";
-                    report.record_changed(KIND, format_args!("{name} in {room}"), reason);
-                }
-                _ => self.has_unenforceable_ban = true,
-            }
+            self.complete_group_ban(name, group, room, report);
         }
         if group.imported_name.is_some() {
             let known = self.groups.entry(name.clone()).or_insert(affiliation);
@@ -138,45 +130,83 @@ impl RoomAffiliations {
         Ok(())
     }
 
+    /// Handles the people whom the ban of a group would miss in Vesta.
+    fn complete_group_ban(&mut self, name: &str, group: &Group, room: &BareJid, report: &mut Report) {
+        match group.origin {
+            Origin::Database => {
+                // The members whose accounts are not imported have left the group, so each gets a personal ban.
+                for member in &group.removed_members {
+                    self.add_person(member.clone(), Affiliation::Outcast, None);
+                }
+            }
+            Origin::Directory if group.imported_name.is_some() => {
+                let reason =
+                    "the ban takes effect at the directory's first synchronization; wait for that before users log in";
+                report.record_changed(KIND, format_args!("{name} in {room}"), reason);
+            }
+            _ => self.has_unenforceable_ban = true,
+        }
+    }
+
     fn has_owner(&self) -> bool {
         self.people.values().map(|it| &it.affiliation).chain(self.groups.values()).any(|it| *it == Affiliation::Owner)
     }
 
+    /// Adds a personal affiliation. Of several for one address, the strongest one is kept.
     fn add_person(&mut self, jid: BareJid, affiliation: Affiliation, nick: Option<String>) {
         let person = self.people.entry(jid.clone()).or_insert(ImportedAffiliation { jid, affiliation, nick: None });
         person.affiliation = std::cmp::max_by_key(person.affiliation, affiliation, strength);
         person.nick = nick.or(person.nick.take());
     }
 
-    /// Drops each personal affiliation that one of the user's groups outranks, or that may override an external group's
-    /// ban. Reports these, and the personal affiliations that may now override another external group's.
-    fn remove_outranked_people(&mut self, room: &BareJid, groups: &Groups, report: &mut Report) {
-        self.people.retain(|jid, person| {
-            let stronger = || self.groups.iter().filter(|(_, it)| strength(it) > strength(&person.affiliation));
-            let describe = |(group, affiliation): (&String, &Affiliation)| {
-                format!("{jid} ({}) and {group} ({}) in {room}", person.affiliation.name(), affiliation.name())
-            };
-            let own = stronger().filter(|(name, _)| groups[*name].members.contains(jid)).max_by_key(|(_, it)| strength(it));
-            if let Some(group) = own {
-                let reason = "the user has the group's affiliation, as in Openfire; the personal one and its reserved nickname are dropped";
-                report.record_changed(KIND, describe(group), reason);
-                return false;
-            }
-            let may_be_in = |name: &String| groups[name].origin != Origin::Database;
-            let is_local = room.domain().ends_with(&format!(".{}", jid.domain()));
-            if let Some(ban) = stronger().find(|(name, it)| is_local && may_be_in(name) && **it == Affiliation::Outcast) {
-                let reason = "a personal membership would override the external group's ban; grant it again if the user is not in that group";
-                report.record_skipped(KIND, describe(ban), reason);
-                return false;
-            }
-            for group in stronger().filter(|(name, _)| may_be_in(name)) {
-                let reason = "the personal affiliation now overrides the external group's; remove it if the user is in that group";
-                report.record_changed(KIND, describe(group), reason);
-            }
-            true
-        });
+    /// Whether a personal affiliation can stay. It cannot if one of the user's groups outranks it, or if it may
+    /// override an external group's ban. Reports those cases, and each other external group that it may now override.
+    fn review_person(
+        &self,
+        person: &ImportedAffiliation,
+        room: &BareJid,
+        groups: &Groups,
+        report: &mut Report,
+    ) -> bool {
+        let jid = &person.jid;
+        let stronger_groups = || self.groups.iter().filter(|(_, it)| strength(it) > strength(&person.affiliation));
+        let describe = |(group, affiliation): (&String, &Affiliation)| {
+            format!("{jid} ({}) and {group} ({}) in {room}", person.affiliation.name(), affiliation.name())
+        };
+
+        let own_groups = stronger_groups().filter(|(name, _)| groups[*name].members.contains(jid));
+        if let Some(group) = own_groups.max_by_key(|(_, it)| strength(it)) {
+            let reason = "the user has the group's affiliation, as in Openfire; the personal one and its reserved nickname are dropped";
+            report.record_changed(KIND, describe(group), reason);
+            return false;
+        }
+
+        // The database does not list the members of an external group, so the user may be one of them.
+        let external_groups = || stronger_groups().filter(|(name, _)| groups[*name].origin != Origin::Database);
+        let is_local = room.domain().ends_with(&format!(".{}", jid.domain()));
+        if is_local && let Some(ban) = external_groups().find(|(_, it)| **it == Affiliation::Outcast) {
+            let reason = "a personal membership would override the external group's ban; grant it again if the user is not in that group";
+            report.record_skipped(KIND, describe(ban), reason);
+            return false;
+        }
+        for group in external_groups() {
+            let reason =
+                "the personal affiliation now overrides the external group's; remove it if the user is in that group";
+            report.record_changed(KIND, describe(group), reason);
+        }
+        true
     }
 
+    fn remove_outranked_people(&mut self, room: &BareJid, groups: &Groups, report: &mut Report) {
+        for (jid, person) in std::mem::take(&mut self.people) {
+            let can_stay = self.review_person(&person, room, groups, report);
+            if can_stay {
+                self.people.insert(jid, person);
+            }
+        }
+    }
+
+    /// Writes the room's affiliations, and records in each group the rooms of which it is a member.
     fn save(mut self, importer: &mut Importer, room: &BareJid, groups: &mut Groups) -> Result<()> {
         self.remove_outranked_people(room, groups, &mut importer.report);
         if self.had_owner && !self.has_owner() {
@@ -189,8 +219,10 @@ impl RoomAffiliations {
             if affiliation == Affiliation::Member {
                 group.member_rooms.insert(room.clone());
             }
-            let reference = group.imported_name.clone().map(|group| GroupAffiliation { group, affiliation });
-            importer.add_changes(room, reference.map(|it| it.to_store_change()))?;
+            if let Some(imported_name) = group.imported_name.clone() {
+                let reference = GroupAffiliation { group: imported_name, affiliation };
+                importer.add_changes(room, [reference.to_store_change()])?;
+            }
         }
         importer.add_changes(room, self.people.into_values().map(ImportedAffiliation::into_store_change))
     }

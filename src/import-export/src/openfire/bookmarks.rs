@@ -20,7 +20,8 @@ type Bookmarks = BTreeMap<i64, Bookmark>;
 pub(super) fn import(import: &mut Import<'_>, groups: &Groups) -> Result<()> {
     let mut bookmarks = Bookmarks::new();
     import.for_each_row("ofbookmark", KIND, &["bookmarkname"], |context, row| {
-        bookmarks.insert(row.number("bookmarkid").ok_or("the id is not a number")?, read_bookmark(context, row)?);
+        let id = row.number("bookmarkid").ok_or("the id is not a number")?;
+        bookmarks.insert(id, read_bookmark(context, row)?);
         Ok(())
     })?;
     import.for_each_row("ofbookmarkprop", "bookmark properties", &["bookmarkid", "name"], |_, row| {
@@ -40,8 +41,10 @@ fn truncate(text: &str, bytes_max: usize) -> &str {
     text[..text.floor_char_boundary(bytes_max)].trim_end()
 }
 
+/// Reads a row of `ofBookmark`. Repairs an unusable name, and a URL without a scheme.
 fn read_bookmark(context: &mut Context<'_>, row: &Row<'_>) -> RowResult<Bookmark> {
-    let [original, address] = ["bookmarkname", "bookmarkvalue"].map(|column| xml::sanitize(row.text(column).trim()));
+    let original = xml::sanitize(row.text("bookmarkname").trim());
+    let address = xml::sanitize(row.text("bookmarkvalue").trim());
     let name_or_address = if original.is_empty() { &address } else { &original };
     let single_line = name_or_address.replace(char::is_control, " ");
     let name = truncate(single_line.trim(), NAME_BYTES_MAX);
@@ -77,8 +80,8 @@ fn add_property(bookmark: &mut Bookmark, row: &Row<'_>) -> RowResult {
     Ok(())
 }
 
-/// Openfire keeps the names of deleted users and groups. They are skipped, so that a later one of the same name
-/// inherits nothing.
+/// Adds the user or group that a row of `ofBookmarkPerm` names. Openfire keeps the names of deleted users and groups.
+/// They are skipped, so that a later one of the same name inherits nothing.
 fn add_recipient(context: &mut Context<'_>, groups: &Groups, bookmark: &mut Bookmark, row: &Row<'_>) -> RowResult {
     let name = row.text("name");
     if row.number("bookmarktype") == Some(USER_PERMISSION) {
@@ -88,8 +91,21 @@ fn add_recipient(context: &mut Context<'_>, groups: &Groups, bookmark: &mut Book
         return Ok(());
     }
     let group = find_group(groups, name).or_else(|| find_group(groups, name.trim()));
-    bookmark.groups.insert(group.and_then(|(_, it)| it.imported_name.clone()).ok_or("the group is not imported")?);
+    let imported_name = group.and_then(|(_, it)| it.imported_name.clone()).ok_or("the group is not imported")?;
+    bookmark.groups.insert(imported_name);
     Ok(())
+}
+
+/// Appends a number to a name that the list has already, because names need not be unique in Openfire. Clients still
+/// see the original, which becomes the label.
+fn make_name_unique(bookmark: &mut Bookmark, original: &str, list: &BookmarkList) {
+    let mut number = 1;
+    while list.contains(&bookmark.name) {
+        number += 1;
+        let suffix = format!(" ({number})");
+        bookmark.name = [truncate(original, NAME_BYTES_MAX - suffix.len()), &suffix].concat();
+        bookmark.label = Some(original.to_owned());
+    }
 }
 
 fn save(context: &mut Context<'_>, bookmarks: Bookmarks) -> Result<()> {
@@ -99,20 +115,14 @@ fn save(context: &mut Context<'_>, bookmarks: Bookmarks) -> Result<()> {
         importer.report.record_skipped(KIND, domain, "the domain is too long");
         return Ok(());
     };
-    if !importer.create_account_or_entity("bookmark lists", &entity, domain, importer.options.now)? {
+    let is_created = importer.create_account_or_entity("bookmark lists", &entity, domain, importer.options.now)?;
+    if !is_created {
         return Ok(());
     }
     let mut list = BookmarkList::default();
     for mut bookmark in bookmarks.into_values() {
-        // Names need not be unique in Openfire. Clients still see the original.
         let name = bookmark.name.clone();
-        let mut number = 1;
-        while list.contains(&bookmark.name) {
-            number += 1;
-            let suffix = format!(" ({number})");
-            bookmark.name = [truncate(&name, NAME_BYTES_MAX - suffix.len()), &suffix].concat();
-            bookmark.label = Some(name.clone());
-        }
+        make_name_unique(&mut bookmark, &name, &list);
         match list.insert(bookmark) {
             Ok(()) => importer.report.record_imported(KIND, 1),
             Err(reason) => importer.report.record_skipped(KIND, name, reason),

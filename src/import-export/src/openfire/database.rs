@@ -26,7 +26,8 @@ const CORE_TABLES: [&str; 13] = [
     "ofpubsubitem",
 ];
 
-/// Also returns the path of `security.xml` in the surrounding Openfire installation, if there is one.
+/// Opens the database, and reports the core tables that it lacks. Also returns the path of `security.xml` in the
+/// surrounding Openfire installation, if there is one.
 pub(super) fn open(importer: &mut Importer, location: &str) -> Result<(Box<dyn Tables>, Option<PathBuf>)> {
     let (tables, security_xml) = open_location(importer, location)?;
     if !tables.has_table("ofuser") {
@@ -42,7 +43,8 @@ pub(super) fn open(importer: &mut Importer, location: &str) -> Result<(Box<dyn T
 }
 
 fn open_location(importer: &mut Importer, location: &str) -> Result<(Box<dyn Tables>, Option<PathBuf>)> {
-    if !location.contains("://") && !location.starts_with("jdbc:") {
+    let is_url = location.contains("://") || location.starts_with("jdbc:");
+    if !is_url {
         let dump = Dump::open(location, &mut importer.report)?;
         let security_xml = dump.security_xml_path();
         return Ok((Box::new(dump), security_xml));
@@ -51,6 +53,7 @@ fn open_location(importer: &mut Importer, location: &str) -> Result<(Box<dyn Tab
     let scheme = location.trim_start_matches("jdbc:").trim_start_matches("jtds:").split(':').next();
     let advice = match scheme {
         Some("postgres" | "postgresql" | "mysql" | "mariadb") => {
+            // A JDBC URL that was copied from `openfire.xml` still has the escapes of XML.
             let url = if location.starts_with("jdbc:") { location.replace("&amp;", "&") } else { location.into() };
             return Ok((Box::new(LiveDatabase::connect(importer.runtime.clone(), &url)?), None));
         }

@@ -39,6 +39,7 @@ pub(super) struct Group {
 pub(super) type Groups = BTreeMap<String, Group>;
 
 impl Group {
+    /// The property `sharedRoster.KEY`, unless it is blank.
     pub(super) fn sharing_property(&self, key: &str) -> Option<&str> {
         self.properties.get(&format!("sharedRoster.{key}")).map(|value| value.trim()).filter(|value| !value.is_empty())
     }
@@ -47,8 +48,8 @@ impl Group {
         matches!(self.sharing_property("showInRoster"), Some("onlyGroup" | "everybody"))
     }
 
-    /// The names of the groups that see this one. Depending on Openfire's version, the list is absent, empty or the
-    /// group's own `name` if there are none.
+    /// The names of the groups that see this one, which is called `name`. If there are none, Openfire's list is absent,
+    /// empty or the group's own name, depending on its version.
     pub(super) fn viewer_names(&self, name: &str) -> Vec<&str> {
         let applies = self.sharing_property("showInRoster") == Some("onlyGroup");
         let list = self.sharing_property("groupList").filter(|list| applies && *list != name).unwrap_or_default();
@@ -85,6 +86,7 @@ fn external_origin(context: &Context<'_>) -> Option<Origin> {
     providers.includes(Provider::Other).then_some(Origin::OtherProvider)
 }
 
+/// Reads all groups with their properties: those in the database, and the external ones that have an effect.
 pub(super) fn read(import: &mut Import<'_>) -> Result<Groups> {
     let mut groups = read_database_groups(import)?;
     let external = external_origin(&import.context);
@@ -117,7 +119,9 @@ fn read_database_groups(import: &mut Import<'_>) -> Result<Groups> {
             });
         }
         let group = groups.entry(row.text("groupname").into()).or_default();
-        group.properties.extend(row.clean_text("description").map(|text| ("description".into(), text)));
+        if let Some(description) = row.clean_text("description") {
+            group.properties.insert("description".into(), description);
+        }
         Ok(())
     })?;
     import.for_each_row("ofgroupuser", "group members", &["groupname", "username"], |context, row| {
@@ -126,7 +130,10 @@ fn read_database_groups(import: &mut Import<'_>) -> Result<Groups> {
         let member = if name.contains('@') { xml::parse_jid(name)?.to_bare() } else { context.account_jid(name)? };
         if row.flag("administrator") {
             let list = group.properties.entry("administrators".into()).or_default();
-            list.extend([if list.is_empty() { "" } else { "," }, member.as_str()]);
+            if !list.is_empty() {
+                list.push(',');
+            }
+            list.push_str(member.as_str());
         }
         group.members.insert(member);
         Ok(())
@@ -134,19 +141,30 @@ fn read_database_groups(import: &mut Import<'_>) -> Result<Groups> {
     Ok(groups)
 }
 
-/// Adds the external groups that other data refers to, and drops those that have no effect.
-fn keep_used_groups(import: &mut Import<'_>, groups: &mut Groups, origin: Origin) -> Result<()> {
-    let mut mentioned =
-        BTreeSet::from_iter(groups.iter().flat_map(|(name, group)| group.viewer_names(name)).map(str::to_owned));
+/// The names of the groups that other groups, room affiliations and bookmarks refer to.
+fn mentioned_groups(import: &mut Import<'_>, groups: &Groups) -> Result<BTreeSet<String>> {
+    let viewers = groups.iter().flat_map(|(name, group)| group.viewer_names(name));
+    let mut mentioned = BTreeSet::from_iter(viewers.map(str::to_owned));
     for table in AFFILIATION_TABLES {
-        import.tables.preview(table, |row| mentioned.extend(group_name(row.text("jid"))))?;
+        import.tables.preview(table, |row| {
+            if let Some(name) = group_name(row.text("jid")) {
+                mentioned.insert(name);
+            }
+        })?;
     }
     import.tables.preview("ofbookmarkperm", |row| {
         // The type 0 names a user, and any other type a group.
-        if row.number("bookmarktype") != Some(0) {
-            mentioned.extend(row.clean_text("name"));
+        let is_for_group = row.number("bookmarktype") != Some(0);
+        if is_for_group && let Some(name) = row.clean_text("name") {
+            mentioned.insert(name);
         }
     })?;
+    Ok(mentioned)
+}
+
+/// Adds the external groups that other data refers to, and drops those that have no effect.
+fn keep_used_groups(import: &mut Import<'_>, groups: &mut Groups, origin: Origin) -> Result<()> {
+    let mentioned = mentioned_groups(import, groups)?;
     let mut used = BTreeSet::new();
     for name in mentioned {
         let name = find_group(groups, &name).map_or(&name, |(spelling, _)| spelling).clone();

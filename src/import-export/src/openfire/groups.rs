@@ -21,17 +21,20 @@ const LABEL_BYTES_MAX: usize = 255;
 pub(super) fn import(import: &mut Import<'_>) -> Result<Groups> {
     let mut groups = group_tables::read(import)?;
     let mut created = Vec::new();
-    // A group's sharing depends on which other groups are imported.
+    // All groups are created before any is saved, because a group's sharing depends on which others are imported.
     for (name, group) in &mut groups {
         remove_unknown_members(&mut import.context, name, group)?;
         if let Some(entity) = create_group(&mut import.context, name, group)? {
             created.push((name.clone(), entity));
         }
     }
-    created.iter().try_for_each(|(name, entity)| save_group(&mut import.context, name, entity, &groups))?;
+    for (name, entity) in &created {
+        save_group(&mut import.context, name, entity, &groups)?;
+    }
     Ok(groups)
 }
 
+/// Moves the members who must not keep their rights to `removed_members`.
 fn remove_unknown_members(context: &mut Context<'_>, name: &str, group: &mut Group) -> Result<()> {
     for member in &group.members {
         if let Some(reason) = context.grant_refusal(member)? {
@@ -43,7 +46,8 @@ fn remove_unknown_members(context: &mut Context<'_>, name: &str, group: &mut Gro
     Ok(())
 }
 
-/// Returns the group's address if this import may write its data.
+/// Creates the group's entity, and sets its `imported_name`. Returns the entity's address if this import may write its
+/// data.
 fn create_group(context: &mut Context<'_>, name: &str, group: &mut Group) -> Result<Option<BareJid>> {
     let importer = &mut *context.importer;
     let new_name = xml::sanitize(name.trim());
@@ -77,7 +81,8 @@ fn create_group(context: &mut Context<'_>, name: &str, group: &mut Group) -> Res
     Ok(is_created.then_some(entity))
 }
 
-fn sharing_of(name: &str, groups: &Groups, report: &mut Report) -> Sharing {
+/// The imported names of the other groups that see this one. Reports those that are not imported.
+fn imported_viewers(name: &str, groups: &Groups, report: &mut Report) -> BTreeSet<String> {
     let mut viewers = BTreeSet::new();
     for viewer in groups[name].viewer_names(name) {
         let subject = format!("{viewer} of {name}");
@@ -94,6 +99,12 @@ fn sharing_of(name: &str, groups: &Groups, report: &mut Report) -> Sharing {
             None => report.record_skipped("viewer groups", subject, "Openfire has no group of this name"),
         }
     }
+    viewers
+}
+
+/// Who sees the group in their roster.
+fn sharing_of(name: &str, groups: &Groups, report: &mut Report) -> Sharing {
+    let viewers = imported_viewers(name, groups, report);
     match groups[name].sharing_property("showInRoster") {
         Some("everybody") => Sharing::Everybody,
         Some("onlyGroup") if viewers.is_empty() => Sharing::Members,
@@ -107,6 +118,7 @@ fn sharing_of(name: &str, groups: &Groups, report: &mut Report) -> Sharing {
     }
 }
 
+/// The group's name in rosters. `None` if that is the group's own name.
 fn label_of(name: &str, group: &Group, report: &mut Report) -> Option<String> {
     let original = group.sharing_property("displayName").filter(|label| *label != name)?;
     let label = original[..original.floor_char_boundary(LABEL_BYTES_MAX)].replace(char::is_control, " ");
@@ -116,6 +128,7 @@ fn label_of(name: &str, group: &Group, report: &mut Report) -> Option<String> {
     Some(label.trim().to_owned()).filter(|label| !label.is_empty())
 }
 
+/// Writes a group's sharing, members and remaining properties.
 fn save_group(context: &mut Context<'_>, name: &str, entity: &BareJid, groups: &Groups) -> Result<()> {
     let group = &groups[name];
     let importer = &mut *context.importer;
@@ -137,7 +150,8 @@ fn save_group(context: &mut Context<'_>, name: &str, entity: &BareJid, groups: &
         .filter(|(key, _)| !SHARING_PROPERTIES.contains(&key.as_str()))
         .map(|(key, value)| format!("{key}={value}"));
     importer.add_row(entity, properties_row(&Vec::from_iter(notes)))?;
-    let changes =
-        shared_group_changes(group.imported_name.as_deref().unwrap_or(name), label.as_deref(), sharing, &members);
-    importer.add_changes(entity, changes.map_err(|reason| Error::Input(format!("the group {name:?}: {reason}")))?)
+    let imported_name = group.imported_name.as_deref().unwrap_or(name);
+    let changes = shared_group_changes(imported_name, label.as_deref(), sharing, &members)
+        .map_err(|reason| Error::Input(format!("the group {name:?}: {reason}")))?;
+    importer.add_changes(entity, changes)
 }

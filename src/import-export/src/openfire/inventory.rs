@@ -19,13 +19,16 @@ enum Usage {
     Choice(i64),
     /// A value is lost unless it is one of these, which have no effect.
     Dropped(&'static [&'static str]),
+    /// The import does not know the column, so any value is lost.
     Unknown,
 }
 use Usage::{Choice, Dropped, Handled, Number, Text, Unknown};
 
 const FLAG: Usage = Choice(1);
+/// A dropped column whose only harmless value is zero, which Openfire pads to 15 digits in a date.
 const DROPPED: Usage = Dropped(&["0", "000000000000000"]);
 
+/// Each entry has a table, a usage, and the columns with that usage, separated by spaces.
 #[rustfmt::skip]
 const COLUMNS: &[(&str, Usage, &str)] = &[
     ("ofuser",               Handled,   "username storedkey serverkey salt iterations plainpassword encryptedpassword"),
@@ -129,6 +132,7 @@ pub(super) struct ColumnCheck<'a> {
     key: &'a [&'a str],
     /// The columns of the previous row. In a dump, each statement can have others.
     columns: Vec<String>,
+    /// The usage of each of `columns`.
     usages: Vec<Usage>,
 }
 
@@ -145,6 +149,7 @@ impl<'a> ColumnCheck<'a> {
         }
     }
 
+    /// Reports each value of an imported row that is changed or left out.
     pub(super) fn report_losses(&mut self, row: &Row<'_>, report: &mut Report) {
         if self.columns != row.columns {
             self.columns = row.columns.to_vec();
@@ -153,7 +158,8 @@ impl<'a> ColumnCheck<'a> {
         for (column, usage) in self.columns.iter().zip(&self.usages) {
             let Some(reason) = usage.loss(row, column) else { continue };
             let mut subject = format!("{}.{column}", self.table);
-            if !matches!(usage, Dropped(_) | Unknown) {
+            let is_whole_column_lost = matches!(usage, Dropped(_) | Unknown);
+            if !is_whole_column_lost {
                 subject.extend(self.key.iter().flat_map(|key| [" ", row.text(key)]));
             }
             report.record_changed("values", subject, reason);
@@ -164,22 +170,29 @@ impl<'a> ColumnCheck<'a> {
 impl Usage {
     /// Why the import changes or drops the value of this column, if it does. An empty value loses nothing.
     fn loss(self, row: &Row<'_>, column: &str) -> Option<&'static str> {
-        let value = || Some(row.text(column).trim_matches(' ')).filter(|value| !value.is_empty());
+        if let Handled = self {
+            return None;
+        }
+        let value = row.text(column).trim_matches(' ');
+        if value.is_empty() {
+            return None;
+        }
         match self {
-            Text if xml::sanitize(value()?) != value()? => Some("characters that XML forbids are replaced by U+FFFD"),
-            Number if value()?.parse::<u64>().is_err() => Some("not a valid number or time, so a default replaces it"),
+            Text if xml::sanitize(value) != value => Some("characters that XML forbids are replaced by U+FFFD"),
+            Number if value.parse::<u64>().is_err() => Some("not a valid number or time, so a default replaces it"),
             Choice(max) if choice(row, column, max).is_none() => {
                 Some("unknown, so the most restrictive value replaces it")
             }
-            Dropped(defaults) if !defaults.contains(&value()?) => {
+            Dropped(defaults) if !defaults.contains(&value) => {
                 Some("left out, because this column does not carry over")
             }
-            Unknown => value().map(|_| "left out, because the import does not know this column"),
+            Unknown => Some("left out, because the import does not know this column"),
             _ => None,
         }
     }
 }
 
+/// Reports each table that has rows, and that the import does not read.
 pub(super) fn report_unread_tables(import: &mut Import<'_>) {
     for table in import.tables.table_names() {
         if is_data_table(&table) || is_among(&table, SETTINGS_TABLES) || is_among(&table, INTERNAL_TABLES) {

@@ -24,6 +24,7 @@ enum Connection {
 
 pub(super) struct LiveDatabase {
     runtime: Handle,
+    /// `None` only while `drop` runs.
     connection: Option<Connection>,
     /// The quoted name of each table, by its name in lower case.
     quoted_table_names: BTreeMap<String, String>,
@@ -53,7 +54,7 @@ fn mysql_error(error: sqlx::Error) -> Error {
     read_error(format!("the server has {cause}, or add ssl-mode=disabled to the URL on a trusted network"))
 }
 
-/// Also applies the login and TLS parameters of the JDBC drivers, which sqlx ignores.
+/// Parses a MySQL URL. Also applies the login and TLS parameters of the JDBC drivers, which sqlx ignores.
 fn mysql_options(url: &str) -> Result<MySqlConnectOptions> {
     let url = Url::parse(url)
         .map_err(|error| read_error(format!("invalid URL: {error}; name one host, and percent-encode the password")))?;
@@ -81,44 +82,52 @@ fn mysql_options(url: &str) -> Result<MySqlConnectOptions> {
     Ok(options.ssl_mode(mode))
 }
 
+/// Connects, and begins the read-only transaction. Also returns the query that lists the tables, with the columns
+/// `name` and `quoted`.
+async fn begin_snapshot(url: &str) -> Result<(Connection, &'static str)> {
+    let plain_url = url.trim_start_matches("jdbc:");
+    match plain_url.split("://").next() {
+        Some("postgres" | "postgresql") => begin_postgres_snapshot(url).await,
+        Some("mysql" | "mariadb") => begin_mysql_snapshot(plain_url).await,
+        _ => Err(read_error("the URL must begin with postgres:// or mysql://")),
+    }
+}
+
+async fn begin_postgres_snapshot(url: &str) -> Result<(Connection, &'static str)> {
+    let connector = PostgresConnector::new(url, None).map_err(postgres_error)?;
+    let mut connection = connector.connect().await.map_err(postgres_error)?;
+    // Local settings do not reach the other clients of a connection pooler.
+    let begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; \
+        SET LOCAL idle_in_transaction_session_timeout = 0; SET LOCAL statement_timeout = 0";
+    connection.execute(begin).await.map_err(read_error)?;
+    connection.execute("SAVEPOINT reading").await.map_err(read_error)?;
+    let sql = "SELECT relname AS name, oid::regclass::text AS quoted FROM pg_class \
+        WHERE relkind IN ('r', 'p', 'v') AND pg_table_is_visible(oid) \
+        AND relname !~ '^pg_'";
+    Ok((Connection::Postgres { connection, _connector: connector }, sql))
+}
+
+async fn begin_mysql_snapshot(url: &str) -> Result<(Connection, &'static str)> {
+    let mut connection = mysql_options(url)?.connect().await.map_err(mysql_error)?;
+    for sql in [
+        "SET SESSION net_write_timeout = 3600",
+        "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ",
+        "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
+    ] {
+        connection.execute(sql).await.map_err(read_error)?;
+    }
+    let sql = "SELECT table_name AS name, CONCAT('`', table_name, '`') AS quoted FROM information_schema.tables WHERE table_schema = DATABASE()";
+    Ok((Connection::MySql(connection), sql))
+}
+
 impl LiveDatabase {
+    /// Connects to the database, and lists its tables.
     pub(super) fn connect(runtime: Handle, url: &str) -> Result<Self> {
-        let plain_url = url.trim_start_matches("jdbc:");
-        let connect = async {
-            Ok(match plain_url.split("://").next() {
-                Some("postgres" | "postgresql") => {
-                    let connector = PostgresConnector::new(url, None).map_err(postgres_error)?;
-                    let mut connection = connector.connect().await.map_err(postgres_error)?;
-                    // Local settings do not reach the other clients of a connection pooler.
-                    let begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; \
-                        SET LOCAL idle_in_transaction_session_timeout = 0; SET LOCAL statement_timeout = 0";
-                    connection.execute(begin).await.map_err(read_error)?;
-                    connection.execute("SAVEPOINT reading").await.map_err(read_error)?;
-                    let sql = "SELECT relname AS name, oid::regclass::text AS quoted FROM pg_class \
-                        WHERE relkind IN ('r', 'p', 'v') AND pg_table_is_visible(oid) \
-                        AND relname !~ '^pg_'";
-                    (Connection::Postgres { connection, _connector: connector }, sql)
-                }
-                Some("mysql" | "mariadb") => {
-                    let mut connection = mysql_options(plain_url)?.connect().await.map_err(mysql_error)?;
-                    for sql in [
-                        "SET SESSION net_write_timeout = 3600",
-                        "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ",
-                        "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
-                    ] {
-                        connection.execute(sql).await.map_err(read_error)?;
-                    }
-                    let sql = "SELECT table_name AS name, CONCAT('`', table_name, '`') AS quoted FROM information_schema.tables WHERE table_schema = DATABASE()";
-                    (Connection::MySql(connection), sql)
-                }
-                _ => return Err(read_error("the URL must begin with postgres:// or mysql://")),
-            })
-        };
-        let connected = runtime.block_on(async { tokio::time::timeout(CONNECT_TIMEOUT, connect).await });
-        let (connection, list) = connected.map_err(|_| read_error("no answer within 20 seconds"))??;
+        let connected = runtime.block_on(async { tokio::time::timeout(CONNECT_TIMEOUT, begin_snapshot(url)).await });
+        let (connection, tables_query) = connected.map_err(|_| read_error("no answer within 20 seconds"))??;
         let mut live = Self { runtime, connection: Some(connection), quoted_table_names: BTreeMap::new() };
         let mut tables = BTreeMap::new();
-        live.query(list.into(), &mut |row| {
+        live.query(tables_query.into(), &mut |row| {
             let row = row.map_err(read_error)?;
             tables.insert(row.text("name").to_lowercase(), row.text("quoted").to_owned());
             Ok(())
@@ -139,6 +148,7 @@ impl LiveDatabase {
 
 impl Drop for LiveDatabase {
     fn drop(&mut self) {
+        // The connection is dropped here, inside the runtime's context.
         let _context = self.runtime.enter();
         self.connection = None;
     }

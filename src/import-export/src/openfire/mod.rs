@@ -122,9 +122,9 @@ pub fn import(importer: &mut Importer, source: &Source, installation: &dyn Insta
     let (mut tables, default_security) = database::open(importer, &source.location)?;
     let security_xml = source.security_xml_path.as_deref().or(default_security.as_deref());
     let security = SecurityConfig::read(security_xml)?;
-    importer.progress.begin(
-        LARGE_TABLES.iter().chain(&archive::MESSAGE_TABLES).map(|table| tables.count(table)).sum::<Result<_>>()?,
-    );
+    let counted_tables = LARGE_TABLES.iter().chain(&archive::MESSAGE_TABLES);
+    let work = counted_tables.map(|table| tables.count(table)).sum::<Result<u64>>()?;
+    importer.progress.begin(work);
     let context = Context {
         importer,
         domain: Default::default(),
@@ -136,12 +136,7 @@ pub fn import(importer: &mut Importer, source: &Source, installation: &dyn Insta
     let mut import = Import { tables, context };
     access::check_restrictions_are_readable(&mut import)?;
     properties::load(&mut import, &security, security_xml, source.location.as_ref())?;
-    let domain = source.domain.as_deref().or(import.context.property("xmpp.domain"));
-    let domain = domain.ok_or_else(|| {
-        Error::Input("the database has no property xmpp.domain; name the domain with --domain".into())
-    })?;
-    import.context.domain =
-        vesta_xmpp::jid::prepare_domain(domain).map_err(|error| Error::Input(format!("{domain}: {error}")))?.into();
+    import.context.domain = read_domain(source, &import.context)?;
     let mut import = renaming::apply(import)?;
     import.context.importer.ensure_host(&import.context.domain);
     let plan = settings::begin(&mut import, installation)?;
@@ -154,10 +149,23 @@ pub fn import(importer: &mut Importer, source: &Source, installation: &dyn Insta
     affiliations::import(&mut import, &mut rooms.rooms, &mut groups)?;
     archive::import(&mut import, &mut rooms)?;
     import.context.importer.report_stale_references();
-    rooms.rooms.values_mut().try_for_each(|room| room.save(import.context.importer))?;
+    for room in rooms.rooms.values_mut() {
+        room.save(import.context.importer)?;
+    }
     let configuration = settings::finish(plan, &mut import, &rooms.services, &groups)?;
     inventory::report_unread_tables(&mut import);
     Ok(configuration)
+}
+
+/// The domain that the operator has named, or else Openfire's own.
+fn read_domain(source: &Source, context: &Context<'_>) -> Result<String> {
+    let domain = source.domain.as_deref().or(context.property("xmpp.domain"));
+    let domain = domain.ok_or_else(|| {
+        Error::Input("the database has no property xmpp.domain; name the domain with --domain".into())
+    })?;
+    let prepared =
+        vesta_xmpp::jid::prepare_domain(domain).map_err(|error| Error::Input(format!("{domain}: {error}")))?;
+    Ok(prepared.into())
 }
 
 impl Import<'_> {
@@ -183,22 +191,25 @@ impl Import<'_> {
         mut each: impl FnMut(&mut Context<'_>, &Row<'_>) -> RowResult,
     ) -> Result<()> {
         let context = &mut self.context;
-        let weight = LARGE_TABLES.contains(&table).into();
+        let work_per_row = u64::from(LARGE_TABLES.contains(&table));
         let mut columns = inventory::ColumnCheck::new(table, key);
         self.tables.scan(table, order, &mut |row| {
-            context.importer.progress.advance(weight);
-            let (subject, reason) = match row.map(|row| (each(context, row), row)) {
-                Ok((Ok(()), row)) => {
-                    columns.report_losses(row, &mut context.importer.report);
+            context.importer.progress.advance(work_per_row);
+            let row = match row {
+                Ok(row) => row,
+                Err(place) => {
+                    context.importer.report.record_skipped(kind, place, "the row cannot be read");
                     return Ok(());
                 }
-                Ok((Err(RowError::Import(error)), _)) => return Err(error),
-                Ok((Err(RowError::Row(reason)), row)) => {
-                    (Vec::from_iter(key.iter().map(|column| row.text(column))).join(" "), reason)
-                }
-                Err(place) => (place, "the row cannot be read".into()),
             };
-            context.importer.report.record_skipped(kind, subject, reason);
+            match each(context, row) {
+                Ok(()) => columns.report_losses(row, &mut context.importer.report),
+                Err(RowError::Row(reason)) => {
+                    let subject = Vec::from_iter(key.iter().map(|column| row.text(column))).join(" ");
+                    context.importer.report.record_skipped(kind, subject, reason);
+                }
+                Err(RowError::Import(error)) => return Err(error),
+            }
             Ok(())
         })
     }
@@ -231,7 +242,8 @@ impl Context<'_> {
     /// The account that a row belongs to. Fails unless this import is writing that account.
     fn row_account(&mut self, row: &Row<'_>) -> RowResult<BareJid> {
         let account = self.account_jid(row.text("username"))?;
-        self.ensure_importing(&account).map(|()| account)
+        self.ensure_importing(&account)?;
+        Ok(account)
     }
 
     /// Skips the current row unless this import is writing the account. Users from an external provider need not be in
@@ -244,11 +256,14 @@ impl Context<'_> {
             && account.domain() == self.domain
             && account.local().is_some()
             && !self.importer.was_skipped(account);
-        let now = self.importer.options.now;
-        if may_be_new && self.importer.create_account_or_entity(ItemKind::Accounts, account, account.as_str(), now)? {
-            Ok(())
-        } else {
-            Err("their account is not imported".into())
+        if may_be_new {
+            let now = self.importer.options.now;
+            let is_created =
+                self.importer.create_account_or_entity(ItemKind::Accounts, account, account.as_str(), now)?;
+            if is_created {
+                return Ok(());
+            }
         }
+        Err("their account is not imported".into())
     }
 }

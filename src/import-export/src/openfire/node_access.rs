@@ -19,11 +19,14 @@ const BOOKMARK_NODES: [&str; 2] = ["storage:bookmarks", "urn:xmpp:bookmarks:1"];
 pub(super) struct NodeMembers {
     pub(super) creator: Option<BareJid>,
     pub(super) affiliations: Vec<(BareJid, String)>,
+    /// Each subscriber, and whether the subscription is still pending.
     pub(super) subscriptions: Vec<(Jid, bool)>,
     pub(super) roster_groups: Vec<String>,
 }
 
 impl NodeMembers {
+    /// Adds a row of `ofPubsubAffiliation`. A ban always applies. Any other affiliation is kept only if the address
+    /// still belongs to the same person.
     pub(super) fn add_affiliation(&mut self, context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
         let jid = bare_jid(row, "jid")?;
         let mut affiliation = row.text("affiliation").trim();
@@ -92,6 +95,7 @@ pub(super) fn adapt(node: &mut NodeSnapshot, owner: &BareJid, report: &mut Repor
     report.record_changed(kind, format_args!("{owner} {}", node.name), reason);
 }
 
+/// Converts the affiliations `none` and `publisher`, which give other rights in Vesta than in Openfire.
 fn adapt_affiliations(node: &mut NodeSnapshot, owner: &BareJid, report: &mut Report) {
     let is_whitelist = access_model(node) == "whitelist";
     let publishers_may_read = is_whitelist || access_model(node) == "open";
@@ -117,16 +121,15 @@ fn adapt_affiliations(node: &mut NodeSnapshot, owner: &BareJid, report: &mut Rep
     }
 }
 
-/// Openfire shows a vCard's photo to everyone. Vesta shows it to those who may read the avatar, so an avatar with that
-/// image is opened.
+/// Opens the avatar nodes to everybody if their only image is the vCard's photo. Openfire shows that photo to
+/// everybody, but Vesta shows it only to those who may read the avatar.
 pub(super) fn open_public_avatar(context: &mut Context<'_>, owner: &BareJid, nodes: &mut [NodeSnapshot]) {
     let Some(photo) = context.photo_digests.get(owner) else { return };
     let images = nodes.iter().filter(|node| node.name == AVATAR_DATA_NODE).flat_map(|node| &node.items);
     let is_public = images.filter_map(|item| item.payload.as_ref()).all(|image| photo_digest(image) == *photo);
     let report = &mut context.importer.report;
-    for node in
-        nodes.iter_mut().filter(|node| AVATAR_NODES.contains(&node.name.as_str()) && access_model(node) != "open")
-    {
+    let avatar_nodes = nodes.iter_mut().filter(|node| AVATAR_NODES.contains(&node.name.as_str()));
+    for node in avatar_nodes.filter(|node| access_model(node) != "open") {
         if is_public {
             xml::set_field(&mut node.options, ACCESS_MODEL, "open");
             report.record_changed("PEP nodes", &node.name, "open to everybody, as the same photo in the vCard was");
@@ -137,7 +140,8 @@ pub(super) fn open_public_avatar(context: &mut Context<'_>, owner: &BareJid, nod
     }
 }
 
-/// Vesta copies private bookmarks, with their room passwords, into a bookmark node that is empty.
+/// Restricts each empty bookmark node to a whitelist, because Vesta copies the private bookmarks, with their room
+/// passwords, into such a node.
 pub(super) fn close_empty_bookmark_nodes(owner: &BareJid, nodes: &mut [NodeSnapshot], report: &mut Report) {
     for node in nodes.iter_mut().filter(|node| BOOKMARK_NODES.contains(&node.name.as_str())) {
         if node.items.is_empty() && access_model(node) != "whitelist" {

@@ -16,10 +16,12 @@ use crate::{Importer, Result, xep0227};
 
 type Verifiers = BTreeMap<Hash, Verifier>;
 
+/// What Openfire knows of an account's password.
 pub(super) enum Password {
     Plain(Secret),
     Scram {
         verifiers: Verifiers,
+        /// Whether the row also has an encrypted password, which could not be decrypted.
         decryption_failed: bool,
     },
     Missing,
@@ -59,11 +61,8 @@ impl PasswordReader {
 
     /// Like Openfire, prefers the encrypted password, then the plain one, then the SCRAM keys.
     pub(super) fn read(&mut self, row: &Row<'_>) -> RowResult<Password> {
-        let verifiers = match self.scram_table.remove(row.text("username")) {
-            Some(verifiers) => Ok(verifiers),
-            None if row.get("storedkey").is_none() => Ok(Verifiers::new()),
-            None => read_verifier(Hash::Sha1, row).map(|keys| [(Hash::Sha1, keys)].into()),
-        };
+        // Invalid SCRAM keys are an error only if there is no password.
+        let verifiers = self.take_verifiers(row);
         let encrypted = row.get("encryptedpassword");
         let password = match encrypted {
             Some(text) => self.decrypt(text, verifiers.as_ref().ok()),
@@ -72,13 +71,27 @@ impl PasswordReader {
         if let Some(password) = password {
             return Ok(if password.expose().is_empty() { Password::Missing } else { Password::Plain(password) });
         }
-        match verifiers? {
-            verifiers if !verifiers.is_empty() => {
-                Ok(Password::Scram { verifiers, decryption_failed: encrypted.is_some() })
-            }
-            _ if encrypted.is_none() => Ok(Password::Missing),
-            _ => Err("the password cannot be decrypted; name conf/security.xml with --security-xml".into()),
+        let verifiers = verifiers?;
+        let decryption_failed = encrypted.is_some();
+        if !verifiers.is_empty() {
+            Ok(Password::Scram { verifiers, decryption_failed })
+        } else if decryption_failed {
+            Err("the password cannot be decrypted; name conf/security.xml with --security-xml".into())
+        } else {
+            Ok(Password::Missing)
         }
+    }
+
+    /// A user's SCRAM keys: those in `ofUserScram`, or else the SHA-1 keys in the user's own row, if it has any.
+    fn take_verifiers(&mut self, row: &Row<'_>) -> Result<Verifiers, SkipReason> {
+        if let Some(verifiers) = self.scram_table.remove(row.text("username")) {
+            return Ok(verifiers);
+        }
+        if row.get("storedkey").is_none() {
+            return Ok(Verifiers::new());
+        }
+        let keys = read_verifier(Hash::Sha1, row)?;
+        Ok(Verifiers::from([(Hash::Sha1, keys)]))
     }
 
     /// A wrong key occasionally yields valid padding, so the result is checked against the SCRAM keys.
@@ -90,6 +103,7 @@ impl PasswordReader {
 }
 
 impl Password {
+    /// Whether this is `admin`, the password with which Openfire is installed.
     fn is_initial(&self) -> bool {
         match self {
             Self::Plain(password) => password.matches(b"admin"),
@@ -100,7 +114,8 @@ impl Password {
 
     pub(super) fn save(self, importer: &mut Importer, account: &BareJid) -> Result<()> {
         let report = &mut importer.report;
-        if importer.renames.old_name(account).or(account.local()) == Some("admin") && self.is_initial() {
+        let name_in_openfire = importer.renames.old_name(account).or(account.local());
+        if name_in_openfire == Some("admin") && self.is_initial() {
             let reason = "it still has Openfire's initial password, which everybody knows; set another with `vesta ctl user passwd`";
             report.record_changed("passwords", account, reason);
         }

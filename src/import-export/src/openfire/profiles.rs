@@ -33,7 +33,11 @@ impl Profile {
         }
         for (field, value) in [("name", &mut self.name), ("email", &mut self.email)] {
             let is_hidden = is_marked_invisible(properties, field) || !is_shown_by_search(context, field);
-            if is_hidden && let Some(value) = value.take() {
+            if !is_hidden {
+                continue;
+            }
+            let withheld = value.take();
+            if let Some(value) = withheld {
                 properties.push(format!("openfire.{field}={value}"));
                 let reason = format!(
                     "Openfire hid it from other users, so it goes into the account's property openfire.{field}, not the vCard"
@@ -115,17 +119,20 @@ fn has_value(element: &Element, value: &str) -> bool {
 fn save(context: &mut Context<'_>, account: &BareJid, original: Element, profile: &Profile) -> Result<()> {
     let name = profile.name.as_deref();
     let email = profile.email.as_deref();
-    let card = xml::with_profile(original.clone(), name, email, false);
+    let overwrites_fields = false;
+    let card = xml::with_profile(original.clone(), name, email, overwrites_fields);
     let report = &mut context.importer.report;
     for (column, value) in [("ofuser.name", name), ("ofuser.email", email)] {
-        match value.filter(|value| !has_value(&original, value)) {
-            Some(value) if has_value(&card, value) => {
-                let reason = "now in the user's vCard, which other users can read, as they could in Openfire's user search; \
-                    to hide them, set plugin.search.excludedFields to Name,Email in Openfire before the import";
-                report.record_changed(FIELDS_KIND, column, reason);
-            }
-            Some(_) => report.record_skipped(FIELDS_KIND, account, "the user's vCard has another one, which is kept"),
-            None => {}
+        let Some(value) = value else { continue };
+        if has_value(&original, value) {
+            continue;
+        }
+        if has_value(&card, value) {
+            let reason = "now in the user's vCard, which other users can read, as they could in Openfire's user search; \
+                to hide them, set plugin.search.excludedFields to Name,Email in Openfire before the import";
+            report.record_changed(FIELDS_KIND, column, reason);
+        } else {
+            report.record_skipped(FIELDS_KIND, account, "the user's vCard has another one, which is kept");
         }
     }
     context.importer.add_vcard(account, Some(card).filter(|card| !card.nodes().is_empty()))

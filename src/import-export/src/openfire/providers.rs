@@ -81,6 +81,7 @@ pub(super) struct Providers {
 }
 
 impl Providers {
+    /// Reads the providers from Openfire's properties. Without a class name, Openfire uses its database.
     pub(super) fn of(context: &Context<'_>, subject: Subject) -> Self {
         match context.property(&subject.property()) {
             None => Self::only(Provider::Database),
@@ -99,7 +100,9 @@ impl Providers {
         let mut providers = Self::default();
         for rank in ["primary", "secondary", "tertiary"] {
             let property = |key| context.property(&format!("hybrid{}Provider.{rank}Provider.{key}", subject.name()));
-            let default = matches!((subject, rank), (Subject::Auth, "primary")).then_some(Provider::Database);
+            // Only the primary provider of logins has a default.
+            let has_default = matches!((subject, rank), (Subject::Auth, "primary"));
+            let default = has_default.then_some(Provider::Database);
             let Some(provider) = property("className").map(Provider::from_class).or(default) else { continue };
             providers.general.push(provider);
             if let (Subject::Auth, Some(list)) = (subject, property("overrideList")) {
@@ -131,7 +134,8 @@ impl Providers {
                 providers.overrides.push((list_property(context, list), provider(format!("{set}.provider"))));
             }
         }
-        // Openfire's choice for a user in two sets is undefined, so the database comes last.
+        // Openfire's choice for a user in two sets is undefined. The first match decides here, and the database comes
+        // last, so that possibly stale rows are not used.
         providers.overrides.sort_by_key(|(_, provider)| *provider == Provider::Database);
         providers
     }
@@ -147,7 +151,7 @@ impl Providers {
     }
 
     /// Whether Openfire asks `provider` about this user. `is_administrator` is `None` if the administrators are
-    /// unknown.
+    /// unknown. The answer is then true only if it holds either way.
     pub(super) fn uses_for(&self, provider: Provider, username: &str, is_administrator: Option<bool>) -> bool {
         if let Some((_, only)) = self.overrides.iter().find(|(users, _)| users.contains(username)) {
             return *only == provider;
@@ -173,7 +177,7 @@ fn child_properties(context: &Context<'_>, parent: &str) -> BTreeSet<String> {
     children.map(|child| format!("{prefix}{child}")).collect()
 }
 
-/// Openfire stores a list as one child property per entry, or else with commas.
+/// The entries of a list. Openfire stores it as one child property per entry, or else as one value with commas.
 fn list_property(context: &Context<'_>, name: &str) -> BTreeSet<String> {
     let children = child_properties(context, name);
     if children.is_empty() {

@@ -16,6 +16,8 @@ use crate::rename::Renames;
 const ADDRESS_LISTS: &str =
     "admin.authorizedJIDs* create.jid* sysadmin.jid* xmpp.pubsub.create.jid* xmpp.pubsub.sysadmin.jid*";
 const LIST_SEPARATORS: [char; 5] = [',', ' ', '\t', '\r', '\n'];
+/// The value of `ofBookmarkPerm.bookmarkType` for a user. Any other value means a group.
+const BOOKMARK_FOR_USER: i64 = 0;
 
 /// The kinds of values that name an account or a room.
 enum Reference {
@@ -27,12 +29,14 @@ enum Reference {
 }
 
 impl Reference {
+    /// What a column of this row refers to. `None` if a rename cannot change it.
     fn of(table: &str, column: &str, row: &Row<'_>) -> Option<Self> {
         Some(match (table, column) {
             ("ofgroupuser", "username") if row.text(column).contains('@') => Self::Address,
             (_, "username") => Self::UserName,
-            ("ofbookmarkperm", "name") if row.number("bookmarktype") == Some(0) => Self::UserName,
+            ("ofbookmarkperm", "name") if row.number("bookmarktype") == Some(BOOKMARK_FOR_USER) => Self::UserName,
             ("ofmucroom" | "ofmucroomretiree", "name") => Self::RoomName,
+            // The address of a group encodes its name, and groups are not renamed.
             (_, "jid") if group_name(row.text(column)).is_some() => return None,
             (_, "jid" | "sender" | "fromjid" | "tojid" | "ispmforjid" | "creator" | "owner" | "serviceid") => {
                 Self::Address
@@ -83,6 +87,7 @@ fn rewrite_list(renames: &Renames, list: &str) -> String {
     Vec::from_iter(addresses.map(|it| renames.address(it).unwrap_or_else(|| it.into()))).join(",")
 }
 
+/// Wraps the tables, and rewrites each row as it is read.
 struct RenamedTables {
     original: Box<dyn Tables>,
     domains: Domains,

@@ -52,24 +52,32 @@ pub(super) fn from_row(row: &Row<'_>) -> Form {
         }
     }
     set_field(&mut form, "muc#roomconfig_whois", if row.flag("candiscoverjid") { "anyone" } else { "moderators" });
-    let private_messages = match choice(row, "allowpm", 3) {
+    set_field(&mut form, "muc#roomconfig_allowpm", private_message_senders(row));
+    if let Some(count) = row.number("maxusers").filter(|count| *count > 0) {
+        set_field(&mut form, "muc#roomconfig_maxusers", &count.to_string());
+    }
+    let mask = broadcast_role_bits(row);
+    let roles = ROLE_BITS.into_iter().filter(|(bit, _)| mask & bit != 0);
+    form.with(Field::new("muc#roomconfig_presencebroadcast", roles.map(|(_, role)| role)))
+}
+
+/// Who may send private messages. An invalid value means nobody.
+fn private_message_senders(row: &Row<'_>) -> &'static str {
+    let highest_value = 3;
+    match choice(row, "allowpm", highest_value) {
         Some(0) => "anyone",
         Some(1) => "participants",
         Some(2) => "moderators",
         _ => "none",
-    };
-    set_field(&mut form, "muc#roomconfig_allowpm", private_messages);
-    if let Some(count) = row.number("maxusers").filter(|count| *count > 0) {
-        set_field(&mut form, "muc#roomconfig_maxusers", &count.to_string());
     }
-    // A missing value means all roles, and an invalid one means none.
-    let mask = if row.get("rolestobroadcast").is_some() {
-        choice(row, "rolestobroadcast", ALL_ROLE_BITS).unwrap_or(0)
-    } else {
-        ALL_ROLE_BITS
-    };
-    let roles = ROLE_BITS.into_iter().filter(|(bit, _)| mask & bit != 0);
-    form.with(Field::new("muc#roomconfig_presencebroadcast", roles.map(|(_, role)| role)))
+}
+
+/// The `ROLE_BITS` of the roles whose presence is broadcast. A missing value means all roles, and an invalid one none.
+fn broadcast_role_bits(row: &Row<'_>) -> i64 {
+    if row.get("rolestobroadcast").is_none() {
+        return ALL_ROLE_BITS;
+    }
+    choice(row, "rolestobroadcast", ALL_ROLE_BITS).unwrap_or(0)
 }
 
 /// The configuration of a room that only occupies its name.

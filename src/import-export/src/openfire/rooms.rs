@@ -19,6 +19,7 @@ use crate::{Error, Importer, Report, Result, xml};
 
 const RETIRED_KIND: &str = "retired room names";
 
+/// A room that is created, and whose configuration `save` has yet to store.
 pub(super) struct Room {
     pub(super) stored: StoredRoom,
     pub(super) form: Form,
@@ -65,12 +66,14 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<Rooms> {
     Ok(Rooms { services: services.into_values().collect(), rooms })
 }
 
+/// Reads the room services, and adds the enabled ones to the host.
 fn import_services(import: &mut Import<'_>) -> Result<Services> {
     let mut services = Services::new();
     let disabled = super::settings::disabled_room_services(import)?;
     import.for_each_row("ofmucservice", "room services", &["subdomain"], |context, row| {
         let subdomain = vesta_xmpp::jid::prepare_domain(row.text("subdomain")).map_err(|error| error.to_string())?;
-        if disabled.iter().all(|it| *it != subdomain) {
+        let is_enabled = disabled.iter().all(|it| *it != subdomain);
+        if is_enabled {
             context.importer.ensure_room_service(&context.domain, &subdomain);
         }
         if row.flag("ishidden") {
@@ -92,9 +95,11 @@ fn room_jid(context: &Context<'_>, services: &Services, row: &Row<'_>) -> RowRes
     Ok(crate::rename::address(row.text("name"), &format!("{subdomain}.{}", context.domain))?)
 }
 
+/// Keeps a retired name taken, by creating a room that nobody can join.
 fn reserve_name(importer: &mut Importer, jid: &BareJid) -> RowResult {
     let room = StoredRoom::new(jid.clone(), &room_config::most_restrictive(), importer.room_secret(jid))?;
-    if importer.create_account_or_entity(RETIRED_KIND, jid, jid.as_str(), importer.options.now)? {
+    let is_created = importer.create_account_or_entity(RETIRED_KIND, jid, jid.as_str(), importer.options.now)?;
+    if is_created {
         let reason = "a hidden room without members holds the name; `vesta ctl room close` frees it";
         importer.report.record_changed(RETIRED_KIND, jid, reason);
         importer.add_changes(jid, room.store_changes())?;
@@ -102,11 +107,14 @@ fn reserve_name(importer: &mut Importer, jid: &BareJid) -> RowResult {
     Ok(())
 }
 
+/// Creates a room's entity. `None` if the importer has skipped the room, and has reported why.
 fn create_room(importer: &mut Importer, jid: BareJid, row: &Row<'_>) -> RowResult<Option<Room>> {
     let form = room_config::from_row(row);
     let stored = StoredRoom::new(jid.clone(), &form, importer.room_secret(&jid))?;
     let created_at = row.time("creationdate").ok();
-    if !importer.create_account_or_entity("rooms", &jid, jid.as_str(), created_at.unwrap_or(importer.options.now))? {
+    let creation_time = created_at.unwrap_or(importer.options.now);
+    let is_created = importer.create_account_or_entity("rooms", &jid, jid.as_str(), creation_time)?;
+    if !is_created {
         return Ok(None);
     }
     report_changes(&jid, row, &mut importer.report);
@@ -137,6 +145,7 @@ fn report_changes(jid: &BareJid, row: &Row<'_>, report: &mut Report) {
     }
 }
 
+/// The subject as a message. The column holds either a whole stanza or only the text.
 fn read_subject(jid: &BareJid, row: &Row<'_>, report: &mut Report) -> Option<Envelope> {
     let text = row.clean_text("subject")?;
     let message = if text.starts_with("<message ") {
@@ -144,20 +153,22 @@ fn read_subject(jid: &BareJid, row: &Row<'_>, report: &mut Report) -> Option<Env
     } else {
         groupchat_message([("subject", Some(text))])
     };
-    message.map_err(|reason| report.record_skipped("room subjects", jid, reason)).ok()
+    match message {
+        Ok(message) => Some(message),
+        Err(reason) => {
+            report.record_skipped("room subjects", jid, reason);
+            None
+        }
+    }
 }
 
 impl Room {
+    /// Stores the room's configuration and subject.
     pub(super) fn save(&mut self, importer: &mut Importer) -> Result<()> {
         let jid = self.stored.jid.clone();
         let secret = importer.room_secret(&jid);
-        // Vesta's own lock is for new rooms, and destroys a room once it is empty. A password closes the room without
-        // that risk.
         if let Some(cause) = self.closing_cause {
-            let suffix = format!("-closed-{:032x}", digest128(&[secret.as_bytes(), b"closed room"]));
-            let old = self.form.value(PASSWORD_FIELD).unwrap_or_default();
-            let password = [&old[..old.floor_char_boundary(TEXT_BYTES_MAX - suffix.len())], &suffix].concat();
-            xml::set_field(&mut self.form, PASSWORD_FIELD, &password);
+            self.close_with_password(&secret);
             let reason = format!(
                 "{cause}, so a random password closes it; an owner can change that in the room's configuration"
             );
@@ -169,6 +180,16 @@ impl Room {
         importer.add_changes(&jid, subject_changes.into_iter().chain(room.store_changes()))
     }
 
+    /// Appends an unguessable suffix to the room's password. Vesta's own lock would not do: it is for new rooms, and
+    /// destroys a room once it is empty.
+    fn close_with_password(&mut self, secret: &str) {
+        let suffix = format!("-closed-{:032x}", digest128(&[secret.as_bytes(), b"closed room"]));
+        let old = self.form.value(PASSWORD_FIELD).unwrap_or_default();
+        let password = [&old[..old.floor_char_boundary(TEXT_BYTES_MAX - suffix.len())], &suffix].concat();
+        xml::set_field(&mut self.form, PASSWORD_FIELD, &password);
+    }
+
+    /// The changes that store the subject with its time and author. `None` if the room has no usable subject.
     fn subject_changes(&self, importer: &Importer) -> Option<Vec<Change>> {
         let message = self.subject.clone()?;
         let delay_stamp = |element: Element| {

@@ -23,13 +23,16 @@ const NOTHING_PENDING: i64 = -1;
 struct Membership {
     roster_id: i64,
     rank: i16,
+    /// The index of the group's name in [`RosterGroups::names`].
     name_index: u32,
+    /// Whether a roster item has claimed this row.
     is_used: bool,
 }
 
+/// The groups of all roster items.
 #[derive(Default)]
 struct RosterGroups {
-    /// Sorted.
+    /// Sorted by roster item, and then by rank.
     memberships: Vec<Membership>,
     names: Vec<String>,
 }
@@ -68,12 +71,13 @@ impl RosterGroups {
     }
 }
 
+/// Imports every roster item with its groups, and reports the groups that belong to no item.
 pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
-    let is_used = Providers::of(&import.context, Subject::Roster).includes(Provider::Database);
+    let uses_database = Providers::of(&import.context, Subject::Roster).includes(Provider::Database);
     let mut groups = RosterGroups::read(import)?;
     import.for_each_row("ofroster", KIND, &["username", "jid"], |context, row| {
         let item_groups = groups.take(row.number("rosterid").unwrap_or(-1));
-        if !is_used {
+        if !uses_database {
             return Err(Subject::Roster.unused_reason().into());
         }
         let account = context.row_account(row)?;
@@ -105,11 +109,13 @@ fn end_subscription_of_stranger(context: &mut Context<'_>, account: &BareJid, it
     Ok(())
 }
 
+/// The subscription in the column `sub`. `None` if it is not one of the numbers 0 to 3.
 pub(super) fn subscription_of(row: &Row<'_>) -> Option<Subscription> {
     let by_number = [Subscription::None, Subscription::To, Subscription::From, Subscription::Both];
     by_number.get(usize::try_from(row.number("sub")?).ok()?).copied()
 }
 
+/// Converts a row of `ofRoster`, and reports a pending state that cannot be kept.
 fn roster_item(account: &BareJid, row: &Row<'_>, groups: Vec<String>, report: &mut Report) -> RowResult<RosterItem> {
     let contact = xml::parse_jid(row.text("jid"))?;
     let subscription = subscription_of(row).ok_or("it is being removed, or its subscription is invalid")?;
@@ -122,13 +128,16 @@ fn roster_item(account: &BareJid, row: &Row<'_>, groups: Vec<String>, report: &m
         let reason = "a pending state is dropped, because it is no open request for a subscription";
         report.record_changed(KIND, format_args!("{account} {contact}"), reason);
     }
-    let pending_in = has_request.then(|| xml::serialize(&request(account, &contact, row, report)).into());
+    let pending_in =
+        if has_request { Some(xml::serialize(&request(account, &contact, row, report)).into()) } else { None };
     // Openfire does not show a roster item that only holds a pending subscription request.
-    let listed = !(has_request && subscription == Subscription::None && !pending_out);
+    let only_holds_request = has_request && subscription == Subscription::None && !pending_out;
+    let listed = !only_holds_request;
     let name = row.clean_text("nick");
     Ok(RosterItem { contact, name, groups, subscription, pending_out, pending_in, approved: false, listed })
 }
 
+/// The contact's pending subscription request: the stored stanza if it is valid, or else an empty request.
 fn request(account: &BareJid, contact: &Jid, row: &Row<'_>, report: &mut Report) -> Envelope {
     let kind = StanzaType::Presence(PresenceType::Subscribe);
     let stanza = match row.get("stanza").map(xml::parse_stanza) {

@@ -25,6 +25,7 @@ const PBKDF2_ROUNDS: NonZeroU32 = NonZeroU32::new(100_000).expect("not zero");
 /// AES-GCM with Openfire's IV of 16 bytes. aws-lc-rs supports only the usual 12.
 type Gcm = aes_gcm::AesGcm<aes_gcm::aes::Aes128, U16>;
 
+/// The keys with which Openfire has encrypted its properties.
 #[derive(Default)]
 pub(super) struct SecurityConfig {
     /// The content of `security.xml`. Empty if there is none.
@@ -61,6 +62,30 @@ pub(super) fn may_be_ciphertext(value: &str, has_iv: bool) -> bool {
     has_blowfish_shape(value) || (!value.contains(' ') && parse_base64(value).is_some_and(has_aes_length))
 }
 
+/// The current property key, followed by the old and the new key of a pending change.
+fn read_property_keys(file: &XmlFile, path: &Path) -> Result<Vec<PropertyKey>> {
+    let mut secrets = Vec::new();
+    if let Some(obfuscated) = file.value("encrypt.key.current") {
+        let secret = decrypt_cbc(obfuscated, &BUILT_IN_KEY, BUILT_IN_IV);
+        secrets.push(secret.ok_or_else(|| input_error(path, "encrypt/key/current is invalid"))?);
+    }
+    secrets.extend(file.values("encrypt.key.old").map(String::from));
+    secrets.extend(file.values("encrypt.key.new").map(String::from));
+    Ok(secrets.into_iter().map(|secret| PropertyKey { secret: Some(secret), blowfish: OnceCell::new() }).collect())
+}
+
+/// The salt of the Blowfish keys, if they are derived by PBKDF2.
+fn read_blowfish_salt(file: &XmlFile, path: &Path) -> Result<Option<Vec<u8>>> {
+    let uses_pbkdf2 = file.value("encrypt.blowfish.kdf").is_some_and(|name| name.eq_ignore_ascii_case("pbkdf2"));
+    if !uses_pbkdf2 {
+        return Ok(None);
+    }
+    // Openfire creates the salt when it first uses Blowfish, which a site with AES may never do.
+    let Some(text) = file.value("encrypt.blowfish.salt") else { return Ok(None) };
+    let salt = parse_base64(text).ok_or_else(|| input_error(path, "encrypt/blowfish/salt is not base64"))?;
+    Ok(Some(salt))
+}
+
 impl SecurityConfig {
     pub(super) fn read(path: Option<&Path>) -> Result<Self> {
         let Some(path) = path else { return Ok(Self::default()) };
@@ -68,20 +93,8 @@ impl SecurityConfig {
         if file.root != "security" {
             return Err(input_error(path, "not Openfire's security.xml"));
         }
-        let mut secrets = Vec::new();
-        if let Some(obfuscated) = file.value("encrypt.key.current") {
-            let secret = decrypt_cbc(obfuscated, &BUILT_IN_KEY, BUILT_IN_IV);
-            secrets.push(secret.ok_or_else(|| input_error(path, "encrypt/key/current is invalid"))?);
-        }
-        secrets.extend(file.values("encrypt.key.old").chain(file.values("encrypt.key.new")).map(String::from));
-        let keys = secrets.into_iter().map(|it| PropertyKey { secret: Some(it), blowfish: OnceCell::new() }).collect();
-        let mut salt = None;
-        if file.value("encrypt.blowfish.kdf").is_some_and(|name| name.eq_ignore_ascii_case("pbkdf2")) {
-            // Openfire creates the salt when it first uses Blowfish, which a site with AES may never do.
-            let parse =
-                |text| parse_base64(text).ok_or_else(|| input_error(path, "encrypt/blowfish/salt is not base64"));
-            salt = file.value("encrypt.blowfish.salt").map(parse).transpose()?;
-        }
+        let keys = read_property_keys(&file, path)?;
+        let salt = read_blowfish_salt(&file, path)?;
         Ok(Self { file, keys, built_in_key: PropertyKey::default(), salt })
     }
 
@@ -107,6 +120,7 @@ impl SecurityConfig {
         self.keys.iter().chain([&self.built_in_key]).filter_map(decrypt).find(is_text)
     }
 
+    /// Tries the key that `security.xml` prescribes, and then the SHA-1 key that older values have.
     fn decrypt_blowfish(&self, key: &PropertyKey, value: &str) -> Option<String> {
         let secret = key.secret.as_deref().unwrap_or(BUILT_IN_BLOWFISH_SECRET);
         let cipher = key.blowfish.get_or_init(|| self.derive_blowfish_key(secret));
@@ -115,25 +129,34 @@ impl SecurityConfig {
 }
 
 impl PropertyKey {
+    /// Tries AES-GCM if the value has an IV, and then AES-CBC.
     fn decrypt_aes(&self, value: &str, iv: Option<[u8; 16]>) -> Option<String> {
         // The secret's bytes overwrite the start of the built-in key.
         let mut key = BUILT_IN_KEY;
         for (byte, secret_byte) in key.iter_mut().zip(self.secret.as_deref().unwrap_or_default().bytes()) {
             *byte = secret_byte;
         }
-        iv.and_then(|iv| decrypt_gcm(value, &key, iv)).or_else(|| decrypt_cbc(value, &key, iv.unwrap_or(BUILT_IN_IV)))
+        if let Some(iv) = iv
+            && let Some(plain) = decrypt_gcm(value, &key, iv)
+        {
+            return Some(plain);
+        }
+        decrypt_cbc(value, &key, iv.unwrap_or(BUILT_IN_IV))
     }
 }
 
 fn decrypt_gcm(text: &str, key: &[u8; 16], iv: [u8; 16]) -> Option<String> {
     let cipher = Gcm::new_from_slice(key).ok()?;
-    String::from_utf8(cipher.decrypt(&iv.into(), parse_base64(text)?.as_slice()).ok()?).ok()
+    let ciphertext = parse_base64(text)?;
+    let plain = cipher.decrypt(&iv.into(), ciphertext.as_slice()).ok()?;
+    String::from_utf8(plain).ok()
 }
 
 fn decrypt_cbc(text: &str, key: &[u8; 16], iv: [u8; 16]) -> Option<String> {
     let key = PaddedBlockDecryptingKey::cbc_pkcs7(UnboundCipherKey::new(&AES_128, key).ok()?).ok()?;
     let mut bytes = parse_base64(text)?;
-    String::from_utf8(key.decrypt(&mut bytes, DecryptionContext::Iv128(iv.into())).ok()?.into()).ok()
+    let plain = key.decrypt(&mut bytes, DecryptionContext::Iv128(iv.into())).ok()?;
+    String::from_utf8(plain.into()).ok()
 }
 
 impl Blowfish {
@@ -145,10 +168,8 @@ impl Blowfish {
     pub(super) fn decrypt(&self, text: &str) -> Option<String> {
         let mut bytes = HEXLOWER_PERMISSIVE.decode(text.trim().as_bytes()).ok()?;
         let (iv, data) = bytes.split_at_mut_checked(8)?;
-        let plain = cbc::Decryptor::<blowfish::Blowfish>::new_from_slices(&self.0, iv)
-            .ok()?
-            .decrypt_padded::<Pkcs7>(data)
-            .ok()?;
+        let decryptor = cbc::Decryptor::<blowfish::Blowfish>::new_from_slices(&self.0, iv).ok()?;
+        let plain = decryptor.decrypt_padded::<Pkcs7>(data).ok()?;
         encoding_rs::UTF_16BE.decode_without_bom_handling_and_without_replacement(plain).map(Into::into)
     }
 }
