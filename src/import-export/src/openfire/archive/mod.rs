@@ -24,7 +24,7 @@ use super::tables::Row;
 use super::{Context, Import, RowError, RowResult};
 use crate::{Report, Result, xml};
 
-/// Their rows count twice in the progress display: when they are read, and when they are stored.
+/// The rows of these tables count twice in the progress display: when they are read, and when they are stored.
 pub(super) const MESSAGE_TABLES: [&str; 3] = ["ofoffline", "ofmucconversationlog", "ofmessagearchive"];
 const ARCHIVE_KIND: &str = "archived messages";
 const ROOM_KIND: &str = "room messages";
@@ -52,6 +52,8 @@ pub(super) fn import(import: &mut Import<'_>, rooms: &mut Rooms) -> Result<()> {
     timeline.save(import.context.importer, work)
 }
 
+/// Reads a row of a room's log. Also moves the room's creation time back to the message if that is older, and records
+/// who changed the subject last.
 fn read_logged_message<'a>(context: &mut Context<'_>, room: &mut Room, row: &'a Row<'_>) -> RowResult<RoomMessage<'a>> {
     let position = Position::read(context.importer, row, "logtime")?;
     let sender = bare_jid(row, "sender").ok().filter(|sender| *sender != room.stored.jid);
@@ -65,6 +67,8 @@ fn read_logged_message<'a>(context: &mut Context<'_>, room: &mut Room, row: &'a 
     Ok(RoomMessage { origin: Origin::Log, position, sender, nick: row.get("nickname"), content })
 }
 
+/// Reads the Monitoring plug-in's archive. One-to-one messages go to `timeline`. Room messages go to `history`, which
+/// merges them with the rooms' own logs.
 fn import_monitored_messages(
     import: &mut Import<'_>,
     rooms: &mut Rooms,
@@ -86,7 +90,9 @@ fn import_monitored_messages(
             return import_direct_message(context, timeline, position, direct_copies(row, to, content)?);
         }
         let room = rooms.get_mut(&to).ok_or("their room is not imported")?;
-        if position.time() < room.created_at || row.number("conversationid").is_some_and(|id| orphans.contains(&id)) {
+        let is_older_than_room = position.time() < room.created_at;
+        let is_from_other_room = row.number("conversationid").is_some_and(|id| orphans.contains(&id));
+        if is_older_than_room || is_from_other_room {
             return Err("they belong to a destroyed room, whose name another room has now".into());
         }
         if content.stanza.kind == CHAT {
@@ -108,10 +114,13 @@ struct Content {
 }
 
 impl Content {
+    /// Parses the column `stanza`. If that is empty or invalid, builds a stanza from the columns `subject` and `body`.
     fn read(row: &Row<'_>, kind: &'static str, report: &mut Report) -> RowResult<Self> {
-        match row.get("stanza").filter(|text| !text.trim().is_empty()).map(xml::parse_stanza) {
+        let stored_stanza = row.get("stanza").filter(|text| !text.trim().is_empty());
+        let has_text = row.get("body").is_some() || row.get("subject").is_some();
+        match stored_stanza.map(xml::parse_stanza) {
             Some(Ok(stanza)) => return Ok(Self { stanza, is_rebuilt: false }),
-            Some(Err(reason)) if row.get("body").or(row.get("subject")).is_none() => return Err(reason.into()),
+            Some(Err(reason)) if !has_text => return Err(reason.into()),
             Some(Err(_)) => report.record_changed(
                 kind,
                 row.text("messageid"),
@@ -124,11 +133,13 @@ impl Content {
     }
 }
 
+/// The full address, or the bare one if the resource is missing or invalid.
 fn with_optional_resource(bare: &BareJid, resource: Option<&str>) -> Jid {
     resource.and_then(|resource| bare.with_resource(resource).ok()).map_or_else(|| bare.clone().into(), Into::into)
 }
 
-/// A one-to-one message for the sender's and for the recipient's archive. Openfire has one row for both.
+/// The copies of a one-to-one message for the sender's and the recipient's archive, each with the owner of that
+/// archive. Openfire has one row for both.
 fn direct_copies(row: &Row<'_>, to: BareJid, content: Content) -> RowResult<Vec<(BareJid, Envelope)>> {
     let from = bare_jid(row, "fromjid")?;
     let full_from = with_optional_resource(&from, row.get("fromjidresource"));
@@ -142,13 +153,16 @@ fn direct_copies(row: &Row<'_>, to: BareJid, content: Content) -> RowResult<Vec<
         message.to.get_or_insert(full_to);
         return Ok(if from == to { vec![(from, message)] } else { vec![(from, message.clone()), (to, message)] });
     }
-    // In a room, `full_to` has the sender's nickname. Only the stanza contains the recipient's.
+    // This is a private message in a room. `to` is the room, and `full_to` has the sender's nickname. Only the stanza
+    // contains the recipient's nickname.
     let recipient = bare_jid(row, "ispmforjid")?;
     let addressed = message.to.clone().filter(|it| it.bare_str() == to.as_str()).unwrap_or_else(|| to.into());
     let sent = message.clone().with_from(full_from).with_to(addressed);
-    Ok(vec![(from, sent), (recipient.clone(), message.with_from(full_to).with_to(recipient))])
+    let received = message.with_from(full_to).with_to(recipient.clone());
+    Ok(vec![(from, sent), (recipient, received)])
 }
 
+/// Adds each copy to its owner's archive, if that account is imported. Skips the row if no owner is.
 fn import_direct_message(
     context: &mut Context<'_>,
     timeline: &mut Timeline,

@@ -29,13 +29,17 @@ fn archives_rooms(import: &mut Import<'_>) -> Result<Option<bool>> {
     })
 }
 
-/// Switches the archive on in the rooms that only the plug-in archived.
+/// Switches the archive on in the rooms that only the plug-in archived. Reports the other rooms without a log that the
+/// plug-in has archived, or may have.
 pub(super) fn continue_archiving(import: &mut Import<'_>, rooms: &mut Rooms) -> Result<()> {
     let is_enabled = archives_rooms(import)?;
+    // An empty list stands for all rooms.
     let names = split_list(import.context.property("conversation.roomsArchived").unwrap_or_default());
     for room in rooms.rooms.values_mut().filter(|room| room.form.value(LOGGING_FIELD) != Some("1")) {
         let is_listed = names.is_empty() || names.contains(&import.context.original_name(&room.stored.jid));
-        let reason = if is_listed && is_enabled.unwrap_or(room.has_monitored_messages) {
+        // If the setting is unknown, archived messages show that the plug-in was active.
+        let was_archiving = is_listed && is_enabled.unwrap_or(room.has_monitored_messages);
+        let reason = if was_archiving {
             xml::set_field(&mut room.form, LOGGING_FIELD, "1");
             "the Monitoring plug-in archived it, so it stays archived, and occupants are now told so"
         } else if room.has_monitored_messages {

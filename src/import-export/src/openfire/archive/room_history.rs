@@ -23,6 +23,8 @@ const TOLERANCE_MS: u64 = 10_000;
 const SERIES_GAP_MS: u64 = 3_600_000;
 /// The most messages that are compared with each other at once.
 const SERIES_MAX: usize = 512;
+/// Makes `Merger::flush` emit the whole series.
+const KEEP_NONE: usize = 0;
 /// Reactions and replies, which name a message by the id that Openfire gave it.
 const REFERENCE_NAMESPACES: [&str; 2] = ["urn:xmpp:reactions:0", "urn:xmpp:reply:0"];
 
@@ -72,6 +74,7 @@ struct Retraction {
     target: Digest,
 }
 
+/// Collects the room messages of both tables, until `merge_into` merges them.
 #[derive(Default)]
 pub(super) struct History {
     records: Sorter<Record>,
@@ -87,6 +90,7 @@ fn retracted_id(message: &Element) -> Option<Digest> {
 }
 
 impl History {
+    /// Converts a message to the form in which the room archives it, and keeps it with the ids that identify its copy.
     pub(super) fn push(&mut self, room: &Room, message: RoomMessage<'_>, importer: &mut Importer) -> RowResult {
         let sender = message.sender.as_ref().map(|it| (it, importer.id_of(it)));
         let report = &mut importer.report;
@@ -116,7 +120,9 @@ impl History {
             origin_id: element.child(ns::STANZA_ID, "origin-id").and_then(id_of),
             client_id: id_of(&element),
         };
-        self.retractions.extend(record.retraction_of(retracted_id(&element)));
+        if let Some(retraction) = record.retraction_of(retracted_id(&element)) {
+            self.retractions.insert(retraction);
+        }
         let bytes = record.entry.heap_bytes();
         Ok(self.records.push(record, bytes)?)
     }
@@ -124,16 +130,17 @@ impl History {
     pub(super) fn merge_into(self, timeline: &mut Timeline, report: &mut Report) -> Result<()> {
         let mut merger = Merger { series: Vec::new(), retractions: self.retractions, timeline, report };
         self.records.for_each(&mut |record| merger.push(record))?;
-        merger.flush(0)
+        merger.flush(KEEP_NONE)
     }
 }
 
-/// `None` if either value is unknown.
+/// Whether two values are equal. `None` if either is unknown.
 fn agree(one: Option<Digest>, other: Option<Digest>) -> Option<bool> {
     Some(one? == other?)
 }
 
 impl Record {
+    /// The request by which this record's sender would retract the message `target`. `None` if either is unknown.
     fn retraction_of(&self, target: Option<Digest>) -> Option<Retraction> {
         Some(Retraction { target: target?, author: self.sender?, room: digest(&self.entry.owner) })
     }
@@ -142,6 +149,7 @@ impl Record {
         self.entry.position.time_ms.abs_diff(other.entry.position.time_ms)
     }
 
+    /// Whether this record belongs to the same series as `previous`: the same text in the same room, soon after it.
     fn continues(&self, previous: &Self) -> bool {
         self.body == previous.body
             && self.entry.owner == previous.entry.owner
@@ -160,6 +168,7 @@ impl Record {
     }
 }
 
+/// Takes the sorted records, and emits each message once.
 struct Merger<'a> {
     /// Records of one room with the same text, oldest first.
     series: Vec<Record>,
@@ -171,7 +180,7 @@ struct Merger<'a> {
 impl Merger<'_> {
     fn push(&mut self, record: Record) -> Result<()> {
         if self.series.last().is_some_and(|last| !record.continues(last)) {
-            self.flush(0)?;
+            self.flush(KEEP_NONE)?;
         } else if self.series.len() >= SERIES_MAX {
             self.flush(SERIES_MAX / 2)?;
         }
@@ -179,7 +188,8 @@ impl Merger<'_> {
         Ok(())
     }
 
-    /// Emits the series, except for the newest `kept` unpaired records, whose copies may still follow.
+    /// Pairs each logged record of the series with the plug-in's closest match, and emits the messages. The newest
+    /// `kept` unpaired records stay in the series, because their copies may still follow.
     fn flush(&mut self, kept: usize) -> Result<()> {
         let (logged, mut monitored): (Vec<_>, Vec<_>) = self.series.drain(..).partition(|it| it.origin == Origin::Log);
         let mut unpaired = Vec::new();
@@ -203,7 +213,8 @@ impl Merger<'_> {
         self.emit(if logged.is_rebuilt && !monitored.is_rebuilt { monitored } else { logged })
     }
 
-    /// Openfire keeps a retracted message, and clients hide it by its id. With a new id, it would be visible again.
+    /// Adds a message to the timeline, unless its author has retracted it. Openfire keeps a retracted message, and
+    /// clients hide it by its id. With a new id, it would be visible again.
     fn emit(&mut self, record: Record) -> Result<()> {
         let is_retracted = |id| record.retraction_of(id).is_some_and(|it| self.retractions.contains(&it));
         if is_retracted(record.stanza_id) || is_retracted(record.origin_id) {

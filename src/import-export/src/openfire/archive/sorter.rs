@@ -46,18 +46,19 @@ impl<T: Ord + Serialize + DeserializeOwned> Sorter<T> {
     /// Writes the buffer to a new run. At `RUNS_MAX` runs, it merges the buffer and those runs into one long run
     /// instead.
     fn spill(&mut self) -> Result<()> {
-        // `part` takes everything, and gives back what is not to be merged.
-        let mut part = std::mem::take(self);
-        self.long_runs = std::mem::take(&mut part.long_runs);
-        if part.runs.len() < RUNS_MAX {
-            self.runs = std::mem::take(&mut part.runs);
+        let buffer = std::mem::take(&mut self.buffer);
+        self.buffer_bytes = 0;
+        if self.runs.len() < RUNS_MAX {
+            let part = Self { buffer, ..Self::default() };
             self.runs.push(part.into_run()?);
         } else {
+            let part = Self { buffer, runs: std::mem::take(&mut self.runs), ..Self::default() };
             self.long_runs.push(part.into_run()?);
         }
         Ok(())
     }
 
+    /// Writes all items in ascending order to a temporary file, one line of JSON each.
     fn into_run(self) -> Result<File> {
         let mut run = BufWriter::new(scratch::file().map_err(file_error)?);
         self.for_each(&mut |item| {
@@ -74,7 +75,7 @@ impl<T: Ord + Serialize + DeserializeOwned> Sorter<T> {
         let mut buffer = self.buffer.into_iter();
         let mut runs =
             Vec::from_iter(self.runs.into_iter().chain(self.long_runs).map(|file| BufReader::new(file).lines()));
-        // The buffer is the last source.
+        // The sources are numbered: first the runs, and then the buffer.
         let sources = 0..=runs.len();
         let mut next_of = |source: usize| -> Result<_> {
             let item = match runs.get_mut(source) {
@@ -83,13 +84,18 @@ impl<T: Ord + Serialize + DeserializeOwned> Sorter<T> {
             };
             Ok(item.map(|item| Reverse((item, source))))
         };
+        // The heap has the next item of each source, and yields the smallest first.
         let mut heads = BinaryHeap::new();
         for source in sources {
-            heads.extend(next_of(source)?);
+            if let Some(head) = next_of(source)? {
+                heads.push(head);
+            }
         }
         while let Some(Reverse((item, source))) = heads.pop() {
             visit(item)?;
-            heads.extend(next_of(source)?);
+            if let Some(head) = next_of(source)? {
+                heads.push(head);
+            }
         }
         Ok(())
     }

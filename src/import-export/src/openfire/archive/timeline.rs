@@ -21,10 +21,12 @@ pub(super) struct Position {
 }
 
 impl Position {
-    /// Fails if no message id exists for the row's time.
+    /// Reads a row's time and number. Fails if the time is in the future.
     pub(super) fn read(importer: &Importer, row: &Row<'_>, time_column: &str) -> RowResult<Self> {
         let time = row.time(time_column)?;
-        importer.message_id(MessageCategory::Archive, time, 0)?;
+        // Only the check of the time matters here. `Timeline::save` assigns the real id.
+        let any_number = 0;
+        importer.message_id(MessageCategory::Archive, time, any_number)?;
         Ok(Self { time_ms: time.0, number: row.number("messageid").unwrap_or(0) })
     }
 
@@ -58,7 +60,8 @@ impl Entry {
             List::Offline => (MessageCategory::Offline, None),
             List::Room => (MessageCategory::RoomHistory, message.from.clone()),
         };
-        let entry = message_entry(owner, StoredId::default(), message, peer, category)?;
+        let placeholder_id = StoredId::default();
+        let entry = message_entry(owner, placeholder_id, message, peer, category)?;
         let stanza = String::from_utf8(entry.stanza.to_vec()).map_err(|error| error.to_string())?;
         Ok(Self { owner: owner.to_string(), position, list, peer: entry.peer.to_string(), stanza })
     }
@@ -82,6 +85,7 @@ impl Entry {
     }
 }
 
+/// All messages of the import, which it sorts by owner and time.
 #[derive(Default)]
 pub(super) struct Timeline {
     entries: Sorter<Entry>,
@@ -101,6 +105,7 @@ impl Timeline {
         let mut id = StoredId::default();
         let mut saved = 0;
         self.entries.for_each(&mut |entry| {
+            // Each owner's messages are numbered separately.
             if entry.owner != owner {
                 owner.clone_from(&entry.owner);
                 id = StoredId::default();
