@@ -1,10 +1,12 @@
 //! Checks an indexed dump before anything is imported. Refuses it if it would be misread, and reports what it may lack.
 
+use std::path::Path;
+
 use super::formats::{DUMP_AGAIN, shell_word};
 use super::index::Table;
 use super::syntax::Dialect;
 use super::{Dump, KIND, layouts};
-use crate::{Report, Result, input_error};
+use crate::{Error, Report, Result, input_error};
 
 /// Columns whose absence would give someone more access.
 const RESTRICTING_COLUMNS: [&str; 4] = ["membersonly", "roompassword", "accessmodel", "propvalue"];
@@ -13,7 +15,34 @@ const UNDECLARED_CHARSET: &str = "MySQL writes ? for characters that a dump's ch
 const OMITTED_COLUMN: &str = "the export has no values for this column; if the database has some, export the table \
     again as CSV, with its CLOB and LONG columns";
 
+/// The columns of a table's definition. Without a definition, those that all of its known layouts have.
+fn expected_columns(table: &Table) -> Vec<String> {
+    let layouts = layouts::of(&table.name.table);
+    let mut expected = table.definition.columns.clone();
+    if let Some(first) = layouts.first()
+        && expected.is_empty()
+    {
+        expected.clone_from(&first.columns);
+        expected.retain(|column| layouts.iter().all(|layout| layout.columns.contains(column)));
+    }
+    expected
+}
+
+/// The error for a file that is not UTF-8, with the remedy for its dialect.
+fn encoding_error(path: &Path, line: u64, dialect: Dialect) -> Error {
+    if dialect == Dialect::MySql {
+        return input_error(path, format!("line {line} is not UTF-8, and {UNDECLARED_CHARSET}"));
+    }
+    let file = shell_word(path);
+    let copy = shell_word(&path.with_added_extension("utf8"));
+    let command = format!("iconv -f WINDOWS-1252 -t UTF-8 {file} > {copy}");
+    let remedy = format!("convert the file from its encoding, as with `{command}`, and put the result in its place");
+    input_error(path, format!("line {line} is not UTF-8; {remedy}"))
+}
+
 impl Dump {
+    /// Runs all checks, and fills in the columns of tables whose rows do not name them. `lacks_end_marker` says that
+    /// the format does not show whether the file is complete.
     pub(super) fn check(&mut self, lacks_end_marker: bool, report: &mut Report) -> Result<()> {
         self.check_hsqldb()?;
         self.check_sources()?;
@@ -32,19 +61,19 @@ impl Dump {
         self.tables.values().filter(|table| layouts::is_known(&table.name.table))
     }
 
-    /// HSQLDB's command `SCRIPT` includes the rows of cached tables, but the database's own script does not.
+    /// Refuses the script of an HSQLDB database whose cached tables are all empty. HSQLDB's command `SCRIPT` includes
+    /// the rows of cached tables, but the database's own script does not.
     fn check_hsqldb(&self) -> Result<()> {
         let cached = Vec::from_iter(self.tables.values().filter(|table| table.definition.is_cached));
-        match cached.first() {
-            Some(table) if cached.iter().all(|table| table.row_count() == 0) => {
-                let name = table.name.table.escape_debug();
-                self.refuse(format!(
-                    "the table {name} is CACHED, so its rows are not in this file; use HSQLDB's SET \
-                    TABLE {name} TYPE MEMORY"
-                ))
-            }
-            _ => Ok(()),
+        let Some(first) = cached.first() else { return Ok(()) };
+        if cached.iter().any(|table| table.row_count() > 0) {
+            return Ok(());
         }
+        let name = first.name.table.escape_debug();
+        self.refuse(format!(
+            "the table {name} is CACHED, so its rows are not in this file; use HSQLDB's SET \
+            TABLE {name} TYPE MEMORY"
+        ))
     }
 
     /// Refuses a table that is in several files, or for which the first pass has found a problem.
@@ -53,7 +82,8 @@ impl Dump {
             if let [first, .., last] = &table.ranges[..]
                 && first.input != last.input
             {
-                let [first, last] = [first, last].map(|range| self.inputs[range.input].path.display());
+                let first = self.inputs[first.input].path.display();
+                let last = self.inputs[last.input].path.display();
                 return self.refuse(format!(
                     "both {first} and {last} hold the table {}; remove one, or join them if they are parts of one dump",
                     table.name.table
@@ -68,6 +98,8 @@ impl Dump {
         Ok(())
     }
 
+    /// Refuses a dump that seems to be in another encoding than UTF-8. If other text shows that it is UTF-8, an invalid
+    /// line is only a damaged row, which is reported later.
     fn check_encoding(&self, report: &mut Report) -> Result<()> {
         let is_utf8 = self.is_hsqldb() || self.known_tables().any(|table| table.has_non_ascii_utf8);
         for table in self.known_tables() {
@@ -77,14 +109,7 @@ impl Dump {
                 && !range.session.is_unicode
             {
                 let path = &self.inputs[range.input].path;
-                if range.session.dialect == Dialect::MySql {
-                    return Err(input_error(path, format!("line {line} is not UTF-8, and {UNDECLARED_CHARSET}")));
-                }
-                let [file, copy] = [path, &path.with_added_extension("utf8")].map(|path| shell_word(path));
-                let command = format!("iconv -f WINDOWS-1252 -t UTF-8 {file} > {copy}");
-                let remedy =
-                    format!("convert the file from its encoding, as with `{command}`, and put the result in its place");
-                return Err(input_error(path, format!("line {line} is not UTF-8; {remedy}")));
+                return Err(encoding_error(path, line, range.session.dialect));
             }
         }
         let mut sessions = self.known_tables().flat_map(|table| &table.ranges).map(|range| &range.session);
@@ -95,6 +120,7 @@ impl Dump {
         Ok(())
     }
 
+    /// Reports the values that the dump's character set, or its way of writing NULL, may have changed.
     fn report_changed_values(&self, report: &mut Report) {
         let ranges = self.known_tables().filter(|table| table.definition.is_utf8mb4).flat_map(|table| &table.ranges);
         if let Some(charset) = ranges.filter_map(|range| range.session.charset.as_deref()).find(|it| *it != "utf8mb4") {
@@ -110,6 +136,7 @@ impl Dump {
         }
     }
 
+    /// Refuses a dump that is certainly incomplete, and reports one that may be.
     fn check_completeness(&self, lacks_end_marker: bool, report: &mut Report) -> Result<()> {
         let is_empty = |name: &str| self.tables.get(name).is_some_and(|table| table.row_count() == 0);
         if self.known_tables().all(|table| table.row_count() == 0) {
@@ -132,6 +159,8 @@ impl Dump {
         Ok(())
     }
 
+    /// Names the columns of the rows that have no column list: from the table's definition, or else from the one known
+    /// layout that the values fit.
     fn infer_columns(&mut self, report: &mut Report) -> Result<()> {
         let mut has_inferred = false;
         for (name, table) in &mut self.tables {
@@ -160,17 +189,11 @@ impl Dump {
         Ok(())
     }
 
+    /// Reports the columns that no row has a value for. Refuses the dump if such a column restricts access, and the
+    /// dump does not define its table.
     fn check_omitted_columns(&self, report: &mut Report) -> Result<()> {
         for table in self.known_tables().filter(|table| table.row_count() > 0) {
-            let layouts = layouts::of(&table.name.table);
-            let mut expected = table.definition.columns.clone();
-            // Without a definition, the columns that all of the table's known layouts have are expected.
-            if let Some(first) = layouts.first()
-                && expected.is_empty()
-            {
-                expected.clone_from(&first.columns);
-                expected.retain(|column| layouts.iter().all(|layout| layout.columns.contains(column)));
-            }
+            let expected = expected_columns(table);
             for column in expected.iter().filter(|column| !table.filled_columns.contains(*column)) {
                 if table.definition.columns.is_empty() && RESTRICTING_COLUMNS.contains(&column.as_str()) {
                     let name = &table.name.table;
@@ -187,22 +210,23 @@ impl Dump {
         Ok(())
     }
 
-    /// Some of Oracle's tools name a CLOB column, but write no value for it.
+    /// Whether all pubsub items lack their payload. Some of Oracle's tools name a CLOB column, but write no value for
+    /// it.
     fn has_emptied_payloads(&self) -> Result<bool> {
         let Some(table) = self.tables.get("ofpubsubitem") else { return Ok(false) };
         let may_be_oracle = table
             .ranges
             .iter()
             .any(|range| matches!(range.session.dialect, Dialect::Oracle | Dialect::Csv | Dialect::Standard));
-        let mut is_empty = may_be_oracle && table.row_count() > 0 && table.filled_columns.contains("payload");
-        if is_empty {
-            self.read("ofpubsubitem", &mut |row| {
-                if row.is_ok_and(|row| row.get("payload").is_some()) {
-                    is_empty = false;
-                }
-                Ok(())
-            })?;
+        let may_be_emptied = may_be_oracle && table.row_count() > 0 && table.filled_columns.contains("payload");
+        if !may_be_emptied {
+            return Ok(false);
         }
-        Ok(is_empty)
+        let mut has_payload = false;
+        self.read("ofpubsubitem", &mut |row| {
+            has_payload |= row.is_ok_and(|row| row.get("payload").is_some());
+            Ok(())
+        })?;
+        Ok(!has_payload)
     }
 }

@@ -23,6 +23,7 @@ const DOS_CODE_PAGES: [(&str, &str); 3] = [
 
 pub(super) struct CodePage {
     pub name: &'static str,
+    /// The byte of each character that is not ASCII.
     bytes: HashMap<char, u8>,
 }
 
@@ -31,13 +32,14 @@ impl CodePage {
         Self { name, bytes: upper_half.chars().zip(128..=255).collect() }
     }
 
-    /// Finds a code page in which all of the text is valid UTF-8. Undamaged text practically never is, unless it is
-    /// ASCII.
+    /// Finds the code page that has garbled the text: encoded back into it, all lines are valid UTF-8. That is
+    /// practically never so for undamaged text, unless it is ASCII. `None` if the text seems undamaged.
     pub fn detect(text: impl BufRead) -> io::Result<Option<Self>> {
         let upper_half = Vec::from_iter(128..=255);
         let mut candidates = Vec::from(DOS_CODE_PAGES.map(|(name, characters)| Self::new(name, characters)));
         for encoding in [IBM866, WINDOWS_1252, WINDOWS_1250, WINDOWS_1251] {
-            candidates.push(Self::new(encoding.name(), &encoding.decode_without_bom_handling(&upper_half).0));
+            let (characters, _) = encoding.decode_without_bom_handling(&upper_half);
+            candidates.push(Self::new(encoding.name(), &characters));
         }
         let mut is_ascii = true;
         for line in text.split(b'\n') {
@@ -65,7 +67,8 @@ impl CodePage {
 
     pub fn repair(&self, text: impl BufRead, output: &mut dyn Write) -> io::Result<()> {
         for line in text.split(b'\n') {
-            writeln!(output, "{}", self.original(&line?).ok_or(io::ErrorKind::InvalidData)?)?;
+            let original = self.original(&line?).ok_or(io::ErrorKind::InvalidData)?;
+            writeln!(output, "{original}")?;
         }
         Ok(())
     }

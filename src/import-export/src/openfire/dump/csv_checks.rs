@@ -11,15 +11,18 @@ pub(super) fn read_header(table: &str, fields: &[&str]) -> Option<Vec<String>> {
     is_header.then_some(names)
 }
 
-/// Checks one row. `columns` is empty until a header or a definition has named them.
+/// Checks one row, and returns what is wrong with the file. `columns` is empty until a header or a definition has named
+/// them.
 pub(super) fn find_problem(table: &str, columns: &[String], fields: &[&str], is_first: bool) -> Option<&'static str> {
-    if (is_first || columns.is_empty()) && read_header(table, fields).is_some() {
+    let may_be_header = is_first || columns.is_empty();
+    if may_be_header && read_header(table, fields).is_some() {
         if !is_first {
             return Some("has other lines above its header; remove them");
         }
         let is_padded = fields.iter().any(|name| name.trim() != *name);
         return is_padded.then_some("has fields that are padded with spaces; export it without padding");
     }
+    // A spreadsheet writes a decimal point, or a separator between groups of digits.
     let is_formatted = |field: &str| field.trim().contains(['.', ',', ' ', '\u{a0}', '\u{202f}']);
     let has_formatted_number = columns.len() == fields.len()
         && columns.iter().zip(fields).any(|(column, field)| layouts::is_numeric(table, column) && is_formatted(field));

@@ -38,22 +38,38 @@ fn convert(format: &str, command: &str) -> String {
 
 /// Advice for a file that begins with `head`, after any gzip compression is removed. `None` if it may be SQL or CSV.
 pub(super) fn advice_for_file(path: &Path, head: &[u8], is_gzip: bool) -> Option<String> {
+    advice_for_pg_archive(path, head, is_gzip)
+        .or_else(|| advice_for_container(path, head))
+        .or_else(|| advice_for_binary(path, head))
+        .or_else(|| advice_for_text(path, head))
+}
+
+fn restore(format: &str, command: &str, route: &str) -> String {
+    format!("this is {format}; restore it with `{command}`, then {route}")
+}
+
+fn advice_for_pg_archive(path: &Path, head: &[u8], is_gzip: bool) -> Option<String> {
+    let is_archive = head.starts_with(b"PGDMP") || head.starts_with(b"toc.dat\0");
+    if !is_archive {
+        return None;
+    }
+    let file = shell_word(path);
+    let output = output_name(path);
+    let command = if is_gzip {
+        format!("gzip -dc {file} | pg_restore -f {output}")
+    } else {
+        format!("pg_restore -f {output} {file}")
+    };
+    Some(convert("an archive in pg_dump's custom or tar format", &command))
+}
+
+/// Advice for the archives, compressed files and encodings that their first bytes identify.
+fn advice_for_container(path: &Path, head: &[u8]) -> Option<String> {
     let file = shell_word(path);
     let output = output_name(path);
     let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
-    let starts = |magic: &[u8]| head.starts_with(magic);
-    let is_binary = head.iter().take(512).any(|byte| *byte == 0);
     let unpack = |tool| convert(&format!("compressed with {tool}"), &format!("{tool} -dc {file} > {output}"));
-    let restore = |format, command: &str, route| format!("this is {format}; restore it with `{command}`, then {route}");
     Some(match head {
-        _ if starts(b"PGDMP") || starts(b"toc.dat\0") => {
-            let command = if is_gzip {
-                format!("gzip -dc {file} | pg_restore -f {output}")
-            } else {
-                format!("pg_restore -f {output} {file}")
-            };
-            convert("an archive in pg_dump's custom or tar format", &command)
-        }
         [b'P', b'K', ..] if extension == "bacpac" || extension == "dacpac" => restore(
             "a package of SQL Server",
             &format!(
@@ -74,35 +90,52 @@ pub(super) fn advice_for_file(path: &Path, head: &[u8], is_gzip: bool) -> Option
         [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
             convert("UTF-32", &format!("iconv -f UTF-32 -t UTF-8 {file} > {output}"))
         }
-        _ if is_binary && head.get(257..262) == Some(b"ustar") => {
-            convert("a tar archive", &format!("tar -xf {file} --one-top-level=openfire-dump"))
-        }
-        _ if starts(b"TAPE") || starts(b"MSSQLBAK") || is_binary && extension == "bak" => {
-            restore("a backup of SQL Server", "RESTORE DATABASE openfire FROM DISK = 'FILE'", SQL_SERVER_ROUTE)
-        }
-        _ if head.get(3..11) == Some(b"EXPORT:V") => {
-            restore("a file of Oracle's exp", &format!("imp USER file={file} full=y"), ORACLE_ROUTE)
-        }
-        _ if is_binary && extension == "dmp" => {
-            let name = shell_word(path.file_name().unwrap_or_default().as_ref());
-            restore(
-                "a file of Oracle Data Pump",
-                &format!("impdp USER directory=DATA_PUMP_DIR dumpfile={name}"),
-                ORACLE_ROUTE,
-            )
-        }
-        _ if starts(b"SQLite format 3") => {
-            "this is an SQLite database, which Openfire does not use; for Vesta's own, see `vesta import sqlite`".into()
-        }
-        _ if is_binary => format!("this is a binary file of an unknown format; {DUMP_AGAIN}"),
-        _ if has_only_returns(head) => {
-            convert("text with CR as the line ending", &format!(r"gzip -dcf {file} | tr '\r' '\n' > {output}"))
-        }
-        _ => return advice_for_xml(&file, head),
+        _ => return None,
     })
 }
 
-/// A line feed may still occur inside a value, so only the first line ending counts.
+/// Advice for tar archives, the databases' own backup formats, and any other binary file.
+fn advice_for_binary(path: &Path, head: &[u8]) -> Option<String> {
+    let file = shell_word(path);
+    let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
+    let is_binary = head.iter().take(512).any(|byte| *byte == 0);
+    let is_tar = is_binary && head.get(257..262) == Some(b"ustar");
+    let is_sql_server_backup =
+        head.starts_with(b"TAPE") || head.starts_with(b"MSSQLBAK") || (is_binary && extension == "bak");
+    let is_oracle_export = head.get(3..11) == Some(b"EXPORT:V");
+    if is_tar {
+        Some(convert("a tar archive", &format!("tar -xf {file} --one-top-level=openfire-dump")))
+    } else if is_sql_server_backup {
+        Some(restore("a backup of SQL Server", "RESTORE DATABASE openfire FROM DISK = 'FILE'", SQL_SERVER_ROUTE))
+    } else if is_oracle_export {
+        Some(restore("a file of Oracle's exp", &format!("imp USER file={file} full=y"), ORACLE_ROUTE))
+    } else if is_binary && extension == "dmp" {
+        let name = shell_word(path.file_name().unwrap_or_default().as_ref());
+        let command = format!("impdp USER directory=DATA_PUMP_DIR dumpfile={name}");
+        Some(restore("a file of Oracle Data Pump", &command, ORACLE_ROUTE))
+    } else if head.starts_with(b"SQLite format 3") {
+        Some(
+            "this is an SQLite database, which Openfire does not use; for Vesta's own, see `vesta import sqlite`"
+                .into(),
+        )
+    } else if is_binary {
+        Some(format!("this is a binary file of an unknown format; {DUMP_AGAIN}"))
+    } else {
+        None
+    }
+}
+
+fn advice_for_text(path: &Path, head: &[u8]) -> Option<String> {
+    let file = shell_word(path);
+    if !has_only_returns(head) {
+        return advice_for_xml(&file, head);
+    }
+    let output = output_name(path);
+    Some(convert("text with CR as the line ending", &format!(r"gzip -dcf {file} | tr '\r' '\n' > {output}")))
+}
+
+/// Whether lines end with a carriage return alone. A line feed may still occur inside a value, so only the first line
+/// ending counts.
 fn has_only_returns(head: &[u8]) -> bool {
     let first_line = head.split(|byte| *byte == b'\n').next().unwrap_or_default();
     let outside_values = first_line.split(|byte| *byte == b'\'').next().unwrap_or_default();
@@ -112,11 +145,17 @@ fn has_only_returns(head: &[u8]) -> bool {
 fn advice_for_xml(file: &str, head: &[u8]) -> Option<String> {
     let text = String::from_utf8_lossy(head);
     let text = text.trim_start_matches('\u{feff}').trim_start();
-    text.starts_with('<').then(|| match text {
-        _ if text.contains("urn:xmpp:pie:") => format!("this is XEP-0227; run `vesta import xep0227 {file}`"),
-        _ if text.contains("<Openfire") => "this is the export plug-in's own format; import Openfire's database, or export as XEP-0227 for `vesta import xep0227`".into(),
-        _ => format!("this is XML, not SQL; {DUMP_AGAIN}"),
-    })
+    if !text.starts_with('<') {
+        return None;
+    }
+    let advice = if text.contains("urn:xmpp:pie:") {
+        format!("this is XEP-0227; run `vesta import xep0227 {file}`")
+    } else if text.contains("<Openfire") {
+        "this is the export plug-in's own format; import Openfire's database, or export as XEP-0227 for `vesta import xep0227`".into()
+    } else {
+        format!("this is XML, not SQL; {DUMP_AGAIN}")
+    };
+    Some(advice)
 }
 
 /// Advice for a directory without `openfire.script`. `None` if it may hold a file for each table.

@@ -16,6 +16,7 @@ const BUFFERED_BYTES_MAX: usize = 16 << 20;
 /// The index of a row's column list, and its values. It is stored as JSON.
 type StoredRow = (usize, Vec<Option<Cow<'static, str>>>);
 
+/// The rows with one key, as consecutive JSON values. The older ones are in the file, and the newer ones in memory.
 #[derive(Default)]
 struct Group {
     /// The offset and length of each part in the file.
@@ -26,6 +27,7 @@ struct Group {
 #[derive(Default)]
 pub(super) struct Groups {
     groups: BTreeMap<Vec<String>, Group>,
+    /// The distinct column lists of the rows. A stored row refers to its list by index.
     column_lists: Vec<Vec<String>>,
     buffered_bytes: usize,
     file: Option<File>,
@@ -54,8 +56,12 @@ impl Groups {
         Ok(())
     }
 
+    /// Moves all buffered rows to the temporary file.
     fn spill(&mut self) -> io::Result<()> {
-        let mut file = self.file.take().map_or_else(scratch::file, Ok)?;
+        let mut file = match self.file.take() {
+            Some(file) => file,
+            None => scratch::file()?,
+        };
         for group in self.groups.values_mut().filter(|group| !group.buffered.is_empty()) {
             group.spilled.push((file.stream_position()?, group.buffered.len()));
             file.write_all(&std::mem::take(&mut group.buffered))?;
@@ -65,6 +71,7 @@ impl Groups {
         Ok(())
     }
 
+    /// Visits the groups in the order of their keys, and the rows of a group in the order in which they were added.
     pub fn for_each(&self, each: &mut RowCallback<'_>) -> Result<()> {
         for group in self.groups.values() {
             if let Some(file) = &self.file {
@@ -79,6 +86,7 @@ impl Groups {
         Ok(())
     }
 
+    /// Decodes stored rows, and passes each to the callback.
     fn replay(&self, part: &[u8], each: &mut RowCallback<'_>) -> Result<()> {
         for row in serde_json::Deserializer::from_slice(part).into_iter::<StoredRow>() {
             let (list, values) = row.map_err(failure)?;

@@ -15,6 +15,7 @@ use crate::Report;
 use crate::openfire::scratch;
 
 const BUFFER_BYTES: usize = 1 << 16;
+const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 
 pub(super) type FileParser<'a> = Parser<BufReader<&'a File>>;
 
@@ -31,22 +32,22 @@ pub(super) fn plain_name(path: &Path) -> String {
 }
 
 impl Input {
+    /// Opens a file as text, and detects its dialect. Reports each repair and guess that this takes.
     pub fn open(path: &Path, report: &mut Report) -> io::Result<Self> {
         let mut file = open_as_text(path)?;
         let head = read_head(&file)?;
         let mut session = initial_session(&plain_name(path), &head);
-        if session.is_unicode
-            && matches!(session.dialect, Dialect::Postgres | Dialect::MySql)
-            && let Some(page) = CodePage::detect(read_from(&file, 0)?)?
-        {
-            file = temporary_copy(|output| page.repair(read_from(&file, 0)?, output))?;
+        // PowerShell's `>` writes a byte order mark, and these databases' tools print their dumps.
+        let may_be_garbled = session.is_unicode && matches!(session.dialect, Dialect::Postgres | Dialect::MySql);
+        if may_be_garbled && let Some(page) = CodePage::detect(read_from_start(&file)?)? {
+            file = temporary_copy(|output| page.repair(read_from_start(&file)?, output))?;
             let reason = format!(
                 "the text was garbled with code page {}, as by PowerShell's `>`, and is repaired; check names with accents",
                 page.name
             );
             report.record_changed(KIND, path.display(), reason);
         }
-        if session.dialect == Dialect::Standard && has_only_mysql_escapes(read_from(&file, 0)?)? {
+        if session.dialect == Dialect::Standard && has_only_mysql_escapes(read_from_start(&file)?)? {
             session.has_backslash_escapes = true;
             let reason = "the file does not name its database, and its backslashes are read as MySQL's escapes; \
                 if it is from another database, add the first line `SET standard_conforming_strings = on;`";
@@ -60,17 +61,18 @@ impl Input {
     }
 }
 
+/// Opens a file so that it is seekable, uncompressed and not UTF-16. Fails with advice if its format is unsupported.
 fn open_as_text(path: &Path) -> io::Result<File> {
     let mut file = File::open(path)?;
     if !file.metadata()?.is_file() {
         file = temporary_copy(|output| io::copy(&mut &file, output))?;
     }
-    let is_gzip = read_head(&file)?.starts_with(&[0x1f, 0x8b]);
+    let is_gzip = read_head(&file)?.starts_with(GZIP_MAGIC);
     if is_gzip {
-        file = temporary_copy(|output| io::copy(&mut MultiGzDecoder::new(read_from(&file, 0)?), output))?;
+        file = temporary_copy(|output| io::copy(&mut MultiGzDecoder::new(read_from_start(&file)?), output))?;
     }
     if let Some(encoding) = detect_utf16(&read_head(&file)?) {
-        file = temporary_copy(|output| decode(read_from(&file, 0)?, encoding, output))?;
+        file = temporary_copy(|output| decode(read_from_start(&file)?, encoding, output))?;
     }
     match formats::advice_for_file(path, &read_head(&file)?, is_gzip) {
         Some(advice) => Err(io::Error::other(advice)),
@@ -78,6 +80,7 @@ fn open_as_text(path: &Path) -> io::Result<File> {
     }
 }
 
+/// What a file's name and first bytes show about its syntax.
 fn initial_session(name: &str, head: &[u8]) -> Session {
     let (stem, extension) = name.rsplit_once('.').unwrap_or((name, ""));
     let mut session = Session::new(match extension {
@@ -98,9 +101,13 @@ fn read_from(mut file: &File, offset: u64) -> io::Result<BufReader<&File>> {
     Ok(BufReader::with_capacity(BUFFER_BYTES, file))
 }
 
+fn read_from_start(file: &File) -> io::Result<BufReader<&File>> {
+    read_from(file, 0)
+}
+
 fn read_head(file: &File) -> io::Result<Vec<u8>> {
     let mut head = Vec::new();
-    read_from(file, 0)?.take(BUFFER_BYTES as u64).read_to_end(&mut head)?;
+    read_from_start(file)?.take(BUFFER_BYTES as u64).read_to_end(&mut head)?;
     Ok(head)
 }
 
@@ -108,6 +115,7 @@ pub(super) fn temporary_file_error(error: io::Error) -> String {
     format!("cannot write a temporary file: {error}; set TMPDIR to a directory with room for the dump")
 }
 
+/// Returns a temporary file that `write` has filled.
 fn temporary_copy<T>(write: impl FnOnce(&mut dyn Write) -> io::Result<T>) -> io::Result<File> {
     let copy = scratch::file().and_then(|file| {
         let mut output = BufWriter::with_capacity(BUFFER_BYTES, file);

@@ -4,8 +4,9 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::LazyLock;
 
-/// One order on each line, up to schema 40 and the Monitoring plug-in's schema 10. Older versions end at a `|`. A
-/// suffix gives a column's [`Shape`], and `ROOM` stands for [`ROOM_COLUMNS`].
+/// Each line has a table's name and one order of its columns, up to schema 40 and the Monitoring plug-in's schema 10.
+/// The columns before each `|` are the order of an older version. A suffix such as `:int` gives a column's [`Shape`],
+/// and `ROOM` stands for [`ROOM_COLUMNS`].
 const ORDERS: &str = "\
 ofuser username:user storedkey:key serverkey:key salt iterations:int? plainpassword encryptedpassword:hex name email creationdate:int modificationdate:int
 ofuser username:user plainpassword encryptedpassword:hex name email creationdate:int modificationdate:int | storedkey:key serverkey:key salt iterations:int?
@@ -92,6 +93,7 @@ fn shape(suffix: &str) -> Shape {
     }
 }
 
+/// One order of a table's columns, with the shape of each.
 #[derive(Clone, Default)]
 pub(super) struct Layout {
     pub columns: Vec<String>,
@@ -114,6 +116,7 @@ static LAYOUTS: LazyLock<HashMap<&str, Vec<Layout>>> = LazyLock::new(|| {
     tables
 });
 
+/// All layouts that a table has had. Empty for an unknown table.
 pub(super) fn of(table: &str) -> &'static [Layout] {
     LAYOUTS.get(table).map_or(&[], Vec::as_slice)
 }
@@ -130,23 +133,33 @@ pub(super) fn is_numeric(table: &str, column: &str) -> bool {
 
 /// The number of a table's rows, by the indices of the layouts that they fit.
 #[derive(Default)]
-pub(super) struct Evidence(BTreeMap<Vec<usize>, u64>);
+pub(super) struct Evidence {
+    row_counts: BTreeMap<Vec<usize>, u64>,
+}
+
+impl Layout {
+    fn fits(&self, values: &[&str]) -> bool {
+        self.shapes.len() == values.len() && self.shapes.iter().zip(values).all(|(fits, value)| fits(value))
+    }
+}
 
 impl Evidence {
+    /// Counts one row.
     pub fn add(&mut self, table: &str, values: &[&str]) {
-        let fitting = of(table).iter().enumerate().filter(|(_, layout)| {
-            layout.shapes.len() == values.len() && layout.shapes.iter().zip(values).all(|(fits, value)| fits(value))
-        });
-        *self.0.entry(fitting.map(|(index, _)| index).collect()).or_default() += 1;
+        let fitting = of(table).iter().enumerate().filter(|(_, layout)| layout.fits(values));
+        let indices = Vec::from_iter(fitting.map(|(index, _)| index));
+        *self.row_counts.entry(indices).or_default() += 1;
     }
 
     /// The only layout that no row speaks against. A minority of rows may fit no layout, because real tables have
     /// damaged rows.
     pub fn layout(&self, table: &str) -> Option<&'static Layout> {
-        let misfits = self.0.get(&Vec::new()).copied().unwrap_or(0);
-        let is_possible = |index: &usize| self.0.keys().all(|fitting| fitting.is_empty() || fitting.contains(index));
+        let rows: u64 = self.row_counts.values().sum();
+        let rows_without_layout = self.row_counts.get(&Vec::new()).copied().unwrap_or(0);
+        let is_possible =
+            |index: &usize| self.row_counts.keys().all(|fitting| fitting.is_empty() || fitting.contains(index));
         match Vec::from_iter((0..of(table).len()).filter(is_possible))[..] {
-            [index] if misfits * 2 < self.0.values().sum::<u64>() => of(table).get(index),
+            [index] if rows_without_layout * 2 < rows => of(table).get(index),
             _ => None,
         }
     }

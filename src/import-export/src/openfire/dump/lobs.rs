@@ -9,12 +9,20 @@ use super::Dump;
 use crate::{Result, input_error};
 
 const LOB_BYTES_MAX: u64 = 32 << 20;
+/// The size of a block if the script does not set one.
+const DEFAULT_BLOCK_KIB: u32 = 32;
 
 #[derive(Default)]
 struct Lob {
     size_bytes: u64,
-    /// The offset in the object, the offset in the file, and the length of each part.
-    parts: Vec<[u64; 3]>,
+    parts: Vec<Part>,
+}
+
+/// Consecutive blocks of one object. All fields count bytes.
+struct Part {
+    offset_in_object: u64,
+    offset_in_file: u64,
+    length: u64,
 }
 
 pub(super) struct Lobs {
@@ -32,11 +40,12 @@ impl Lobs {
     /// Returns `None` if the dump has no large objects.
     pub(super) fn open(dump: &Dump) -> Result<Option<Self>> {
         let Some(range) = dump.tables.get("lob_ids").and_then(|table| table.ranges.first()) else { return Ok(None) };
-        let block_bytes = u64::from(range.session.lob_block_kib.unwrap_or(32)) << 10;
+        let block_bytes = u64::from(range.session.lob_block_kib.unwrap_or(DEFAULT_BLOCK_KIB)) * 1024;
         let path = sibling(&dump.path, "lobs");
         let mut lobs = HashMap::<_, Lob>::new();
         let file = File::open(&path)
             .map_err(|error| input_error(&path, format_args!("{error}; it holds the bookmarks and PEP items")))?;
+        // The table `lob_ids` has the size of each object, and the table `lobs` has its parts.
         for table in ["lob_ids", "lobs"] {
             dump.read(table, &mut |row| {
                 let row = row.map_err(|place| input_error(&dump.path, place))?;
@@ -45,9 +54,11 @@ impl Lobs {
                 match table {
                     // The length counts UTF-16 units of two bytes.
                     "lob_ids" => lob.size_bytes = number("lob_length").saturating_mul(2),
-                    _ => lob.parts.push(
-                        ["block_offset", "block_addr", "block_count"].map(|it| number(it).saturating_mul(block_bytes)),
-                    ),
+                    _ => lob.parts.push(Part {
+                        offset_in_object: number("block_offset").saturating_mul(block_bytes),
+                        offset_in_file: number("block_addr").saturating_mul(block_bytes),
+                        length: number("block_count").saturating_mul(block_bytes),
+                    }),
                 }
                 Ok(())
             })?;
@@ -62,10 +73,15 @@ impl Lobs {
             .filter(|lob| lob.size_bytes <= LOB_BYTES_MAX)
             .ok_or_else(|| format!("large object {id} is missing or larger than 32 MiB"))?;
         let mut bytes = vec![0; lob.size_bytes as usize];
-        for &[offset, address, length] in lob.parts.iter().filter(|[offset, ..]| *offset < lob.size_bytes) {
-            let part = &mut bytes[offset as usize..offset.saturating_add(length).min(lob.size_bytes) as usize];
-            self.file.read_exact_at(part, address).map_err(|error| format!("large object {id}: {error}"))?;
+        for part in lob.parts.iter().filter(|part| part.offset_in_object < lob.size_bytes) {
+            // The last block may reach beyond the object's end.
+            let end = part.offset_in_object.saturating_add(part.length).min(lob.size_bytes);
+            let target = &mut bytes[part.offset_in_object as usize..end as usize];
+            self.file
+                .read_exact_at(target, part.offset_in_file)
+                .map_err(|error| format!("large object {id}: {error}"))?;
         }
-        Ok(encoding_rs::UTF_16BE.decode_without_bom_handling(&bytes).0.into())
+        let (text, _) = encoding_rs::UTF_16BE.decode_without_bom_handling(&bytes);
+        Ok(text.into())
     }
 }

@@ -22,6 +22,7 @@ fn namespace_label(name: &TableName) -> &str {
 }
 
 impl Location {
+    /// Splits off `#NAME`, unless the `#` is part of an existing file's name.
     pub fn parse(text: &str) -> Self {
         match text.rsplit_once('#') {
             Some((path, name)) if !Path::new(text).exists() && Path::new(path).exists() => {
@@ -31,6 +32,7 @@ impl Location {
         }
     }
 
+    /// The files to read: the named file, the script of an embedded database, or a directory's SQL and CSV files.
     pub fn files(&self, report: &mut Report) -> io::Result<Vec<PathBuf>> {
         if !self.path.metadata()?.is_dir() {
             return Ok(vec![self.path.clone()]);
@@ -42,11 +44,20 @@ impl Location {
         if let Some(advice) = formats::advice_for_directory(&self.path) {
             return Err(io::Error::other(advice));
         }
+        self.sql_and_csv_files(report)
+    }
+
+    /// The directory's SQL and CSV files, sorted by name. Reports its other entries, and fails if it has no such file.
+    fn sql_and_csv_files(&self, report: &mut Report) -> io::Result<Vec<PathBuf>> {
+        let paths = self.path.read_dir()?.map(|entry| Ok(entry?.path())).collect::<io::Result<BTreeSet<_>>>()?;
         let mut files = Vec::new();
-        for path in self.path.read_dir()?.map(|entry| Ok(entry?.path())).collect::<io::Result<BTreeSet<_>>>()? {
+        for path in paths {
             let name = plain_name(&path);
+            let is_configuration = ["conf", "security.xml", "openfire.xml"].contains(&name.as_str());
+            if name.starts_with('.') || is_configuration {
+                continue;
+            }
             match name.rsplit('.').next() {
-                _ if name.starts_with('.') || ["conf", "security.xml", "openfire.xml"].contains(&&*name) => {}
                 Some("sql" | "csv") if path.is_file() => files.push(path),
                 _ => report.record_skipped(KIND, path.display(), "only a directory's .sql and .csv files are read"),
             }
@@ -79,6 +90,8 @@ impl Location {
         Ok(selected)
     }
 
+    /// The database or schema to import: the only one with a table `ofUser`, or the one that the operator has named.
+    /// Those without any rows count only if none has rows.
     fn choose(&self, tables: &BTreeMap<TableName, Table>) -> Result<String, String> {
         let mut candidates = Vec::from_iter(tables.keys().filter(|name| name.table == "ofuser").map(namespace_label));
         let has_rows =

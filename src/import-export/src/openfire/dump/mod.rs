@@ -53,9 +53,10 @@ impl Dump {
         let location = Location::parse(location);
         let files = location.files(report).map_err(|error| input_error(&location.path, error))?;
         let path = if let [only] = &files[..] { only.clone() } else { location.path.clone() };
-        if plain_name(&path).ends_with(".script")
-            && lobs::sibling(&path, "log").metadata().is_ok_and(|log| log.len() > 0)
-        {
+        // HSQLDB keeps recent changes in a log, until it stops cleanly.
+        let has_unapplied_log = plain_name(&path).ends_with(".script")
+            && lobs::sibling(&path, "log").metadata().is_ok_and(|log| log.len() > 0);
+        if has_unapplied_log {
             let reason =
                 "Openfire is running or has crashed, so its latest data is not in this file; stop it cleanly first";
             return Err(input_error(&path, reason));
@@ -87,6 +88,8 @@ impl Dump {
         table.ranges.iter().try_for_each(|range| self.read_range(table, range, each))
     }
 
+    /// Parses a range of the file again, and passes each of the table's rows, or the reason why it is unreadable, to
+    /// `each`.
     fn read_range(&self, table: &Table, range: &RowRange, each: &mut RowCallback<'_>) -> Result<()> {
         let input = &self.inputs[range.input];
         let failure = |error| input_error(&input.path, error);
@@ -105,7 +108,11 @@ impl Dump {
             if range.has_header {
                 parser.next_row(&mut record).map_err(failure)?;
             }
-            while rows_left > 0 && parser.next_row(&mut record).map_err(failure)? {
+            while rows_left > 0 {
+                let has_row = parser.next_row(&mut record).map_err(failure)?;
+                if !has_row {
+                    break;
+                }
                 rows_left -= 1;
                 match self.values(table, columns, &record) {
                     Ok(values) => each(Ok(&Row { columns, values: &values }))?,
@@ -116,6 +123,7 @@ impl Dump {
         Ok(())
     }
 
+    /// A record's value for each column. An empty text becomes `None`.
     fn values<'a>(
         &self,
         table: &Table,
@@ -130,13 +138,21 @@ impl Dump {
             return Err("it repeats the header".into());
         }
         let is_lob = |column: &String| column == "payload" || table.definition.clobs.contains(column);
-        let values = texts.into_iter().zip(columns).map(|(text, column)| match &self.lobs {
-            _ if text.is_empty() => Ok(None),
-            // In place of a large object, the script has its numeric id.
-            Some(lobs) if is_lob(column) && text.parse::<u64>().is_ok() => lobs.text(text).map(|it| Some(it.into())),
-            _ => Ok(Some(text.into())),
-        });
-        values.collect()
+        let mut values = Vec::with_capacity(columns.len());
+        for (text, column) in texts.into_iter().zip(columns) {
+            if text.is_empty() {
+                values.push(None);
+            } else if let Some(lobs) = &self.lobs
+                && is_lob(column)
+                && text.parse::<u64>().is_ok()
+            {
+                // In place of a large object, the script has its numeric id.
+                values.push(Some(Cow::Owned(lobs.text(text)?)));
+            } else {
+                values.push(Some(Cow::Borrowed(text)));
+            }
+        }
+        Ok(values)
     }
 }
 

@@ -23,9 +23,15 @@ const NOT_COLUMNS: [&str; 14] = [
     "like",
 ];
 
+/// The `depth` for clauses that are outside all parentheses.
+pub(super) const TOP_LEVEL: usize = 0;
+/// The `depth` for the clauses of a list whose opening parenthesis has been consumed.
+pub(super) const IN_PARENTHESES: usize = 1;
+
 /// The names and keywords between two commas.
 pub type Clause = Vec<String>;
 
+/// What a dump's `CREATE TABLE` and `ALTER TABLE` statements say about a table.
 #[derive(Clone, Default)]
 pub struct Definition {
     pub columns: Vec<String>,
@@ -48,9 +54,11 @@ pub(super) fn read_clauses(lexer: &mut Lexer<impl BufRead>, depth: usize) -> io:
         check_size(bytes)?;
         if lexer.depth == depth && lexer.accept(b',')? {
             clauses.push(std::mem::take(&mut clause));
-        } else if clause == ["add"] && lexer.depth == 0 && lexer.accept(b'(')? {
-            // Oracle's `ADD (a, b)`.
-            clauses.extend(read_clauses(lexer, 1)?.into_iter().map(|column| [clause.clone(), column].concat()));
+        } else if clause == ["add"] && lexer.depth == TOP_LEVEL && lexer.accept(b'(')? {
+            // Oracle's `ADD (a, b)` becomes the clauses `ADD a` and `ADD b`.
+            for column in read_clauses(lexer, IN_PARENTHESES)? {
+                clauses.push([clause.clone(), column].concat());
+            }
         } else if lexer.depth > depth || matches!(lexer.peek()?, Token::Symbol(_)) {
             lexer.advance()?;
         } else {
@@ -69,11 +77,12 @@ impl Definition {
     pub(super) fn read(lexer: &mut Lexer<impl BufRead>) -> io::Result<Self> {
         let mut definition = Self::default();
         if lexer.accept(b'(')? {
-            for clause in read_clauses(lexer, 1)? {
+            for clause in read_clauses(lexer, IN_PARENTHESES)? {
                 definition.add(&Vec::from_iter(clause.iter().map(String::as_str)), None);
             }
         }
-        definition.is_utf8mb4 |= read_clauses(lexer, 0)?.iter().flatten().any(|word| word == "utf8mb4");
+        let table_options = read_clauses(lexer, TOP_LEVEL)?;
+        definition.is_utf8mb4 |= table_options.iter().flatten().any(|word| word == "utf8mb4");
         Ok(definition)
     }
 
@@ -110,7 +119,8 @@ impl Definition {
         }
     }
 
-    /// Adds a column at the place that its `words` name, else at `index`, else at the end.
+    /// Adds the column that `words` define. It goes to the place that they name, else to `index`, else to the end.
+    /// Ignores constraints, indexes and columns that exist already.
     fn add(&mut self, words: &[&str], index: Option<usize>) {
         let [name, details @ ..] = words else { return };
         if NOT_COLUMNS.contains(name) || self.position(name).is_some() {

@@ -14,7 +14,7 @@ fn without_line_ending(mut line: &[u8]) -> &[u8] {
     line
 }
 
-/// Returns false at the end of the block.
+/// Reads one line of tab-separated values, in which `\N` is NULL. Returns false for the line `\.` that ends the block.
 pub(super) fn read_copy_row(lines: &mut Lines<impl BufRead>, record: &mut Record) -> io::Result<bool> {
     lines.require_line()?;
     record.begin(lines.number());
@@ -32,8 +32,9 @@ pub(super) fn read_copy_row(lines: &mut Lines<impl BufRead>, record: &mut Record
 
 /// Moves to the first row of a CSV file, and returns the first possible separator in it that is outside quotes.
 pub(super) fn find_separator(lines: &mut Lines<impl BufRead>) -> io::Result<u8> {
-    if lines.rest().starts_with("\u{feff}".as_bytes()) {
-        lines.take(3);
+    let byte_order_mark = "\u{feff}".as_bytes();
+    if lines.rest().starts_with(byte_order_mark) {
+        lines.take(byte_order_mark.len());
     }
     // Excel's hint, and the first line of PowerShell's `Export-Csv`.
     if lines.rest().starts_with(b"sep=") || lines.rest().starts_with(b"#TYPE ") {
@@ -45,7 +46,8 @@ pub(super) fn find_separator(lines: &mut Lines<impl BufRead>) -> io::Result<u8> 
     Ok(*unquoted.find(|byte| b",;\t|".contains(byte)).unwrap_or(&b','))
 }
 
-/// Also skips the dashes that `sqlcmd` prints below the header. Returns false at the end of the file.
+/// Skips lines without values, and the dashes that `sqlcmd` prints below the header. Returns false at the end of the
+/// file.
 fn skip_empty_lines(lines: &mut Lines<impl BufRead>) -> io::Result<bool> {
     while lines.rest().iter().all(|byte| b",;\t|- \r\n\x1a".contains(byte)) {
         if !lines.next_line()? {
@@ -55,7 +57,20 @@ fn skip_empty_lines(lines: &mut Lines<impl BufRead>) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Returns false at the end of the file.
+/// Appends the text in the quotes that begin here to `value`. Does nothing if no quote begins here.
+fn read_quoted_text(lines: &mut Lines<impl BufRead>, value: &mut Vec<u8>) -> io::Result<()> {
+    while lines.rest().starts_with(b"\"") {
+        lines.take(1);
+        lines.read_until(b"\"", value)?;
+        // A doubled quote stands for one quote, and its second half opens the next part of the value.
+        if lines.rest().starts_with(b"\"") {
+            value.push(b'"');
+        }
+    }
+    Ok(())
+}
+
+/// Reads the next row into `record`. Returns false at the end of the file.
 pub(super) fn read_csv_row(lines: &mut Lines<impl BufRead>, separator: u8, record: &mut Record) -> io::Result<bool> {
     if !skip_empty_lines(lines)? {
         return Ok(false);
@@ -63,17 +78,11 @@ pub(super) fn read_csv_row(lines: &mut Lines<impl BufRead>, separator: u8, recor
     record.begin(lines.number());
     loop {
         let is_quoted = lines.rest().starts_with(b"\"");
-        while lines.rest().starts_with(b"\"") {
-            lines.take(1);
-            lines.read_until(b"\"", &mut record.bytes)?;
-            // A doubled quote stands for one quote, and its second half opens the next part of the value.
-            if lines.rest().starts_with(b"\"") {
-                record.bytes.push(b'"');
-            }
-        }
+        read_quoted_text(lines, &mut record.bytes)?;
         let rest = without_line_ending(lines.rest());
         let end = memchr::memchr(separator, rest);
-        match &rest[..end.unwrap_or(rest.len())] {
+        let unquoted = &rest[..end.unwrap_or(rest.len())];
+        match unquoted {
             [_, ..] if is_quoted => record.fault = Some("text follows a closing quote"),
             b"NULL" | b"(null)" | b"[NULL]" => record.has_null_word = true,
             b"\\N" => {}

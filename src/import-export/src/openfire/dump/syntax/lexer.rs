@@ -14,7 +14,7 @@ pub(super) enum Token {
     QuotedName,
     String,
     Symbol(u8),
-    /// A string that HSQLDB's line ends in.
+    /// A string that is still open at the end of its line. HSQLDB's strings never span lines.
     Unterminated,
     End,
 }
@@ -76,6 +76,7 @@ impl<R: BufRead> Lexer<R> {
         self.lines.session.dialect
     }
 
+    /// The next token, without consuming it. Its content is in `text`.
     pub fn peek(&mut self) -> io::Result<Token> {
         if let Some(token) = self.peeked {
             return Ok(token);
@@ -112,6 +113,7 @@ impl<R: BufRead> Lexer<R> {
         Ok(is_next)
     }
 
+    /// Whether the next token is one of these words.
     pub fn is_at(&mut self, words: &[&str]) -> io::Result<bool> {
         Ok(self.peek()? == Token::Word && words.iter().any(|word| word.as_bytes() == self.text))
     }
@@ -132,20 +134,26 @@ impl<R: BufRead> Lexer<R> {
         Ok(String::from_utf8_lossy(&self.text).to_lowercase())
     }
 
+    /// Whether the next token ends the statement. Some tools write no semicolons, so a line that begins with the first
+    /// word of a statement counts too.
     pub fn is_at_statement_end(&mut self) -> io::Result<bool> {
-        match self.peek()? {
-            Token::End | Token::Symbol(b';') => Ok(true),
-            _ if !self.starts_line => Ok(false),
-            // pg_dump indents the statements in a rule or function.
-            _ if self.dialect() == Dialect::Postgres => {
-                Ok(self.start.column == 0 && self.is_at(&["insert", "copy", "create"])?)
-            }
-            _ => self.is_at(&STATEMENT_WORDS),
+        if matches!(self.peek()?, Token::End | Token::Symbol(b';')) {
+            return Ok(true);
         }
+        if !self.starts_line {
+            return Ok(false);
+        }
+        if self.dialect() == Dialect::Postgres {
+            // pg_dump indents the statements in a rule or function.
+            let is_indented = self.start.column > 0;
+            return Ok(!is_indented && self.is_at(&["insert", "copy", "create"])?);
+        }
+        self.is_at(&STATEMENT_WORDS)
     }
 
     /// Skips tokens until only `depth` parentheses are open, or the statement ends.
     pub fn close_to(&mut self, depth: usize) -> io::Result<()> {
+        // At the end of the file, `advance` reports the truncation.
         while self.depth > depth && (self.peek()? == Token::End || !self.is_at_statement_end()?) {
             self.advance()?;
         }
@@ -154,11 +162,18 @@ impl<R: BufRead> Lexer<R> {
 
     /// Skips whole lines, up to one that equals `last` or the end of the file.
     pub fn skip_lines_through(&mut self, last: &[u8]) -> io::Result<()> {
-        while self.lines.next_line()? && !self.lines.take_rest().trim_ascii().eq_ignore_ascii_case(last) {}
+        while self.lines.next_line()? {
+            let line = self.lines.take_rest();
+            if line.trim_ascii().eq_ignore_ascii_case(last) {
+                break;
+            }
+        }
         self.peeked = None;
         Ok(())
     }
 
+    /// Moves to the next token. The session gets each comment, because some set the character set or mark the end of
+    /// the dump.
     fn skip_space_and_comments(&mut self) -> io::Result<()> {
         loop {
             match self.lines.rest() {
@@ -185,6 +200,8 @@ impl<R: BufRead> Lexer<R> {
         }
     }
 
+    /// Reads a token's content into `text`. The first argument of `read_quoted` and `read_verbatim` is the length of
+    /// the opening quote with its prefix.
     fn read_token(&mut self) -> io::Result<Token> {
         let dialect = self.dialect();
         match *self.lines.rest() {
@@ -194,7 +211,13 @@ impl<R: BufRead> Lexer<R> {
             [b'E' | b'e', b'\'', ..] => self.read_quoted(2, b'\'', Some(escapes::postgres)),
             // Oracle's `q'[text]'`. A bracket is closed by its counterpart, and any other character by itself.
             [b'Q' | b'q', b'\'', open, ..] => {
-                let close = b"[({<".iter().position(|it| *it == open).map_or(open, |index| b"])}>"[index]);
+                let close = match open {
+                    b'[' => b']',
+                    b'(' => b')',
+                    b'{' => b'}',
+                    b'<' => b'>',
+                    other => other,
+                };
                 self.read_verbatim(3, &[close, b'\''])
             }
             [b'"', ..] if dialect == Dialect::MySql => self.read_quoted(1, b'"', self.string_escapes()),
@@ -220,15 +243,17 @@ impl<R: BufRead> Lexer<R> {
         }
     }
 
+    /// How backslashes in strings are decoded. `None` if they are ordinary characters.
     fn string_escapes(&self) -> Option<Unescape> {
-        match self.dialect() {
-            Dialect::Hsqldb => Some(escapes::hsqldb),
-            _ if !self.lines.session.has_backslash_escapes => None,
-            Dialect::Postgres => Some(escapes::postgres),
-            _ => Some(escapes::mysql),
+        match (self.dialect(), self.lines.session.has_backslash_escapes) {
+            (Dialect::Hsqldb, _) => Some(escapes::hsqldb),
+            (_, false) => None,
+            (Dialect::Postgres, true) => Some(escapes::postgres),
+            (_, true) => Some(escapes::mysql),
         }
     }
 
+    /// Reads a string without escapes, up to `end`.
     fn read_verbatim(&mut self, opening_bytes: usize, end: &[u8]) -> io::Result<Token> {
         self.lines.take(opening_bytes);
         self.lines.read_until(end, &mut self.text)?;
@@ -252,14 +277,19 @@ impl<R: BufRead> Lexer<R> {
             let found = rest[index];
             self.text.extend_from_slice(&rest[..index]);
             self.lines.position.column += index + 1;
-            match (found, unescape) {
-                (b'\\', Some(unescape)) => self.lines.position.column += unescape(self.lines.rest(), &mut self.text),
-                (b'\\', None) => self.text.push(found),
-                // A doubled quote stands for one quote.
-                _ if self.lines.rest().first() == Some(&quote) => self.text.extend_from_slice(self.lines.take(1)),
-                (b'\'', _) => return Ok(Token::String),
-                _ => return Ok(Token::QuotedName),
+            if found == b'\\' {
+                match unescape {
+                    Some(unescape) => self.lines.position.column += unescape(self.lines.rest(), &mut self.text),
+                    None => self.text.push(found),
+                }
+                continue;
             }
+            let is_doubled = self.lines.rest().first() == Some(&quote);
+            if !is_doubled {
+                return Ok(if quote == b'\'' { Token::String } else { Token::QuotedName });
+            }
+            // A doubled quote stands for one quote.
+            self.text.extend_from_slice(self.lines.take(1));
         }
     }
 }

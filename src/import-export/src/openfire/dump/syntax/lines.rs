@@ -30,6 +30,7 @@ pub(super) fn check_size(bytes: usize) -> io::Result<()> {
     if bytes < BYTES_MAX { Ok(()) } else { Err(io::Error::other("a line or a row is longer than 64 MiB")) }
 }
 
+/// A cursor in the current line of a file.
 pub(super) struct Lines<R> {
     input: R,
     pub session: Session,
@@ -51,17 +52,19 @@ impl<R: BufRead> Lines<R> {
         Ok(lines)
     }
 
-    /// Returns false at the end of the file.
+    /// Moves to the start of the next line, and decodes it. Returns false at the end of the file.
     pub fn next_line(&mut self) -> io::Result<bool> {
         self.position.offset += self.encoded_bytes;
         self.position.lines_before += u64::from(self.line.ends_with(b"\n"));
         self.position.column = 0;
         self.ends_inside_line |= self.line.last().is_some_and(|byte| *byte != b'\n');
         self.line.clear();
-        self.encoded_bytes = (&mut self.input).take(BYTES_MAX as u64).read_until(b'\n', &mut self.line)? as u64;
+        let mut limited_input = (&mut self.input).take(BYTES_MAX as u64);
+        self.encoded_bytes = limited_input.read_until(b'\n', &mut self.line)? as u64;
         check_size(self.line.len())?;
         if self.session.has_added_returns && self.line.ends_with(b"\r\n") {
-            self.line.remove(self.line.len() - 2);
+            let carriage_return = self.line.len() - 2;
+            self.line.remove(carriage_return);
         }
         // A line that cannot be decoded stays as it is, and its row is reported as not UTF-8.
         if let Some(encoding) = self.session.encoding
@@ -72,6 +75,7 @@ impl<R: BufRead> Lines<R> {
         Ok(self.encoded_bytes > 0)
     }
 
+    /// Moves to the next line, which has to exist.
     pub fn require_line(&mut self) -> io::Result<()> {
         if self.next_line()? { Ok(()) } else { Err(truncated()) }
     }

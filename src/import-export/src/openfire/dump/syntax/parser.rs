@@ -3,13 +3,18 @@
 use std::io::{self, BufRead};
 use std::rc::Rc;
 
-use super::definitions::{Clause, Definition, read_clauses};
+use super::definitions::{Clause, Definition, IN_PARENTHESES, TOP_LEVEL, read_clauses};
 use super::dialect::Dialect;
 use super::lexer::{Lexer, Token};
 use super::lines::{Lines, Position, damaged, truncated};
 use super::record::Record;
 use super::session::{Session, TableName};
 use super::{delimited, values};
+
+const WORDS_BEFORE_TABLE_NAME: [&str; 10] =
+    ["into", "ignore", "delayed", "low_priority", "from", "table", "only", "if", "not", "exists"];
+/// The longest form of a name is SQL Server's `server.database.schema.table`.
+const NAME_PARTS_MAX: usize = 4;
 
 pub struct Statement {
     pub start: Position,
@@ -51,6 +56,7 @@ pub struct Parser<R> {
     last_header: Option<InsertHeader>,
 }
 
+/// A statement's table and action. `None` for a statement that affects no table.
 type Parsed = io::Result<Option<(TableName, Action)>>;
 
 fn hidden_rows() -> io::Error {
@@ -78,7 +84,8 @@ impl<R: BufRead> Parser<R> {
         self.lexer.lines.number()
     }
 
-    /// Skips unread rows. Fails at the end of a file that is truncated.
+    /// The next statement that affects a table. Skips the current statement's unread rows. Fails at the end of a file
+    /// that is truncated.
     pub fn next_statement(&mut self) -> io::Result<Option<Statement>> {
         let mut unread = Record::default();
         while self.next_row(&mut unread)? {}
@@ -114,6 +121,7 @@ impl<R: BufRead> Parser<R> {
         Ok(has_row)
     }
 
+    /// Presents a CSV file as one `INSERT`. `None` once the file has been read.
     fn begin_csv(&mut self) -> io::Result<Option<Statement>> {
         let table = self.session().csv_table.clone();
         if self.lexer.lines.line.is_empty() {
@@ -130,7 +138,8 @@ impl<R: BufRead> Parser<R> {
             Token::Word if matches!(&self.lexer.text[..], b"insert" | b"replace") => return self.read_insert(),
             Token::Word => return self.read_other_statement(),
             Token::Symbol(b'\\') => self.read_psql_command(),
-            Token::Symbol(b'#' | b'/' | b'@') => _ = self.lexer.lines.take_rest(),
+            // A comment of MySQL, or a command of SQL*Plus.
+            Token::Symbol(b'#' | b'/' | b'@') => self.skip_line(),
             Token::Symbol(b'(') => return Err(damaged("a row stands outside any INSERT")),
             Token::String | Token::QuotedName | Token::Unterminated => check_skipped_text(&self.lexer.text)?,
             _ => {}
@@ -138,23 +147,23 @@ impl<R: BufRead> Parser<R> {
         Ok(None)
     }
 
+    /// Reads a statement other than `INSERT`, whose first word has been consumed.
     fn read_other_statement(&mut self) -> Parsed {
+        // The statement may change the database or schema to which the remembered table name refers.
         self.last_header = None;
         match &self.lexer.text.clone()[..] {
             b"create" => return self.read_create(),
             b"copy" => return self.read_copy(),
             b"alter" if self.lexer.accept_words(&["table"])? => {
-                return Ok(Some((self.read_table_name()?, Action::Alter(read_clauses(&mut self.lexer, 0)?))));
+                let name = self.read_table_name()?;
+                let clauses = read_clauses(&mut self.lexer, TOP_LEVEL)?;
+                return Ok(Some((name, Action::Alter(clauses))));
             }
             b"update" | b"delete" | b"truncate" => return self.skip_with(Action::Modify),
             b"drop" if self.lexer.is_at(&["table"])? => return self.skip_with(Action::Modify),
             b"merge" => return self.skip_with(Action::Unsupported),
             b"use" => self.lexer.lines.session.database = self.lexer.name()?,
-            b"set" => {
-                let words = read_clauses(&mut self.lexer, 0)?.concat();
-                check_skipped_text(words.join(" ").as_bytes())?;
-                self.lexer.lines.session.set(&Vec::from_iter(words.iter().map(String::as_str)))?;
-            }
+            b"set" => self.read_set()?,
             word @ (b"lock" | b"unlock") if self.lexer.is_at(&["tables"])? => {
                 self.lexer.lines.session.is_locked = word == b"lock"
             }
@@ -163,7 +172,7 @@ impl<R: BufRead> Parser<R> {
                 self.lexer.skip_lines_through(b"delimiter ;")?
             }
             // Comments of SQL*Plus.
-            b"rem" | b"prompt" => _ = self.lexer.lines.take_rest(),
+            b"rem" | b"prompt" => self.skip_line(),
             // Commands of client programs, and warnings that were redirected with the dump.
             b"go" | b"exit" | b"mysqldump" | b"mariadb" | b"pg_dump" | b"warning" => {
                 check_skipped_text(self.lexer.lines.take_rest())?
@@ -175,6 +184,16 @@ impl<R: BufRead> Parser<R> {
             _ => self.skip_unknown_statement()?,
         }
         Ok(None)
+    }
+
+    fn read_set(&mut self) -> io::Result<()> {
+        let words = read_clauses(&mut self.lexer, TOP_LEVEL)?.concat();
+        check_skipped_text(words.join(" ").as_bytes())?;
+        self.lexer.lines.session.set(&Vec::from_iter(words.iter().map(String::as_str)))
+    }
+
+    fn skip_line(&mut self) {
+        self.lexer.lines.take_rest();
     }
 
     /// Follows `\connect name` and `\connect -reuse-previous=on "dbname='name'"`.
@@ -189,20 +208,9 @@ impl<R: BufRead> Parser<R> {
     }
 
     fn read_table_name(&mut self) -> io::Result<TableName> {
-        self.lexer.accept_words(&[
-            "into",
-            "ignore",
-            "delayed",
-            "low_priority",
-            "from",
-            "table",
-            "only",
-            "if",
-            "not",
-            "exists",
-        ])?;
+        self.lexer.accept_words(&WORDS_BEFORE_TABLE_NAME)?;
         let mut parts = vec![self.lexer.name()?];
-        while parts.len() < 4 && self.lexer.accept(b'.')? {
+        while parts.len() < NAME_PARTS_MAX && self.lexer.accept(b'.')? {
             parts.push(self.lexer.name()?);
         }
         Ok(self.session().resolve(parts))
@@ -212,7 +220,8 @@ impl<R: BufRead> Parser<R> {
         if !self.lexer.accept(b'(')? {
             return Ok(None);
         }
-        Ok(Some(read_clauses(&mut self.lexer, 1)?.into_iter().map(|words| words.concat()).collect()))
+        let columns = read_clauses(&mut self.lexer, IN_PARENTHESES)?;
+        Ok(Some(columns.into_iter().map(|words| words.concat()).collect()))
     }
 
     fn read_create(&mut self) -> Parsed {
@@ -220,7 +229,8 @@ impl<R: BufRead> Parser<R> {
         let is_cached = self.lexer.accept_words(&["cached", "text"])?;
         if self.lexer.accept_words(&["table"])? {
             let name = self.read_table_name()?;
-            return Ok(Some((name, Action::Create(Definition { is_cached, ..Definition::read(&mut self.lexer)? }))));
+            let definition = Definition { is_cached, ..Definition::read(&mut self.lexer)? };
+            return Ok(Some((name, Action::Create(definition))));
         }
         // The statements in a routine's body are not data.
         let is_routine = self.lexer.is_at(&["proc", "procedure", "function", "trigger", "package"])?;
@@ -232,6 +242,7 @@ impl<R: BufRead> Parser<R> {
         Ok(None)
     }
 
+    /// Reads an `INSERT` up to its first row.
     fn read_insert(&mut self) -> Parsed {
         if let Some(header) = self.last_header.as_ref().filter(|it| self.lexer.lines.rest().starts_with(&it.text)) {
             self.lexer.lines.take(header.text.len());
@@ -257,6 +268,7 @@ impl<R: BufRead> Parser<R> {
         Ok(Some((name, Action::Insert(columns))))
     }
 
+    /// Checks what follows the last row of an `INSERT`. Fails if it shows that the file is truncated or damaged.
     fn end_insert(&mut self) -> io::Result<()> {
         self.rows = None;
         let needs_semicolon = matches!(self.lexer.dialect(), Dialect::Postgres | Dialect::MySql | Dialect::Oracle);
@@ -270,6 +282,7 @@ impl<R: BufRead> Parser<R> {
         }
     }
 
+    /// Reads a `COPY` up to its first row. Only `COPY … FROM stdin;` has its rows in the file.
     fn read_copy(&mut self) -> Parsed {
         let name = self.read_table_name()?;
         let columns = self.read_column_list()?;
@@ -288,12 +301,14 @@ impl<R: BufRead> Parser<R> {
         Ok(Some((name, action)))
     }
 
-    /// Fails if the statement holds rows, as it does after stray text or a mistyped keyword.
+    /// Skips a statement, but fails if it holds rows, as it does after stray text or a mistyped keyword.
     fn skip_unknown_statement(&mut self) -> io::Result<()> {
         // SQL Server's scripts can create routines from strings.
         while !self.lexer.is_at_statement_end()? && !self.lexer.is_at(&["sp_executesql"])? {
             let token = self.lexer.advance()?;
-            match (token, &self.lexer.text[..], self.lexer.lines.rest().trim_ascii()) {
+            let rest_of_line = self.lexer.lines.rest().trim_ascii();
+            match (token, &self.lexer.text[..], rest_of_line) {
+                // `VALUES (` and `stdin;` come before rows, and `\.` comes after the rows of a `COPY`.
                 (Token::Word, b"values", [] | [b'(', ..])
                 | (Token::Word, b"stdin", b";")
                 | (Token::Symbol(b'\\'), _, b".") => return Err(hidden_rows()),

@@ -6,7 +6,7 @@ use encoding_rs::Encoding;
 
 use super::dialect::Dialect;
 
-/// How the comments begin that a tool writes before and after its data.
+/// The start and end markers: the beginnings of the comments that a tool writes before and after its data.
 const MARKERS: [(&str, &str); 7] = [
     ("PostgreSQL database cluster dump", "PostgreSQL database cluster dump complete"),
     ("PostgreSQL database dump", "PostgreSQL database dump complete"),
@@ -46,8 +46,17 @@ pub struct Session {
     pub(super) schema: String,
     /// Whether `LOCK TABLES` awaits its `UNLOCK TABLES`.
     pub(super) is_locked: bool,
-    /// For each of [`MARKERS`] that has been opened, whether it has been closed.
-    closed: [Option<bool>; MARKERS.len()],
+    /// The state of each of [`MARKERS`].
+    markers: [Marker; MARKERS.len()],
+}
+
+/// Which of a pair of start and end markers have been read.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Marker {
+    #[default]
+    Unseen,
+    Open,
+    Closed,
 }
 
 impl Session {
@@ -56,23 +65,25 @@ impl Session {
     }
 
     pub fn has_end_marker(&self) -> bool {
-        self.closed.contains(&Some(true))
+        self.markers.contains(&Marker::Closed)
     }
 
+    /// Whether the dump would be truncated if it ended here.
     pub(super) fn awaits_end_marker(&self) -> bool {
-        self.is_locked || self.closed.contains(&Some(false))
+        self.is_locked || self.markers.contains(&Marker::Open)
     }
 
+    /// Applies a comment that is a marker, or in which MySQL names the character set or the database.
     pub(super) fn read_comment(&mut self, comment: &[u8]) -> io::Result<()> {
         let comment = String::from_utf8_lossy(comment.trim_ascii());
-        for ((start, end), closed) in MARKERS.iter().zip(&mut self.closed) {
+        for ((start, end), marker) in MARKERS.iter().zip(&mut self.markers) {
             if comment.starts_with(end) {
                 // An end marker counts only after its start marker.
-                if closed.is_some() {
-                    *closed = Some(true);
+                if *marker == Marker::Open {
+                    *marker = Marker::Closed;
                 }
             } else if comment.starts_with(start) {
-                *closed = Some(false);
+                *marker = Marker::Open;
             }
         }
         match Vec::from_iter(comment.split_whitespace().take(4))[..] {
@@ -112,6 +123,7 @@ impl Session {
             ))
         })?;
         self.encoding = (encoding != encoding_rs::UTF_8 && !self.is_unicode).then_some(encoding);
+        // These two names do not say how the text is encoded.
         self.charset = (name != "sql_ascii" && name != "binary").then_some(name);
         Ok(())
     }

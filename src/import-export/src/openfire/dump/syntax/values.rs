@@ -11,6 +11,8 @@ use super::record::Record;
 /// Bounds the recursion.
 const DEPTH_MAX: usize = 32;
 
+/// Reads one list of values in parentheses. If it does not understand a value, it marks the record as faulty and skips
+/// the rest of the list.
 pub(super) fn read_row(lexer: &mut Lexer<impl BufRead>, record: &mut Record) -> io::Result<()> {
     lexer.depth = 0;
     let mut is_valid = lexer.advance()? == Token::Symbol(b'(');
@@ -37,8 +39,13 @@ fn read_expression(lexer: &mut Lexer<impl BufRead>, text: &mut Vec<u8>) -> io::R
         match lexer.peek()? {
             // The terms of a concatenation are joined by `||` or, in SQL Server, by `+`.
             Token::Symbol(b'|') => while lexer.accept(b'|')? {},
-            Token::Symbol(b'+') if lexer.dialect() == Dialect::SqlServer => _ = lexer.advance()?,
-            Token::Symbol(b':') => return skip_cast(lexer).map(|()| true),
+            Token::Symbol(b'+') if lexer.dialect() == Dialect::SqlServer => {
+                lexer.advance()?;
+            }
+            Token::Symbol(b':') => {
+                skip_cast(lexer)?;
+                return Ok(true);
+            }
             _ => return Ok(true),
         }
     }
@@ -55,6 +62,7 @@ fn skip_cast(lexer: &mut Lexer<impl BufRead>) -> io::Result<()> {
     Ok(())
 }
 
+/// Reads a literal, a function call, or an expression in parentheses. NULL adds no text.
 fn read_term(lexer: &mut Lexer<impl BufRead>, text: &mut Vec<u8>) -> io::Result<bool> {
     if lexer.accept(b'-')? {
         text.push(b'-');
@@ -89,7 +97,10 @@ fn read_term(lexer: &mut Lexer<impl BufRead>, text: &mut Vec<u8>) -> io::Result<
 fn read_prefixed(lexer: &mut Lexer<impl BufRead>, prefix: &[u8], text: &mut Vec<u8>) -> io::Result<bool> {
     let is_charset = prefix == b"_binary" || prefix.starts_with(b"_utf8");
     match (prefix, lexer.peek()?) {
-        (b"x", Token::String) => lexer.advance().map(|_| escapes::decode_hex(&lexer.text, text)),
+        (b"x", Token::String) => {
+            lexer.advance()?;
+            Ok(escapes::decode_hex(&lexer.text, text))
+        }
         (b"date" | b"timestamp", Token::String) => read_term(lexer, text),
         (b"b", Token::String) if lexer.text.len() == 1 => read_term(lexer, text),
         (_, Token::String | Token::QuotedName) if is_charset => read_term(lexer, text),
@@ -110,11 +121,15 @@ fn read_call(lexer: &mut Lexer<impl BufRead>, function: &[u8], text: &mut Vec<u8
     while is_valid && function == b"concat" && lexer.accept(b',')? {
         is_valid = read_expression(lexer, &mut argument)?;
     }
+    if !is_valid {
+        return Ok(false);
+    }
     match function {
-        _ if !is_valid => {}
         b"cast" | b"to_date" | b"to_timestamp" | b"to_timestamp_tz" => {
             text.append(&mut argument);
-            return lexer.close_to(lexer.depth.saturating_sub(1)).map(|()| true);
+            // The rest of the call, a type or a format, is ignored.
+            lexer.close_to(lexer.depth.saturating_sub(1))?;
+            return Ok(true);
         }
         b"to_clob" | b"to_nclob" | b"concat" => text.append(&mut argument),
         b"unistr" => escapes::decode(&argument, escapes::unistr, text),
