@@ -6,7 +6,7 @@ mod xml_file;
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use self::xml_file::StoredProperty;
 pub(super) use self::xml_file::XmlFile;
@@ -65,6 +65,7 @@ impl Properties {
         self.by_name.insert(name.into(), Property { content: Content::Text(value.into()), was_read: Cell::new(false) });
     }
 
+    /// Decrypts a property if necessary, and adds it.
     fn insert_stored(&mut self, property: StoredProperty, security: &SecurityConfig, file: SecurityFile) {
         let mut content = decrypt(&property, security);
         // A random secret can look like a ciphertext. It counts as plaintext if `security.xml` can be trusted to list
@@ -108,12 +109,15 @@ impl Properties {
     /// The items of a list, which is either in the properties `NAME.00001` and so on, or in one value with commas or
     /// spaces.
     pub(super) fn list(&self, name: &str) -> Vec<&str> {
+        // The single value is read in any case, so that it is marked as known.
         let single = self.get(name);
         let pattern = format!("{name}.*");
-        let mut values =
-            Vec::from_iter(self.names().filter(|it| matches_any(&pattern, it)).filter_map(|it| self.get(it)));
-        if values.is_empty() {
-            values.extend(single);
+        let child_names = self.names().filter(|other| matches_any(&pattern, other));
+        let mut values = Vec::from_iter(child_names.filter_map(|child| self.get(child)));
+        if values.is_empty()
+            && let Some(single) = single
+        {
+            values.push(single);
         }
         values.into_iter().flat_map(|value| value.split(',')).flat_map(str::split_whitespace).collect()
     }
@@ -134,10 +138,13 @@ impl Properties {
         })
     }
 
+    /// The properties that no part of the import has asked for.
     pub(super) fn unread_names(&self) -> BTreeSet<&str> {
         self.by_name.iter().filter(|(_, it)| !it.was_read.get()).map(|(name, _)| name.as_str()).collect()
     }
 
+    /// Reports the properties that cannot be decrypted. Those that only look encrypted are reported if the import has
+    /// asked for them.
     pub(super) fn report_unreadable(&self, report: &mut Report) {
         for (name, property) in &self.by_name {
             if property.was_read.get() && self.assumed_plain.contains(name) {
@@ -163,32 +170,24 @@ impl Properties {
     }
 }
 
-/// Reads all properties into the context. `openfire.xml` is looked for beside `security.xml`, and in Openfire's
-/// directory.
+/// Reads the properties of the database, `security.xml` and `openfire.xml` into the context. Fails if one that decides
+/// who has access cannot be decrypted.
 pub(super) fn load(
     import: &mut Import<'_>,
     security: &SecurityConfig,
     security_xml: Option<&Path>,
     location: &Path,
 ) -> Result<()> {
-    let mut stored = BTreeMap::new();
-    import.for_each_row("ofproperty", "properties", &["name"], |_, row| {
-        let property = StoredProperty {
-            name: row.text("name").into(),
-            value: row.text("propvalue").into(),
-            is_encrypted: row.flag("encrypted") || security.lists_as_encrypted(row.text("name")),
-            iv: row.get("iv").map(String::from),
-        };
-        stored.insert(property.name.clone(), property);
-        Ok(())
-    })?;
-    let beside_security_xml = security_xml.map(|path| path.with_file_name("openfire.xml"));
-    let mut candidates = beside_security_xml.into_iter().chain([location.join("conf/openfire.xml")]);
-    let path = candidates.find(|path| path.is_file());
-    let openfire_xml = path.as_deref().map(XmlFile::read).transpose()?.unwrap_or_default();
+    let mut stored = read_table(import, security)?;
+    let path = find_openfire_xml(security_xml, location);
+    let openfire_xml = match &path {
+        Some(path) => XmlFile::read(path)?,
+        None => XmlFile::default(),
+    };
     let in_security_xml = security.file.properties.iter().filter(|it| !it.name.starts_with("encrypt."));
     for property in in_security_xml.chain(&openfire_xml.properties) {
-        if !stored.contains_key(&property.name) || matches_any(XML_PROPERTIES, &property.name) {
+        let overrides_database = matches_any(XML_PROPERTIES, &property.name);
+        if overrides_database || !stored.contains_key(&property.name) {
             stored.insert(property.name.clone(), property.clone());
         }
     }
@@ -203,6 +202,29 @@ pub(super) fn load(
     }
     import.context.properties = properties;
     Ok(())
+}
+
+/// The rows of `ofProperty` by name.
+fn read_table(import: &mut Import<'_>, security: &SecurityConfig) -> Result<BTreeMap<String, StoredProperty>> {
+    let mut stored = BTreeMap::new();
+    import.for_each_row("ofproperty", "properties", &["name"], |_, row| {
+        let property = StoredProperty {
+            name: row.text("name").into(),
+            value: row.text("propvalue").into(),
+            is_encrypted: row.flag("encrypted") || security.lists_as_encrypted(row.text("name")),
+            iv: row.get("iv").map(String::from),
+        };
+        stored.insert(property.name.clone(), property);
+        Ok(())
+    })?;
+    Ok(stored)
+}
+
+/// Looks for `openfire.xml` beside `security.xml`, and then in Openfire's directory.
+fn find_openfire_xml(security_xml: Option<&Path>, location: &Path) -> Option<PathBuf> {
+    let beside_security_xml = security_xml.map(|path| path.with_file_name("openfire.xml"));
+    let in_installation = location.join("conf/openfire.xml");
+    [beside_security_xml, Some(in_installation)].into_iter().flatten().find(|path| path.is_file())
 }
 
 /// Tests whether the keys of `security.xml` decrypt all the properties that are marked as encrypted.
