@@ -4,7 +4,7 @@ use super::limit::Limit;
 use super::plan::Plan;
 use crate::openfire::properties::Properties;
 
-/// Openfire's switches that are on by default, and Vesta's.
+/// Each switch that is on by default in Openfire, with the key of the same switch in Vesta.
 const SWITCHES: [(&str, &str); 5] = [
     ("register.password", "modules.registration.password_change"),
     ("xmpp.privateStorageEnabled", "modules.private.enabled"),
@@ -29,6 +29,7 @@ pub(super) fn configure(plan: &mut Plan<'_>, properties: &Properties) {
     configure_broadcast(plan, properties);
 }
 
+/// Reports that Openfire's property is not set, and that Vesta's default for `key` is more permissive.
 fn report_default(plan: &mut Plan<'_>, key: &str) {
     let reason = "Openfire sets nothing here, and Vesta's default allows more; change the key if that matters";
     plan.report.record_changed("defaults", key, reason);
@@ -74,8 +75,12 @@ fn configure_archive(plan: &mut Plan<'_>, properties: &Properties) {
         plan.restrict("modules.archive.default", Limit::Exactly("never".into()), SWITCH);
         plan.changed(SWITCH, "a user can still turn on their own archive, unless modules.archive.enabled is false");
     }
-    // As a run-time setting, this would delete messages before the operator has read the report.
-    if let Some(days) = properties.get(RETENTION).and_then(|days| days.parse::<u32>().ok()).filter(|days| *days > 0) {
+    // The retention goes only into the file. As a run-time setting, it would delete messages before the operator has
+    // read the report.
+    let retention_days = properties.get(RETENTION).and_then(|days| days.parse::<u32>().ok());
+    if let Some(days) = retention_days
+        && days > 0
+    {
         plan.set("modules.archive.retention_days", days);
         plan.needs_file("modules.archive.retention_days", RETENTION);
         plan.changed(RETENTION, "modules.archive.retention_days deletes older room history too");
@@ -85,29 +90,36 @@ fn configure_archive(plan: &mut Plan<'_>, properties: &Properties) {
 fn configure_upload(plan: &mut Plan<'_>, properties: &Properties) {
     const SIZE: &str = "plugin.httpfileupload.maxFileSize";
     const KEY: &str = "modules.upload.file_bytes_max";
-    // A negative size means that Openfire has no limit.
-    let exceeds_current_limit = |plan: &Plan<'_>, bytes: i64| {
-        bytes < 0 || plan.current(KEY).and_then(|it| it.as_integer()).is_some_and(|limit| limit < bytes)
-    };
-    match properties.number("plugin.httpfileupload.serverspecific.maxFileSize").or(properties.number(SIZE)) {
+    let size = properties.number("plugin.httpfileupload.serverspecific.maxFileSize").or(properties.number(SIZE));
+    match size {
         None => report_default(plan, "modules.upload.enabled"),
         Some(0) => plan.restrict("modules.upload.enabled", Limit::OFF, SIZE),
-        Some(bytes) if exceeds_current_limit(plan, bytes) => {
+        Some(bytes) if exceeds_current_limit(plan, KEY, bytes) => {
             plan.changed(SIZE, "Vesta's limit is lower; raise modules.upload.file_bytes_max");
         }
         Some(bytes) => plan.restrict(KEY, Limit::AtMost(bytes), SIZE),
     }
 }
 
+/// Whether Openfire's size limit is above the current value of `key`. A negative size means that Openfire has no limit.
+fn exceeds_current_limit(plan: &Plan<'_>, key: &str, bytes: i64) -> bool {
+    if bytes < 0 {
+        return true;
+    }
+    let current_limit = plan.current(key).and_then(|value| value.as_integer());
+    current_limit.is_some_and(|limit| limit < bytes)
+}
+
 fn configure_search(plan: &mut Plan<'_>, properties: &Properties) {
     const SWITCH: &str = "plugin.search.serviceEnabled";
     const GROUP_ONLY: &str = "plugin.search.groupOnly";
     const EXCLUDED: &str = "plugin.search.excludedFields";
-    let limits =
-        [(GROUP_ONLY, properties.is_enabled(GROUP_ONLY, false)), (EXCLUDED, properties.get(EXCLUDED).is_some())];
+    let is_group_only = properties.is_enabled(GROUP_ONLY, false);
+    let excludes_fields = properties.get(EXCLUDED).is_some();
     if !properties.is_enabled(SWITCH, true) {
         plan.restrict("modules.search.enabled", Limit::OFF, SWITCH);
-    } else if let Some((property, _)) = limits.into_iter().find(|(_, applies)| *applies) {
+    } else if is_group_only || excludes_fields {
+        let property = if is_group_only { GROUP_ONLY } else { EXCLUDED };
         plan.restrict("modules.search.enabled", Limit::OFF, property);
         plan.changed(property, "Vesta's user search would show every user and field, so it is off");
     } else if properties.get(SWITCH).is_some() {

@@ -22,19 +22,36 @@ pub(super) fn configure(plan: &mut Plan<'_>, properties: &Properties) {
     plan.changed(PATTERNS, "the rules ignore letter case and notify nobody; see `vesta ctl rule list`");
 }
 
+/// The rule that matches any of the plug-in's patterns. `None` if there is no pattern, or if they do not compile.
 fn content_rule(properties: &Properties) -> Option<Table> {
     let is_enabled = |name: &str| properties.is_enabled(&format!("plugin.contentFilter.{name}"), false);
-    let patterns = properties.exact(PATTERNS)?.split(',').filter(|it| !it.is_empty());
-    let pattern = patterns.map(|it| format!("(?:{it})")).reduce(|all, next| all + "|" + &next)?;
-    regex::RegexBuilder::new(&pattern).case_insensitive(true).size_limit(COMPILED_PATTERN_BYTES_MAX).build().ok()?;
-    let action = match (is_enabled("allow.on.match"), is_enabled("mask.enabled")) {
-        (false, _) => "reject",
-        (true, true) => "mask",
-        (true, false) => "report",
+    let pattern = combined_pattern(properties.exact(PATTERNS)?)?;
+    let allows_matches = is_enabled("allow.on.match");
+    let masks_matches = is_enabled("mask.enabled");
+    let action = if !allows_matches {
+        "reject"
+    } else if masks_matches {
+        "mask"
+    } else {
+        "report"
     };
     let kinds = if is_enabled("filter.status.enabled") { vec!["message", "presence"] } else { vec!["message"] };
-    let fields = [("pattern", Value::from(pattern)), ("action", action.into()), ("kinds", kinds.into())];
-    Some(fields.into_iter().map(|(key, value)| (key.to_owned(), value)).collect())
+    let mut rule = Table::new();
+    rule.insert("pattern".into(), Value::from(pattern));
+    rule.insert("action".into(), Value::from(action));
+    rule.insert("kinds".into(), Value::from(kinds));
+    Some(rule)
+}
+
+/// Joins comma-separated patterns into one alternation. `None` if there are none, or if the result does not compile.
+fn combined_pattern(list: &str) -> Option<String> {
+    let groups: Vec<_> = list.split(',').filter(|it| !it.is_empty()).map(|it| format!("(?:{it})")).collect();
+    if groups.is_empty() {
+        return None;
+    }
+    let pattern = groups.join("|");
+    regex::RegexBuilder::new(&pattern).case_insensitive(true).size_limit(COMPILED_PATTERN_BYTES_MAX).build().ok()?;
+    Some(pattern)
 }
 
 /// Confines a rule to the stanzas whose `side` is the imported domain, and stores it.

@@ -1,4 +1,4 @@
-//! The directory: its servers, filters and groups.
+//! Maps Openfire's LDAP properties to `[authentication.ldap]`: the directory's servers, filters and groups.
 
 use toml::Value;
 
@@ -9,6 +9,7 @@ use crate::openfire::properties::{Properties, matches_any};
 
 pub(super) const AUTH_CLASS: &str = "LdapAuthProvider";
 const MATCHES_NOTHING: &str = "(!(objectClass=*))";
+/// The version of the database schema in Openfire 4.5.
 const SCHEMA_OF_4_5: i64 = 30;
 
 type Convert = fn(&str) -> Value;
@@ -66,18 +67,20 @@ pub(super) fn configure(plan: &mut Plan<'_>, properties: &Properties) -> bool {
 
 /// The property that would make the configuration invalid or admit other users than Openfire did, and the cause.
 fn obstacle(properties: &Properties) -> Option<(&str, &'static str)> {
-    let is_missing = |name: &&str| properties.get(name).is_none();
-    if let Some(name) = ["ldap.host", "ldap.baseDN"].into_iter().find(is_missing) {
-        return Some((name, "it is missing"));
+    for name in ["ldap.host", "ldap.baseDN"] {
+        if properties.get(name).is_none() {
+            return Some((name, "it is missing"));
+        }
     }
-    if let Some(name) =
-        ["ldap.usernameField", "ldap.usernameSuffix"].into_iter().find(|it| properties.is_unreadable(it))
-    {
-        return Some((name, "it is unreadable"));
+    for name in ["ldap.usernameField", "ldap.usernameSuffix"] {
+        if properties.is_unreadable(name) {
+            return Some((name, "it is unreadable"));
+        }
     }
-    if let Some(name) = properties.names().find(|it| matches_any("hybridAuthProvider.*.config", it) && !is_missing(it))
-    {
-        return Some((name, "the provider has settings of its own"));
+    for name in properties.names() {
+        if matches_any("hybridAuthProvider.*.config", name) && properties.get(name).is_some() {
+            return Some((name, "the provider has settings of its own"));
+        }
     }
     if switch(properties, "ldap.subTreeSearch") == Some(false) {
         return Some(("ldap.subTreeSearch", "Vesta would also admit the users in subtrees"));
@@ -85,7 +88,7 @@ fn obstacle(properties: &Properties) -> Option<(&str, &'static str)> {
     None
 }
 
-/// Openfire's LDAP code accepts more spellings than its other switches do.
+/// Reads a boolean property. Openfire's LDAP code accepts more spellings than its other switches do.
 fn switch(properties: &Properties, name: &str) -> Option<bool> {
     properties.get(name).map(|value| matches_any("true yes on 1", &value.to_lowercase()))
 }
@@ -115,6 +118,7 @@ fn uses_tls_by_default(plan: &mut Plan<'_>, port: u16) -> bool {
     }
 }
 
+/// Copies a search filter to `key`. An invalid filter is replaced by one that matches nothing.
 fn configure_filter(plan: &mut Plan<'_>, properties: &Properties, property: &str, key: &str) {
     let Some(text) = properties.get(property) else { return };
     // Openfire puts the text into a conjunction, so it may be a row of filters. `{0}` stands for the name that is
@@ -145,6 +149,7 @@ fn unquote_dn(text: &str) -> Value {
     dn.into()
 }
 
+/// Lists the directory's groups that Vesta must synchronize, and the rooms whose members they are.
 pub(super) fn configure_groups(plan: &mut Plan<'_>, properties: &Properties, groups: &Groups) {
     let mut shared = Vec::new();
     let mut unshared = Vec::new();
@@ -176,11 +181,15 @@ pub(super) fn configure_groups(plan: &mut Plan<'_>, properties: &Properties, gro
     plan.set("authentication.ldap.unshared_groups", unshared);
     plan.set("authentication.ldap.room_members", room_members);
     plan.note("An administrator is in none of the directory's groups until you run `vesta ctl user set-provider ACCOUNT ldap`.");
-    for (property, known) in
-        [("ldap.groupNameField", "cn"), ("ldap.groupMemberField", "member, uniqueMember, memberUid")]
-    {
-        if properties.get(property).is_some_and(|field| !known.split(", ").any(|it| it.eq_ignore_ascii_case(field))) {
-            plan.changed(property, &format!("Vesta reads only {known}; check the groups with `vesta ctl ldap test`"));
-        }
+    check_group_attribute(plan, properties, "ldap.groupNameField", "cn");
+    check_group_attribute(plan, properties, "ldap.groupMemberField", "member, uniqueMember, memberUid");
+}
+
+/// Reports a property that names an attribute outside the comma-separated list `known`, which Vesta reads.
+fn check_group_attribute(plan: &mut Plan<'_>, properties: &Properties, property: &str, known: &str) {
+    let Some(attribute) = properties.get(property) else { return };
+    let is_known = known.split(", ").any(|name| name.eq_ignore_ascii_case(attribute));
+    if !is_known {
+        plan.changed(property, &format!("Vesta reads only {known}; check the groups with `vesta ctl ldap test`"));
     }
 }

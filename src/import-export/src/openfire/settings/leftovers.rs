@@ -18,10 +18,12 @@ pub(super) struct Catalog {
     internal: &'static str,
 }
 
+/// Properties with which Openfire restricts something that Vesta does not restrict after an import.
 struct Restriction {
     names: &'static str,
     /// The values, in lower case, that restrict nothing.
     open_values: &'static str,
+    /// The advice in the report.
     remedy: &'static str,
 }
 
@@ -102,21 +104,36 @@ pub(super) const ROOM_SERVICE: Catalog = Catalog {
 
 /// Reports the restrictions that Vesta lacks, and the properties that no code has read. `prefix` precedes each name.
 pub(super) fn report(plan: &mut Plan<'_>, properties: &Properties, catalog: &Catalog, prefix: &str) {
-    // A property that is empty counts as having any of the values, and an unreadable one as having none.
-    let has_value = |name: &str, values: &str| {
-        !properties.is_unreadable(name) && properties.get(name).is_none_or(|it| matches_any(values, &it.to_lowercase()))
-    };
     let unread = properties.unread_names();
     let mut unknown = Vec::new();
     for name in properties.names().filter(|name| !matches_any(catalog.internal, name)) {
-        let is_same = |(values, names): &(&str, &str)| matches_any(names, name) && has_value(name, values);
-        match catalog.restrictions.iter().find(|it| matches_any(it.names, name)) {
-            Some(restriction) if has_value(name, restriction.open_values) => {}
-            Some(restriction) => plan.not_in_force(format_args!("{prefix}{name}"), restriction.remedy),
-            None if unread.contains(name) && !catalog.same_in_vesta.iter().any(is_same) => unknown.push(name),
-            None => {}
+        if let Some(restriction) = catalog.restrictions.iter().find(|it| matches_any(it.names, name)) {
+            if !has_value(properties, name, restriction.open_values) {
+                plan.not_in_force(format_args!("{prefix}{name}"), restriction.remedy);
+            }
+        } else if unread.contains(name) && !is_same_in_vesta(properties, catalog, name) {
+            unknown.push(name);
         }
     }
+    report_unknown(plan, catalog, prefix, unknown);
+}
+
+/// Whether a property has one of `values`. An empty property counts as having one, and an unreadable one does not.
+fn has_value(properties: &Properties, name: &str, values: &str) -> bool {
+    if properties.is_unreadable(name) {
+        return false;
+    }
+    properties.get(name).is_none_or(|value| matches_any(values, &value.to_lowercase()))
+}
+
+/// Whether a property's value describes how Vesta behaves anyway.
+fn is_same_in_vesta(properties: &Properties, catalog: &Catalog, name: &str) -> bool {
+    catalog.same_in_vesta.iter().any(|(values, names)| matches_any(names, name) && has_value(properties, name, values))
+}
+
+/// Reports the properties that the import does not know. The report has one line for each reason, so the reason gets
+/// a part number after every [`NAMES_PER_LINE`] names.
+fn report_unknown(plan: &mut Plan<'_>, catalog: &Catalog, prefix: &str, unknown: Vec<&str>) {
     for (index, name) in unknown.into_iter().enumerate() {
         let mut reason = String::from(
             "the import has no counterpart for them; look in the console's Settings for those that you need",

@@ -5,9 +5,11 @@ use toml::Value;
 /// Whether the first entry of a list is covered by the second, as a subdomain or a subnet is.
 pub(super) type IsWithin = fn(&str, &str) -> bool;
 
+/// A restriction that Openfire puts on one setting.
 pub(super) enum Limit {
     /// The setting's most restrictive value.
     Exactly(Value),
+    /// The number may not be higher than this.
     AtMost(i64),
     /// The list may have only these entries.
     SubsetOf(Vec<String>),
@@ -30,7 +32,8 @@ impl Limit {
         }
     }
 
-    /// Returns `None` for two allow lists that have nothing in common.
+    /// The value that satisfies both this limit and `current`. Returns `None` for two allow lists that have
+    /// nothing in common.
     pub(super) fn tighten(&self, current: &Value) -> Option<Value> {
         let mut entries = entries_of(current);
         match self {
@@ -50,10 +53,12 @@ impl Limit {
     }
 }
 
+/// The strings in a TOML array. Empty for any other value.
 pub(super) fn entries_of(list: &Value) -> Vec<String> {
     list.as_array().into_iter().flatten().filter_map(Value::as_str).map(String::from).collect()
 }
 
+/// The entries of either list that the other list covers.
 pub(super) fn intersection(first: &[String], second: &[String], is_within: IsWithin) -> Vec<String> {
     let covered = |inner: &[String], outer: &[String]| {
         Vec::from_iter(inner.iter().filter(|entry| outer.iter().any(|it| is_within(entry, it))).cloned())
@@ -63,6 +68,7 @@ pub(super) fn intersection(first: &[String], second: &[String], is_within: IsWit
     common
 }
 
+/// Appends the entries that `list` does not have yet.
 pub(super) fn add_missing(list: &mut Vec<String>, entries: Vec<String>) {
     for entry in entries {
         if !list.contains(&entry) {

@@ -1,4 +1,4 @@
-//! Ports and the network interface.
+//! Maps Openfire's ports and its network interface to Vesta's listeners.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -8,6 +8,7 @@ use crate::openfire::properties::Properties;
 
 const INTERFACE: &str = "network.interface";
 
+/// One of Vesta's listeners, and the properties that configure it in Openfire.
 pub(super) struct Listener {
     /// Vesta's key.
     pub(super) key: &'static str,
@@ -32,9 +33,15 @@ impl Listener {
 
     /// The port, unless the listener is disabled or its port is not positive.
     pub(super) fn open_port(&self, properties: &Properties) -> Option<u16> {
-        let port = properties.get(self.port).map_or(Some(self.default_port), |port| port.parse().ok());
+        let port: Option<u16> = match properties.get(self.port) {
+            Some(text) => text.parse().ok(),
+            None => Some(self.default_port),
+        };
         let is_enabled = properties.is_enabled(self.switch, true);
-        port.filter(|port| *port > 0 && is_enabled)
+        if !is_enabled || port == Some(0) {
+            return None;
+        }
+        port
     }
 
     /// Opens or closes the listener as in Openfire, and returns whether it is open.
@@ -51,6 +58,7 @@ impl Listener {
         true
     }
 
+    /// Gives the listener no addresses. `property` is the cause, for the report.
     fn close(&self, plan: &mut Plan<'_>, property: &str) {
         plan.set(self.key, Vec::<String>::new());
         let is_closed_already =
@@ -61,7 +69,7 @@ impl Listener {
     }
 }
 
-/// `None` if the interface is given by a host name.
+/// The address on which Openfire listens. `None` if the interface is given by a host name.
 fn interface(properties: &Properties) -> Option<IpAddr> {
     properties.get(INTERFACE).unwrap_or("0.0.0.0").trim_matches(['[', ']']).parse().ok()
 }
@@ -87,6 +95,13 @@ pub(super) fn configure(plan: &mut Plan<'_>, properties: &Properties) {
     for listener in CLIENTS {
         listener.configure(plan, properties);
     }
+    configure_proxy(plan, properties);
+    configure_web(plan, properties);
+    configure_console(plan, properties);
+}
+
+/// Turns the file transfer proxy on or off, as in Openfire.
+fn configure_proxy(plan: &mut Plan<'_>, properties: &Properties) {
     if PROXY.open_port(properties).is_some() {
         PROXY.configure(plan, properties);
         plan.set("proxy.enabled", true);
@@ -96,8 +111,6 @@ pub(super) fn configure(plan: &mut Plan<'_>, properties: &Properties) {
     } else {
         plan.restrict("proxy.enabled", Limit::OFF, PROXY.switch);
     }
-    configure_web(plan, properties);
-    configure_console(plan, properties);
 }
 
 fn configure_web(plan: &mut Plan<'_>, properties: &Properties) {
@@ -116,7 +129,8 @@ fn configure_web(plan: &mut Plan<'_>, properties: &Properties) {
 
 fn configure_console(plan: &mut Plan<'_>, properties: &Properties) {
     let ports = ["adminConsole.port", "adminConsole.securePort"].map(|name| properties.number(name));
-    if ports.iter().all(|port| port.is_some_and(|port| port <= 0)) {
+    let are_both_closed = ports.iter().all(|port| port.is_some_and(|number| number <= 0));
+    if are_both_closed {
         plan.restrict("console.enabled", Limit::OFF, "adminConsole.port");
     } else {
         plan.note("The console listens only on 127.0.0.1:9090. For other machines, set console.https.");

@@ -1,4 +1,4 @@
-//! Registration, TLS, SASL mechanisms and authentication providers.
+//! Maps Openfire's properties for registration, TLS, SASL mechanisms and authentication providers.
 
 use super::ldap;
 use super::limit::Limit;
@@ -42,15 +42,12 @@ fn configure_registration(plan: &mut Plan<'_>, context: &Context<'_>) {
         plan.restrict("modules.registration.enabled", Limit::OFF, property);
         plan.restrict("modules.registration.account_deletion", Limit::OFF, property);
     }
-    let conditions = [
-        (LOCKOUT, properties.number(LOCKOUT).is_some_and(|seconds| seconds > 0)),
-        (PRIVACY_LIST, properties.is_enabled(PRIVACY_LIST, false)),
-    ];
-    for (property, applies) in conditions {
-        if applies && closed_by.is_none() {
-            plan.changed(property, "Vesta cannot confine new accounts, so registration is closed; use invitations");
-            closed_by = Some(property);
-        }
+    let locks_new_accounts = properties.number(LOCKOUT).is_some_and(|seconds| seconds > 0);
+    let imposes_privacy_list = properties.is_enabled(PRIVACY_LIST, false);
+    if closed_by.is_none() && (locks_new_accounts || imposes_privacy_list) {
+        let property = if locks_new_accounts { LOCKOUT } else { PRIVACY_LIST };
+        plan.changed(property, "Vesta cannot confine new accounts, so registration is closed; use invitations");
+        closed_by = Some(property);
     }
     match closed_by {
         Some(property) => plan.restrict("modules.registration.new_accounts", Limit::OFF, property),
@@ -94,6 +91,7 @@ fn configure_providers(plan: &mut Plan<'_>, properties: &Properties) {
     }
 }
 
+/// Limits the password mechanisms if Openfire does not offer PLAIN, or demands client certificates.
 fn configure_mechanisms(plan: &mut Plan<'_>, properties: &Properties) {
     let offered = Vec::from_iter(properties.list(MECHANISMS).into_iter().map(str::to_uppercase));
     if needs_certificate(properties, CERTIFICATE_POLICY) {
@@ -110,16 +108,22 @@ fn configure_mechanisms(plan: &mut Plan<'_>, properties: &Properties) {
     }
     plan.restrict("authentication.password_mechanisms", Limit::SubsetOf(vec!["scram".into()]), MECHANISMS);
     if hashed.iter().all(|name| name.ends_with("-PLUS")) {
-        let is_internal = plan.current("authentication.providers") == Some(vec!["internal"].into());
-        if is_internal && !ldap::password_classes(properties).contains(&ldap::AUTH_CLASS) {
-            plan.restrict("authentication.require_channel_binding", Limit::ON, MECHANISMS);
-        } else {
-            let reason = "authentication.require_channel_binding does not work with external providers";
-            plan.not_in_force(MECHANISMS, reason);
-        }
+        require_channel_binding(plan, properties);
     }
 }
 
+/// Requires channel binding, which works only if Vesta itself checks all passwords.
+fn require_channel_binding(plan: &mut Plan<'_>, properties: &Properties) {
+    let is_internal = plan.current("authentication.providers") == Some(vec!["internal"].into());
+    if is_internal && !ldap::password_classes(properties).contains(&ldap::AUTH_CLASS) {
+        plan.restrict("authentication.require_channel_binding", Limit::ON, MECHANISMS);
+    } else {
+        let reason = "authentication.require_channel_binding does not work with external providers";
+        plan.not_in_force(MECHANISMS, reason);
+    }
+}
+
+/// Turns off every login with a password, because Openfire's `property` demands more than that.
 fn forbid_passwords(plan: &mut Plan<'_>, property: &str) {
     plan.restrict("authentication.password_mechanisms", Limit::SubsetOf(Vec::new()), property);
     plan.restrict("account_pages.enabled", Limit::OFF, property);

@@ -30,8 +30,8 @@ use super::Import;
 use super::group_tables::Groups;
 use crate::Result;
 
-/// Maps the settings that depend on no data, and stores their restrictions. This precedes the accounts, so that neither
-/// a running server nor an interrupted import has them without the restrictions.
+/// Maps the settings that depend on no data, and stores their restrictions. This runs before accounts are
+/// imported, so that no account ever exists without the restrictions, even if the import is interrupted.
 pub(super) fn begin<'a>(import: &mut Import<'_>, installation: &'a dyn Installation) -> Result<Plan<'a>> {
     let schema_version = schema_version(import)?;
     let context = &import.context;
@@ -65,6 +65,7 @@ pub(super) fn finish(
     plan.finish(context.importer)
 }
 
+/// The version of Openfire's database schema, if the table `ofVersion` has it.
 fn schema_version(import: &mut Import<'_>) -> Result<Option<i64>> {
     let mut version = None;
     import.for_each_row("ofversion", "versions", &["name"], |_, row| {

@@ -1,4 +1,4 @@
-//! The IP allow lists and block lists of clients and of the console.
+//! Maps Openfire's IP allow lists and block lists of clients and of the console.
 
 use std::net::IpAddr;
 
@@ -19,6 +19,7 @@ const ALLOW_LISTS: [(&str, &[&str]); 2] = [
     ("authentication.allowed_networks", &[CLIENTS_ALLOWED]),
     (CONSOLE_KEY, &["adminConsole.access.ip-allowlist", "plugin.restapi.allowedIPs", "plugin.userservice.allowedIPs"]),
 ];
+/// Vesta's block lists, each with the property that it replaces.
 const BLOCK_LISTS: [(&str, &str); 2] = [
     ("authentication.blocked_networks", CLIENTS_BLOCKED),
     ("console.blocked_networks", "adminConsole.access.ip-blocklist"),
@@ -26,19 +27,7 @@ const BLOCK_LISTS: [(&str, &str); 2] = [
 
 pub(super) fn configure(plan: &mut Plan<'_>, properties: &Properties) {
     for (key, names) in ALLOW_LISTS {
-        let names = Vec::from_iter(names.iter().copied().filter(|name| !properties.list(name).is_empty()));
-        let lists = names.iter().map(|name| ranges(plan, properties, name));
-        let Some(mut allowed) = lists.reduce(|first, second| intersection(&first, &second, is_subnet)) else {
-            continue;
-        };
-        if allowed.is_empty() {
-            plan.changed(names.join(", "), &format!("no address remains, so {key} admits nobody; correct that key"));
-            allowed.push(NO_ADDRESS.into());
-        } else if key == CONSOLE_KEY && !allowed.iter().any(|range| is_subnet("127.0.0.1/32", range)) {
-            let reason = "the console and the REST APIs now refuse all other addresses, even 127.0.0.1; add yours to console.allowed_networks";
-            plan.changed(names.join(", "), reason);
-        }
-        plan.restrict(key, Limit::AllowOnly(allowed, is_subnet), &names.join(", "));
+        configure_allow_list(plan, properties, key, names);
     }
     for (key, name) in BLOCK_LISTS {
         let blocked = ranges(plan, properties, name);
@@ -52,6 +41,27 @@ pub(super) fn configure(plan: &mut Plan<'_>, properties: &Properties) {
     }
 }
 
+/// Restricts `key` to the addresses that all of the properties `names` allow. An empty property allows every address.
+fn configure_allow_list(plan: &mut Plan<'_>, properties: &Properties, key: &'static str, names: &[&str]) {
+    let used_names = Vec::from_iter(names.iter().copied().filter(|name| !properties.list(name).is_empty()));
+    let Some((first, others)) = used_names.split_first() else { return };
+    let mut allowed = ranges(plan, properties, first);
+    for name in others {
+        allowed = intersection(&allowed, &ranges(plan, properties, name), is_subnet);
+    }
+    let subject = used_names.join(", ");
+    let allows_loopback = allowed.iter().any(|range| is_subnet("127.0.0.1/32", range));
+    if allowed.is_empty() {
+        plan.changed(&subject, &format!("no address remains, so {key} admits nobody; correct that key"));
+        allowed.push(NO_ADDRESS.into());
+    } else if key == CONSOLE_KEY && !allows_loopback {
+        let reason = "the console and the REST APIs now refuse all other addresses, even 127.0.0.1; add yours to console.allowed_networks";
+        plan.changed(&subject, reason);
+    }
+    plan.restrict(key, Limit::AllowOnly(allowed, is_subnet), &subject);
+}
+
+/// Whether both texts are networks in CIDR notation, and `outer` contains `inner`.
 fn is_subnet(inner: &str, outer: &str) -> bool {
     matches!((inner.parse::<IpNet>(), outer.parse::<IpNet>()), (Ok(inner), Ok(outer)) if outer.contains(&inner))
 }
@@ -80,7 +90,8 @@ fn parse_range(text: &str) -> Option<Vec<IpNet>> {
         };
     }
     if let Some((address, length)) = text.split_once('/') {
-        return Some(vec![IpNet::new(parse_address(address)?, length.parse().ok()?).ok()?.trunc()]);
+        let network = IpNet::new(parse_address(address)?, length.parse().ok()?).ok()?;
+        return Some(vec![network.trunc()]);
     }
     let has_trailing_wildcards =
         text.contains('*') && text.split('.').skip_while(|octet| *octet != "*").all(|octet| octet == "*");

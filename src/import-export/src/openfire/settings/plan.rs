@@ -44,11 +44,13 @@ pub enum SettingSource {
 
 /// A row of Vesta's run-time settings.
 pub(super) struct SettingRow {
+    /// A domain, `rules/NAME` for a rule, or empty for a global setting.
     pub(super) scope: String,
     pub(super) key: &'static str,
     pub(super) value: String,
 }
 
+/// The settings that an import has derived so far, and its report on them.
 pub(in crate::openfire) struct Plan<'a> {
     pub(super) installation: &'a dyn Installation,
     pub(super) domain: String,
@@ -56,8 +58,10 @@ pub(in crate::openfire) struct Plan<'a> {
     pub(super) schema_version: Option<i64>,
     /// Whether the domain had no accounts, rooms or nodes before the import.
     pub(super) is_domain_new: bool,
+    /// Whether the installation serves another domain, apart from `localhost`.
     pub(super) has_other_domains: bool,
     pub(super) report: Report,
+    /// The run-time settings that [`Plan::save`] has yet to write.
     pub(super) unsaved: Vec<SettingRow>,
     file: Configuration,
 }
@@ -77,6 +81,7 @@ impl<'a> Plan<'a> {
         }
     }
 
+    /// The value that `key` has in the installation before the import.
     pub(super) fn current(&self, key: &str) -> Option<Value> {
         self.installation.setting(&self.domain, key).map(|setting| setting.value)
     }
@@ -140,8 +145,8 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Carries over a list of those who have a right. It is stored only if that `is_safe` for the existing
-    /// installation.
+    /// Carries over a list of the accounts or groups that have a right. The list also becomes a run-time setting if
+    /// `is_safe` is set, which means that it does not widen access to the existing installation.
     pub(super) fn grant(&mut self, key: &'static str, holders: Vec<String>, is_safe: bool, property: &str) {
         if holders.is_empty() {
             return;
@@ -163,6 +168,7 @@ impl<'a> Plan<'a> {
         }
     }
 
+    /// Queues a run-time setting for [`Plan::save`], and reports it.
     fn store(&mut self, scope: String, key: &'static str, value: &Value, property: &str) {
         self.report_stored(format_args!("{property}: {key} = {value}"));
         let value = match value {
@@ -174,6 +180,7 @@ impl<'a> Plan<'a> {
         self.unsaved.push(SettingRow { scope, key, value });
     }
 
+    /// Reports that the import stores a run-time setting.
     pub(super) fn report_stored(&mut self, subject: impl Display) {
         let mut reason =
             String::from("they keep Openfire's access rules, unless a configuration file sets the same key");

@@ -1,4 +1,4 @@
-//! The configuration with which a service's new rooms start.
+//! Imports the configuration with which a room service's new rooms start.
 
 use vesta_modules::xep0045_muc::put_room_defaults;
 use vesta_xmpp::BareJid;
@@ -8,6 +8,7 @@ use super::plan::Plan;
 use crate::openfire::properties::Properties;
 use crate::{Importer, Result};
 
+/// Each boolean property of a service, with its field in the room configuration form.
 const FLAGS: [(&str, &str); 10] = [
     ("room.publicRoom", "muc#roomconfig_publicroom"),
     ("room.persistent", "muc#roomconfig_persistentroom"),
@@ -20,12 +21,14 @@ const FLAGS: [(&str, &str); 10] = [
     ("room.canChangeNickname", "x-muc#roomconfig_canchangenick"),
     ("room.loginRestrictedToNickname", "x-muc#roomconfig_reservednick"),
 ];
+/// Each property that turns on the broadcast of a role's presence, with that role.
 const BROADCAST_ROLES: [(&str, &str); 3] = [
     ("room.broadcastModerator", "moderator"),
     ("room.broadcastParticipant", "participant"),
     ("room.broadcastVisitor", "visitor"),
 ];
 
+/// Stores the room defaults of the service at `subdomain`, if its properties set any.
 pub(super) fn import(
     plan: &mut Plan<'_>,
     importer: &mut Importer,
@@ -53,20 +56,23 @@ pub(super) fn import(
 fn fields(properties: &Properties) -> Vec<Field> {
     let flag = |name: &str| properties.get(name).map(|value| value.eq_ignore_ascii_case("true"));
     let mut fields = Vec::new();
-    let mut add = |name: &str, value: Option<String>| {
-        if let Some(value) = value {
-            fields.push(Field::new(name, [value]));
-        }
-    };
     for (property, name) in FLAGS {
-        add(name, flag(property).map(|is_set| u8::from(is_set).to_string()));
+        if let Some(is_set) = flag(property) {
+            fields.push(Field::new(name, [u8::from(is_set).to_string()]));
+        }
     }
-    add(
-        "muc#roomconfig_whois",
-        flag("room.canAnyoneDiscoverJID").map(|it| if it { "anyone" } else { "moderators" }.into()),
-    );
-    add("muc#roomconfig_allowpm", properties.get("room.allowpm").map(str::to_lowercase));
-    add("muc#roomconfig_maxusers", properties.number("room.maxUsers").filter(|it| *it > 0).map(|it| it.to_string()));
+    if let Some(is_public) = flag("room.canAnyoneDiscoverJID") {
+        let whois = if is_public { "anyone" } else { "moderators" };
+        fields.push(Field::new("muc#roomconfig_whois", [whois.to_owned()]));
+    }
+    if let Some(senders) = properties.get("room.allowpm") {
+        fields.push(Field::new("muc#roomconfig_allowpm", [senders.to_lowercase()]));
+    }
+    if let Some(users_max) = properties.number("room.maxUsers")
+        && users_max > 0
+    {
+        fields.push(Field::new("muc#roomconfig_maxusers", [users_max.to_string()]));
+    }
     let broadcast = BROADCAST_ROLES.into_iter().filter(|(property, _)| properties.is_enabled(property, true));
     let roles = Vec::from_iter(broadcast.map(|(_, role)| role.to_owned()));
     if roles.len() < BROADCAST_ROLES.len() {

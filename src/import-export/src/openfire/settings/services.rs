@@ -19,6 +19,7 @@ const PUBSUB_ADMINISTRATORS: &str = "pubsub administrators";
 /// The first schema of Openfire 4.6, which reversed the meaning of `xmpp.pubsub.create.anyone`.
 const SCHEMA_OF_4_6: i64 = 31;
 
+/// One of Openfire's room services.
 struct Service {
     subdomain: String,
     properties: Properties,
@@ -31,6 +32,7 @@ impl Service {
         self.properties.is_enabled("create.anyone", false) && !admits_local_users
     }
 
+    /// The addresses in the properties named by `lists`, in lower case.
     fn addresses(&self, lists: &[&str]) -> BTreeSet<String> {
         lists.iter().flat_map(|name| self.properties.list(name)).map(str::to_lowercase).collect()
     }
@@ -86,6 +88,7 @@ pub(super) fn configure_rooms(
     Ok(())
 }
 
+/// Sets the subdomains of the enabled room services, and reports the disabled ones.
 fn configure_subdomains(plan: &mut Plan<'_>, context: &Context<'_>, all: &[String], disabled: &[&String]) {
     let enabled = Vec::from_iter(all.iter().filter(|it| !disabled.contains(it)).cloned());
     if let [main, others @ ..] = enabled.as_slice() {
@@ -108,6 +111,7 @@ fn configure_subdomains(plan: &mut Plan<'_>, context: &Context<'_>, all: &[Strin
     }
 }
 
+/// Limits room creation to those who may create rooms at every service that restricts it.
 fn configure_creators(plan: &mut Plan<'_>, context: &Context<'_>, services: &[Service], groups: &Groups) {
     let restricted = Vec::from_iter(services.iter().filter(|it| it.has_creator_list()));
     let current = plan.current("modules.muc.creation");
@@ -124,22 +128,8 @@ fn configure_creators(plan: &mut Plan<'_>, context: &Context<'_>, services: &[Se
         plan.changed("create.anyone", "one service's limit on room creation now applies to all room services");
     }
     let lists = restricted.iter().map(|it| it.addresses(&["create.jid", "sysadmin.jid"]));
-    let mut accounts = Vec::new();
-    let mut group_names = Vec::new();
-    for address in common_addresses(plan, CREATORS, lists.collect()) {
-        let Some(name) = group_name(&address) else {
-            accounts.extend(account(plan, context, CREATORS, &address));
-            continue;
-        };
-        match find_group(groups, &name).and_then(|(_, group)| group.imported_name.clone()) {
-            Some(name) => group_names.push(name),
-            None => plan.report.record_skipped(
-                CREATORS,
-                describe(&address),
-                "the group is not imported; add it to modules.muc.creator_groups once it exists",
-            ),
-        }
-    }
+    let addresses = common_addresses(plan, CREATORS, lists.collect());
+    let Creators { accounts, group_names } = resolve_creators(plan, context, groups, addresses);
     let are_local = accounts.iter().all(|it| it.ends_with(&format!("@{}", context.domain)));
     // The lists must not widen access to the existing installation.
     let could_create_before = current != Some("nobody".into());
@@ -148,6 +138,33 @@ fn configure_creators(plan: &mut Plan<'_>, context: &Context<'_>, services: &[Se
     plan.grant("modules.muc.creator_groups", group_names, is_safe, "create.jid");
 }
 
+/// The accounts and groups that may create rooms.
+#[derive(Default)]
+struct Creators {
+    accounts: Vec<String>,
+    group_names: Vec<String>,
+}
+
+/// Finds the imported account or group for each address. The other addresses are reported.
+fn resolve_creators(plan: &mut Plan<'_>, context: &Context<'_>, groups: &Groups, addresses: Vec<String>) -> Creators {
+    let mut creators = Creators::default();
+    for address in addresses {
+        let Some(name) = group_name(&address) else {
+            creators.accounts.extend(account(plan, context, CREATORS, &address));
+            continue;
+        };
+        match find_group(groups, &name).and_then(|(_, group)| group.imported_name.clone()) {
+            Some(imported_name) => creators.group_names.push(imported_name),
+            None => {
+                let reason = "the group is not imported; add it to modules.muc.creator_groups once it exists";
+                plan.report.record_skipped(CREATORS, describe(&address), reason);
+            }
+        }
+    }
+    creators
+}
+
+/// Carries over the accounts that administer every room service.
 fn configure_administrators(plan: &mut Plan<'_>, context: &Context<'_>, services: &[Service]) {
     let lists = services.iter().map(|it| it.addresses(&["sysadmin.jid"])).collect();
     // `count` reads the property of every service, so that none of them is reported as unknown.
@@ -191,6 +208,7 @@ fn common_addresses(plan: &mut Plan<'_>, kind: &'static str, lists: Vec<BTreeSet
     common
 }
 
+/// An address as the report shows it. Openfire encodes a group as an address.
 fn describe(address: &str) -> String {
     group_name(address).map_or_else(|| address.into(), |name| format!("the group {name}"))
 }
@@ -205,11 +223,14 @@ fn account(plan: &mut Plan<'_>, context: &Context<'_>, kind: &'static str, addre
         Some((name, domain)) if domain == context.domain => context.account_jid(name).ok(),
         _ => Jid::parse(address).ok().map(|jid| jid.to_bare()),
     };
-    let jid = jid.filter(|jid| jid.local().is_some() && (jid.domain() != context.domain || is_same_person(jid)));
-    if jid.is_none() {
-        plan.report.record_skipped(kind, address, "their account is not imported");
+    if let Some(jid) = jid
+        && jid.local().is_some()
+        && (jid.domain() != context.domain || is_same_person(&jid))
+    {
+        return Some(jid.to_string());
     }
-    jid.map(|jid| jid.to_string())
+    plan.report.record_skipped(kind, address, "their account is not imported");
+    None
 }
 
 pub(super) fn configure_pubsub(plan: &mut Plan<'_>, context: &Context<'_>) {
@@ -223,7 +244,8 @@ pub(super) fn configure_pubsub(plan: &mut Plan<'_>, context: &Context<'_>) {
                 "its meaning depends on Openfire's version, and ofVersion is missing; check modules.pubsub.creation";
             plan.changed(ANYONE, reason);
         }
-        if !open_value.is_some_and(|open| value.eq_ignore_ascii_case(open)) {
+        let anyone_may_create = open_value.is_some_and(|open| value.eq_ignore_ascii_case(open));
+        if !anyone_may_create {
             plan.restrict("modules.pubsub.creation", Limit::Exactly("nobody".into()), ANYONE);
         }
     }
