@@ -12,8 +12,10 @@ use crate::{Error, Report, Result};
 /// The words with which the two headings of an optional header begin.
 const OLD_HEADINGS: [&str; 6] = ["old", "from", "source", "current", "before", "original"];
 const NEW_HEADINGS: [&str; 5] = ["new", "to", "target", "after", "renamed"];
+/// The words that may follow, as in `old name` or `new_jid`.
 const HEADING_NOUNS: [&str; 5] = ["", "name", "username", "jid", "address"];
 
+/// A new name, and the line of the map that gives it.
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) line: usize,
@@ -44,11 +46,8 @@ impl RenameMap {
                 report.record_skipped(ItemKind::Renames, format_args!("line {line}"), "above the rename map's header");
             } else if line == header_line {
                 header = Header::parse(text);
-            } else if let Some([old, new]) = header.as_ref().map_or_else(|| split_pair(text), |it| it.select(text)) {
-                map.insert(line, &old, &new).map_err(|reason| line_error(line, reason))?;
-            } else if !text.starts_with('#') {
-                let reason = "expected an old and a new name, such as `ann lee,ann.lee`; further columns need a header with `old` and `new`";
-                return Err(line_error(line, reason).into());
+            } else {
+                map.add_line(line, text, header.as_ref())?;
             }
         }
         if map.entries.is_empty() {
@@ -57,6 +56,22 @@ impl RenameMap {
         Ok(map)
     }
 
+    /// Adds the entry in a line below the header. A line without two names is an error, unless it starts with `#`.
+    fn add_line(&mut self, line: usize, text: &str, header: Option<&Header>) -> Result<()> {
+        let names = match header {
+            Some(header) => header.select(text),
+            None => split_pair(text),
+        };
+        if let Some([old, new]) = names {
+            self.insert(line, &old, &new).map_err(|reason| line_error(line, reason))?;
+        } else if !text.starts_with('#') {
+            let reason = "expected an old and a new name, such as `ann lee,ann.lee`; further columns need a header with `old` and `new`";
+            return Err(line_error(line, reason).into());
+        }
+        Ok(())
+    }
+
+    /// Checks the new name and adds the entry. An old name may be repeated only with the same new name.
     fn insert(&mut self, line: usize, old: &str, new: &str) -> Result<(), String> {
         // If only the new name has a domain, the entry applies to the old name at that domain.
         let (name, old) = match (new.rsplit_once('@'), old.rsplit_once('@')) {
@@ -95,8 +110,9 @@ pub(super) fn fold_domain(domain: &str) -> String {
 
 /// Whether a line is blank, a comment, or a program's note about the format.
 fn is_filler(line: &str) -> bool {
-    line.chars().all(|it| it.is_whitespace() || it == '"' || SEPARATORS.contains(&it))
-        || ["# ", "#TYPE ", "sep="].iter().any(|prefix| line.trim_start().starts_with(prefix))
+    let has_only_empty_cells = line.chars().all(|it| it.is_whitespace() || it == '"' || SEPARATORS.contains(&it));
+    let is_comment = ["# ", "#TYPE ", "sep="].iter().any(|prefix| line.trim_start().starts_with(prefix));
+    has_only_empty_cells || is_comment
 }
 
 /// The optional header, which allows any order of columns, and further ones.
@@ -130,6 +146,7 @@ impl Header {
     }
 }
 
+/// Whether `text` is one of `words` followed by one of [`HEADING_NOUNS`], ignoring case and word separators.
 fn is_heading(text: &str, words: &[&str]) -> bool {
     let text = text.to_lowercase().replace(|it: char| it.is_whitespace() || it == '_' || it == '-', "");
     words.iter().filter_map(|word| text.strip_prefix(word)).any(|noun| HEADING_NOUNS.contains(&noun))
@@ -152,8 +169,12 @@ fn split_pair(line: &str) -> Option<[String; 2]> {
     }
 }
 
+/// The cells of a line, trimmed unless they are quoted. `None` if its quotes are malformed.
 fn split_cells(line: &str, separator: char) -> Option<Vec<String>> {
-    let record = Records::new(line, separator, 1).next()?.ok().filter(|it| !it.has_stray_quote)?;
+    let record = Records::new(line, separator, 1).next()?.ok()?;
+    if record.has_stray_quote {
+        return None;
+    }
     let text = |cell: &Cell<'_>| if cell.is_quoted { cell.text.to_string() } else { cell.text.trim().into() };
     Some(record.cells.iter().map(text).collect())
 }

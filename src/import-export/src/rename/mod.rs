@@ -27,8 +27,10 @@ pub(crate) fn address(name: &str, domain: &str) -> Result<BareJid, Notice> {
     })
 }
 
+/// The error's text, with the first character of `name` that an address may not contain.
 fn describe_refusal(name: &str, error: &JidError) -> String {
-    // Marks and Arabic digits are valid only after a letter of their direction.
+    // Marks and Arabic digits are valid only after a letter of their writing direction. A character is therefore tried
+    // after a Latin and after an Arabic letter.
     let is_refused = |it: &char| ['a', 'ا'].iter().all(|letter| prepare_local(&format!("{letter}{it}")).is_err());
     match name.chars().find(is_refused) {
         Some(character) => format!("{error}: {character:?} (U+{:04X})", u32::from(character)),

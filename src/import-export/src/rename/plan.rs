@@ -78,6 +78,7 @@ impl Survey {
     }
 }
 
+/// The checked renames, in both directions.
 #[derive(Default)]
 pub(crate) struct Plan {
     new_by_old: BTreeMap<Address, Address>,
@@ -88,9 +89,12 @@ pub(crate) struct Plan {
 /// can change.
 #[derive(Clone, Default)]
 pub(crate) enum Renames {
+    /// The import has no rename map.
     #[default]
     None,
+    /// The first pass, which records every lookup.
     Surveying(Rc<RefCell<Survey>>),
+    /// The second pass, which applies the checked renames.
     Planned(Rc<Plan>),
 }
 
@@ -125,13 +129,11 @@ impl Renames {
     pub(super) fn forbid_names_in(&self, text: &str) {
         let Self::Surveying(survey) = self else { return };
         let survey = &mut *survey.borrow_mut();
-        let is_mentioned = |name: &str| {
-            let start = if name.contains('@') { name.into() } else { format!("{name}@") };
-            text.match_indices(&start).any(|(at, _)| !text[..at].ends_with(char::is_alphabetic))
-        };
-        let blocked =
-            survey.map.entries.iter().filter(|(old, entry)| is_mentioned(old) || is_mentioned(&entry.new_name));
-        survey.blocked_lines.extend(blocked.map(|(_, entry)| entry.line));
+        for (old, entry) in &survey.map.entries {
+            if mentions_address(text, old) || mentions_address(text, &entry.new_name) {
+                survey.blocked_lines.insert(entry.line);
+            }
+        }
     }
 
     /// Whether an address at this domain is renamed.
@@ -139,6 +141,7 @@ impl Renames {
         matches!(self, Self::Planned(plan) if plan.new_by_old.keys().any(|old| old.domain == domain))
     }
 
+    /// The old address of an account or room that is renamed to `jid`.
     fn origin(&self, jid: &BareJid) -> Option<&Address> {
         let Self::Planned(plan) = self else { return None };
         plan.old_by_new.get(&Address::new(jid.local()?, jid.domain()))
@@ -153,6 +156,13 @@ impl Renames {
     pub(crate) fn origin_change(&self, jid: &BareJid) -> Option<Change> {
         self.origin(jid).map(|old| Change::DataPut { key: ORIGIN_KEY.into(), value: old.digest().into() })
     }
+}
+
+/// Whether `text` has an address that begins with `name`, which is a localpart or a whole address.
+fn mentions_address(text: &str, name: &str) -> bool {
+    let start = if name.contains('@') { name.to_owned() } else { format!("{name}@") };
+    // After a letter, the match is only the end of a longer name.
+    text.match_indices(&start).any(|(at, _)| !text[..at].ends_with(char::is_alphabetic))
 }
 
 fn refusal(line: usize, reason: impl Display) -> Error {
@@ -185,6 +195,7 @@ impl Importer {
         }
     }
 
+    /// Builds the plan. Fails at the first rename whose new address is taken, or whose name cannot be rewritten.
     fn check_renames(&self, survey: &Survey) -> Result<Plan> {
         let mut plan = Plan::default();
         for old in &survey.mentions {
@@ -217,6 +228,7 @@ impl Importer {
         Ok(origin.as_deref() != Some(old.digest().as_bytes()))
     }
 
+    /// Reports each rename, and each entry of the map that applies to no address.
     fn report_renames(&mut self, survey: &Survey, plan: &Plan) {
         for (old, new) in &plan.new_by_old {
             let has_copy = super::address(&old.name, &old.domain).is_ok_and(|jid| self.is_known(&jid));

@@ -28,15 +28,22 @@ impl Renames {
     /// Rewrites serialized XML. Invalid XML stays as it is, and is reported when it is imported.
     pub(crate) fn xml(&self, text: &str) -> Option<String> {
         let old = Element::parse(text.trim().as_bytes()).ok()?;
-        let new = self.rewrite(&old, false);
+        let new = self.rewrite_root(&old);
         (new != old).then(|| String::from_utf8_lossy(&new.to_bytes("")).into())
     }
 
     /// Rewrites the addresses in an element and its descendants. The text of messages stays as it is.
     pub(crate) fn element(&self, element: Element) -> Element {
-        if self.is_empty() { element } else { self.rewrite(&element, false) }
+        if self.is_empty() { element } else { self.rewrite_root(&element) }
     }
 
+    fn rewrite_root(&self, element: &Element) -> Element {
+        let is_in_address_field = false;
+        self.rewrite(element, is_in_address_field)
+    }
+
+    /// Returns a copy of `element` with the new addresses. `is_in_address_field` tells whether its parent is a form
+    /// field that holds addresses.
     fn rewrite(&self, element: &Element, is_in_address_field: bool) -> Element {
         if element.is(NS_VESTA, "value") || element.is(NS_VESTA, "item") {
             self.check_stored_value(element);
@@ -50,16 +57,20 @@ impl Renames {
                 copy.set_namespaced(namespace, name, &address);
             }
         }
-        if (is_in_address_field || ADDRESS_ELEMENTS.contains(&element.name()))
+        let may_hold_address = is_in_address_field || ADDRESS_ELEMENTS.contains(&element.name());
+        if may_hold_address
             && element.children().next().is_none()
             && let Some(address) = self.address(&element.text())
         {
             return copy.with_text(address);
         }
-        element.nodes().iter().fold(copy, |copy, node| match node {
-            Node::Element(child) => copy.with_child(self.rewrite(child, is_address_field(element))),
-            Node::Text(text) => copy.with_text(text),
-        })
+        for node in element.nodes() {
+            copy = match node {
+                Node::Element(child) => copy.with_child(self.rewrite(child, is_address_field(element))),
+                Node::Text(text) => copy.with_text(text),
+            };
+        }
+        copy
     }
 
     /// Forbids renaming the names that occur in a stored value of Vesta's own export. Only the value's module knows its
