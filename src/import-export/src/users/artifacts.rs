@@ -52,13 +52,16 @@ static MATCHER: LazyLock<RegexSet> = LazyLock::new(|| {
 
 impl Artifact {
     pub(super) fn find(text: &str) -> Option<Self> {
-        MATCHER.matches(text.trim()).iter().next().map(|index| PATTERNS[index].0)
+        let first_match = MATCHER.matches(text.trim()).iter().next()?;
+        let (artifact, _pattern) = PATTERNS[first_match];
+        Some(artifact)
     }
 
     /// Finds only the artifacts that cannot be a name.
     pub(super) fn find_in_name(text: &str) -> Option<Self> {
         Self::find(text).filter(|it| match it {
             Self::Null | Self::SpreadsheetError => true,
+            // A name may consist of digits only.
             Self::RewrittenNumber => !text.bytes().all(|it| it.is_ascii_digit()),
             _ => false,
         })

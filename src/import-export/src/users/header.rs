@@ -71,6 +71,7 @@ pub(super) fn normalize(text: &str) -> String {
     text.to_lowercase().replace(|it: char| !it.is_alphanumeric(), "")
 }
 
+/// The row of `HEADINGS` that lists a normalized heading. A lower rank is preferred. `None` if the heading is unknown.
 fn rank_of(key: &str) -> Option<usize> {
     HEADINGS.iter().position(|(_, list)| is_among(key, list))
 }
@@ -85,18 +86,49 @@ pub(super) struct Heading {
 
 impl Heading {
     pub(super) fn new(text: &str) -> Self {
-        // Entra ID writes `User name [userPrincipalName] Required`, Google `Password [Required]`, and Okta
-        // `user.login`.
-        let (label, rest) = text.trim().split_once('[').unwrap_or((text.trim(), ""));
-        let attribute = normalize(rest.split(']').next().unwrap_or_default());
-        let key = match label.split_once('.') {
-            // The question above this attribute is "Block sign in", so "Yes" means disabled.
-            _ if attribute == "accountenabled" && !label.is_empty() => "blocksignin".into(),
-            _ if rank_of(&attribute).is_some() => attribute,
-            Some(("user" | "profile", name)) if rank_of(&normalize(label)).is_none() => normalize(name),
-            _ => normalize(label),
-        };
-        Self { text: text.into(), column: rank_of(&key).map(|rank| HEADINGS[rank].0), key }
+        let key = heading_key(text);
+        let column = rank_of(&key).map(|rank| {
+            let (column, _headings) = HEADINGS[rank];
+            column
+        });
+        Self { text: text.into(), column, key }
+    }
+
+    /// Ignores and reports this heading, because `best` names the same column. Fails if both have the same rank.
+    fn give_way_to(&mut self, best: &Self, report: &mut Report) -> Result<(), Notice> {
+        if rank_of(&self.key) == rank_of(&best.key) {
+            let first = &best.text;
+            let second = &self.text;
+            let reason = notice!(
+                "csv-columns-ambiguous",
+                "the columns {first:?} and {second:?} mean the same; keep one",
+                first,
+                second
+            );
+            return Err(reason);
+        }
+        let reason = notice!("csv-column-unused", "the column {column:?} is used instead", column = best.text.trim());
+        report.record_skipped(ItemKind::Columns, self.text.trim(), reason);
+        self.column = None;
+        Ok(())
+    }
+}
+
+/// Reduces a heading to the form that `HEADINGS` uses. Entra ID writes `User name [userPrincipalName] Required`, Google
+/// `Password [Required]`, and Okta `user.login`.
+fn heading_key(text: &str) -> String {
+    let (label, rest) = text.trim().split_once('[').unwrap_or((text.trim(), ""));
+    let attribute = normalize(rest.split(']').next().unwrap_or_default());
+    // The question above this attribute is "Block sign in", so "Yes" means disabled.
+    if attribute == "accountenabled" && !label.is_empty() {
+        return "blocksignin".into();
+    }
+    if rank_of(&attribute).is_some() {
+        return attribute;
+    }
+    match label.split_once('.') {
+        Some(("user" | "profile", name)) if rank_of(&normalize(label)).is_none() => normalize(name),
+        _ => normalize(label),
     }
 }
 
@@ -107,6 +139,7 @@ pub(super) struct Header {
 }
 
 impl Header {
+    /// Finds the header among the file's first lines, and reports the columns that are not used.
     pub(super) fn find(text: &str, report: &mut Report) -> Result<Self, Notice> {
         let lines = (1..).zip(text.lines()).filter(|(_, line)| line.contains(char::is_alphanumeric));
         let lines = Vec::from_iter(lines.take(HEADER_LINES_MAX));
@@ -122,7 +155,7 @@ impl Header {
         // names has neither, so its header must be the first line.
         let found = candidates()
             .find(|it| it.has(Column::Password) || it.is_from_directory())
-            .or_else(|| candidates().find(|it| it.headings.iter().filter_map(|it| it.column).count() > 1))
+            .or_else(|| candidates().find(|it| it.known_column_count() > 1))
             .or_else(|| candidates().find(|it| is_name_list && it.line == first_line));
         let mut header = found.ok_or_else(|| {
             let reason = notice!(
@@ -133,6 +166,10 @@ impl Header {
         })?;
         header.choose_columns(report)?;
         Ok(header)
+    }
+
+    fn known_column_count(&self) -> usize {
+        self.headings.iter().filter(|it| it.column.is_some()).count()
     }
 
     /// Reads the record that starts on a line of the file. Returns `None` unless a heading names the account.
@@ -160,26 +197,13 @@ impl Header {
         for rivals in ranked.chunk_by_mut(|one, other| one.column == other.column) {
             let [best, others @ ..] = rivals else { continue };
             for other in others {
-                if rank_of(&other.key) == rank_of(&best.key) {
-                    let first = &best.text;
-                    let second = &other.text;
-                    let reason = notice!(
-                        "csv-columns-ambiguous",
-                        "the columns {first:?} and {second:?} mean the same; keep one",
-                        first,
-                        second
-                    );
-                    return Err(line_error(self.line, reason));
-                }
-                let reason =
-                    notice!("csv-column-unused", "the column {column:?} is used instead", column = best.text.trim());
-                report.record_skipped(ItemKind::Columns, other.text.trim(), reason);
-                other.column = None;
+                other.give_way_to(best, report).map_err(|reason| line_error(self.line, reason))?;
             }
         }
         Ok(())
     }
 
+    /// The index of the cell that holds `column` in each row.
     pub(super) fn position(&self, column: Column) -> Option<usize> {
         let find = |column| self.headings.iter().position(|it| it.column == Some(column));
         match find(column) {

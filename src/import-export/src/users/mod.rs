@@ -35,6 +35,7 @@ pub fn read(bytes: &[u8], target: &Target<'_>, report: &mut Report) -> Result<Ve
     read_renamed(bytes, target, &Renames::default(), report)
 }
 
+/// Like `read`, but applies `renames` to the names. Of several rows for one account, the first counts.
 fn read_renamed(
     bytes: &[u8],
     target: &Target<'_>,
@@ -81,6 +82,7 @@ pub fn import(
     users.iter().try_for_each(|user| import_user(importer, user))
 }
 
+/// Creates the user's account, or updates it if the import may overwrite accounts.
 fn import_user(importer: &mut Importer, user: &User) -> Result<()> {
     importer.progress.advance(1);
     let account = &user.account;
@@ -89,11 +91,13 @@ fn import_user(importer: &mut Importer, user: &User) -> Result<()> {
     if is_update {
         update_existing(importer, user)?;
     } else if importer.create_account_or_entity(ItemKind::Accounts, account, label, importer.options.now)? {
-        importer.add_vcard(account, user.vcard(None))?;
+        let old_vcard = None;
+        importer.add_vcard(account, user.vcard(old_vcard))?;
     } else {
         return Ok(());
     }
-    user.report_changes(!is_update, &mut importer.report);
+    let is_new = !is_update;
+    user.report_changes(is_new, &mut importer.report);
     if user.is_locked {
         importer.add_row(account, Row::Locked)?;
     }
@@ -103,6 +107,7 @@ fn import_user(importer: &mut Importer, user: &User) -> Result<()> {
     Ok(())
 }
 
+/// Updates an existing account's vCard. If the row has a password or a lock, also revokes the account's tokens.
 fn update_existing(importer: &mut Importer, user: &User) -> Result<()> {
     if importer.options.dry_run {
         return Ok(());

@@ -14,9 +14,11 @@ pub(super) fn read(row: &Row<'_>) -> Result<Option<String>, Notice> {
         return Ok(None);
     }
     check_is_used_by_source(row)?;
-    let cell = match row.cell(Column::Password) {
-        None if header.is_from_directory() => return Ok(None),
-        cell => cell.ok_or_else(|| notice!("csv-password-empty", "the password is empty"))?,
+    let Some(cell) = row.cell(Column::Password) else {
+        if header.is_from_directory() {
+            return Ok(None);
+        }
+        return Err(notice!("csv-password-empty", "the password is empty"));
     };
     let text = if header.is_padded() && !cell.is_quoted { cell.text.trim() } else { &cell.text };
     if header.has_heading("verbatimpassword") {
@@ -46,7 +48,7 @@ fn check_is_used_by_source(row: &Row<'_>) -> Result<(), Notice> {
             "csv-password-encrypted",
             "Openfire keeps this password encrypted or hashed; use `vesta import openfire`"
         ))
-    } else if is_openfire && [Column::Account, Column::Password].map(value) == [Some("admin"); 2] {
+    } else if is_openfire && value(Column::Account) == Some("admin") && value(Column::Password) == Some("admin") {
         Err(notice!("csv-initial-account", "this is Openfire's initial account, whose password everybody knows"))
     } else if is_encoded {
         Err(notice!("csv-password-hashed", "the file has only a hash of the password; remove the password column"))
@@ -55,6 +57,7 @@ fn check_is_used_by_source(row: &Row<'_>) -> Result<(), Notice> {
     }
 }
 
+/// Whether the text is enclosed in quotation marks of any kind, or ends with an unpaired straight one.
 fn has_outer_quote(text: &str) -> bool {
     (text.starts_with(QUOTATION_MARKS) && text.ends_with(QUOTATION_MARKS))
         || (text.ends_with('"') && text.matches('"').count() % 2 == 1)

@@ -3,7 +3,7 @@
 use chrono::{Datelike, NaiveDate, NaiveTime};
 use vesta_engine::Timestamp;
 
-use super::header::{Column, normalize};
+use super::header::{Column, Heading, normalize};
 use super::table::Row;
 use crate::{Notice, is_among};
 
@@ -40,21 +40,23 @@ pub(super) enum State {
 impl State {
     /// `None` if the file has no column for the state.
     pub(super) fn of(row: &Row<'_>, now: Timestamp) -> Option<Self> {
-        let states = row.values().filter_map(|(heading, value)| {
-            let state = match heading.column? {
-                // An empty `Enabled` is unknown: Get-ADUser writes it when it may not read the attribute.
-                Column::Disabled | Column::Status | Column::Expiry if value.is_empty() => Some(Self::Open),
-                Column::Enabled | Column::Status => Self::from_word(value, YES, NO),
-                Column::Disabled => Self::from_word(value, NO, YES),
-                Column::AccountControl => {
-                    parse_flags(value).map(|flags| if flags & CLOSED_FLAGS == 0 { Self::Open } else { Self::Closed })
-                }
-                Column::Expiry => Self::from_expiry(value, now).or_else(|| Self::from_expiry_date(value, now)),
-                _ => return None,
-            };
-            Some(state.unwrap_or_else(|| Self::Unknown(heading.text.trim().into())))
-        });
-        states.max()
+        row.values().filter_map(|(heading, value)| Self::of_cell(heading, value, now)).max()
+    }
+
+    /// The state that one cell gives. `None` if its column is not about the state.
+    fn of_cell(heading: &Heading, value: &str, now: Timestamp) -> Option<Self> {
+        let state = match heading.column? {
+            // An empty `Enabled` is unknown: Get-ADUser writes it when it may not read the attribute.
+            Column::Disabled | Column::Status | Column::Expiry if value.is_empty() => Some(Self::Open),
+            Column::Enabled | Column::Status => Self::from_word(value, YES, NO),
+            Column::Disabled => Self::from_word(value, NO, YES),
+            Column::AccountControl => {
+                parse_flags(value).map(|flags| if flags & CLOSED_FLAGS == 0 { Self::Open } else { Self::Closed })
+            }
+            Column::Expiry => Self::from_expiry(value, now).or_else(|| Self::from_expiry_date(value, now)),
+            _ => return None,
+        };
+        Some(state.unwrap_or_else(|| Self::Unknown(heading.text.trim().into())))
     }
 
     /// Reads a truth value or the name of a state. `open` and `closed` list the truth values that mean each state.
@@ -66,18 +68,23 @@ impl State {
         (is_among(&word, closed) || is_among(&word, CLOSED_STATES)).then_some(Self::Closed)
     }
 
+    /// Reads Active Directory's `accountExpires`. `None` if the value is not a number.
     fn from_expiry(value: &str, now: Timestamp) -> Option<Self> {
         let ticks: f64 = value.replace(',', ".").parse().ok()?;
-        Some(if ticks == 0.0 || ticks >= NEVER_TICKS_MIN {
+        let now_ms = now.0 as f64;
+        let expiry_ms = ticks / TICKS_PER_MS - MS_FROM_1601_TO_1970;
+        let never_expires = ticks == 0.0 || ticks >= NEVER_TICKS_MIN;
+        Some(if never_expires {
             Self::Open
-        } else if ticks / TICKS_PER_MS - MS_FROM_1601_TO_1970 > now.0 as f64 {
+        } else if expiry_ms > now_ms {
             Self::ExpiresLater
         } else {
             Self::Closed
         })
     }
 
-    /// `None` if the state depends on the order of day and month.
+    /// Reads a date in every known format. `None` if no format fits, or if the state depends on the order of day and
+    /// month.
     fn from_expiry_date(value: &str, now: Timestamp) -> Option<Self> {
         let text = value.split([' ', 'T']).next()?;
         let dates = DATE_FORMATS.iter().filter_map(|format| NaiveDate::parse_from_str(text, format).ok());

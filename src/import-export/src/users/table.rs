@@ -28,8 +28,8 @@ impl Row<'_> {
         self.header.headings.iter().zip(self.cells.iter().map(|cell| cell.text.trim()))
     }
 
-    /// The heading of a field whose line break is a mistake. A name may have one, unless it spans what would be a whole
-    /// row.
+    /// The heading of the first field that has a line break by mistake. A person's name may have a line break, unless
+    /// the name also has as many separators as a whole row.
     fn misplaced_line_break(&self) -> Option<&str> {
         let Header { headings, separator, .. } = self.header;
         let is_padded = self.header.is_padded();
@@ -74,11 +74,12 @@ impl Width {
             *rows_by_width.entry(record?.cells.len()).or_default() += 1;
         }
         let widest = rows_by_width.keys().max().copied().unwrap_or_default();
-        let usual = rows_by_width.iter().rev().max_by_key(|(_, rows)| **rows).map_or(0, |(width, _)| *width);
-        let up_to_last = |test: fn(&Heading) -> bool| header.headings.iter().rposition(test).map_or(0, |it| it + 1);
-        let named = up_to_last(|it| !it.text.trim().is_empty());
-        let used = up_to_last(|it| it.column.is_some());
-        Ok(Self { min: named.min(widest).max(used), max: header.headings.len().max(usual) })
+        let most_frequent = rows_by_width.iter().rev().max_by_key(|(_, rows)| **rows).map_or(0, |(width, _)| *width);
+        let width_up_to_last =
+            |test: fn(&Heading) -> bool| header.headings.iter().rposition(test).map_or(0, |index| index + 1);
+        let named_width = width_up_to_last(|it| !it.text.trim().is_empty());
+        let used_width = width_up_to_last(|it| it.column.is_some());
+        Ok(Self { min: named_width.min(widest).max(used_width), max: header.headings.len().max(most_frequent) })
     }
 
     fn check(&self, row: &Row<'_>) -> Result<(), Notice> {
@@ -112,6 +113,33 @@ fn report_rows_above(header: &Header, text: &str, report: &mut Report) {
     }
 }
 
+/// Reports each column that has a value in this row but no heading. `reported` holds the numbers of the columns that
+/// are in the report already.
+fn report_unnamed_columns(row: &Row<'_>, reported: &mut BTreeSet<usize>, report: &mut Report) {
+    for (number, (heading, cell)) in (1..).zip(row.header.headings.iter().zip(row.cells)) {
+        let is_unnamed_value = heading.text.trim().is_empty() && !cell.is_blank();
+        if is_unnamed_value && !reported.contains(&number) {
+            reported.insert(number);
+            report.record_skipped(
+                ItemKind::Columns,
+                number,
+                notice!("csv-column-unnamed", "the column has no heading"),
+            );
+        }
+    }
+}
+
+/// Returns the reason to skip a row whose cells do not line up with the header, or that repeats the header.
+fn check_fits_header(row: &Row<'_>, width: &Width) -> Result<(), Notice> {
+    if let Some(column) = row.misplaced_line_break() {
+        Err(notice!("csv-line-break", "the field {column:?} has several lines; check the quotation marks", column))
+    } else if row.repeats_header() {
+        Err(notice!("csv-header-repeated", "repeats the header"))
+    } else {
+        width.check(row)
+    }
+}
+
 /// Receives a row, and may return the reason to skip it.
 type RowCallback<'a> = dyn FnMut(&Row<'_>) -> Result<(), Notice> + 'a;
 
@@ -132,27 +160,15 @@ pub(super) fn read(bytes: &[u8], report: &mut Report, each: &mut RowCallback<'_>
     let mut unnamed_columns = BTreeSet::new();
     for record in records {
         let Record { line, cells, has_stray_quote } = record?;
-        for (number, (heading, cell)) in (1..).zip(header.headings.iter().zip(&cells)) {
-            if heading.text.trim().is_empty() && !cell.is_blank() && unnamed_columns.insert(number) {
-                report.record_skipped(
-                    ItemKind::Columns,
-                    number,
-                    notice!("csv-column-unnamed", "the column has no heading"),
-                );
-            }
-        }
         let row = Row { line, header: &header, cells: &cells };
+        report_unnamed_columns(&row, &mut unnamed_columns, report);
         let outcome = if has_stray_quote {
             Err(notice!(
                 "csv-quote-stray",
                 "text follows a closing quotation mark; write a quotation mark inside a field twice"
             ))
-        } else if let Some(column) = row.misplaced_line_break() {
-            Err(notice!("csv-line-break", "the field {column:?} has several lines; check the quotation marks", column))
-        } else if row.repeats_header() {
-            Err(notice!("csv-header-repeated", "repeats the header"))
         } else {
-            width.check(&row).and_then(|()| each(&row))
+            check_fits_header(&row, &width).and_then(|()| each(&row))
         };
         if let Err(reason) = outcome {
             report.record(Outcome::Skipped, "rows", line_label(line), reason);

@@ -49,6 +49,7 @@ pub struct User {
 }
 
 impl User {
+    /// Converts a row. The error is the reason to skip the row.
     pub(super) fn parse(row: &Row<'_>, target: &Target<'_>, renames: &Renames) -> Result<Self, Notice> {
         state::check_is_user(row)?;
         let mut notes = Vec::new();
@@ -99,8 +100,9 @@ impl User {
     /// A vCard with this user's name and email address.
     pub fn vcard(&self, old: Option<Element>) -> Option<Element> {
         let card = old.unwrap_or_else(|| Element::new(ns::VCARD, "vCard"));
+        let replaces = true;
         (self.name.is_some() || self.email.is_some())
-            .then(|| xml::with_profile(card, self.name.as_deref(), self.email.as_deref(), true))
+            .then(|| xml::with_profile(card, self.name.as_deref(), self.email.as_deref(), replaces))
     }
 }
 
@@ -119,7 +121,7 @@ fn read_account(
     let default_domain = row.get(Column::Domain).unwrap_or(target.domain);
     let (mut name, mut domain) = text.rsplit_once('@').unwrap_or((&text, default_domain));
     let is_served = prepare_domain(domain).is_ok_and(|it| (target.rules)(&it).is_some());
-    // The map may have the whole sign-in name, such as `CORP\ann` or `ann@corp.example`.
+    // The map of renames may have the whole sign-in name, such as `CORP\ann` or `ann@corp.example`.
     let is_address = is_served && text.contains('@');
     if !is_address && let Some(new_name) = renames.name(&text, default_domain) {
         return rename::address(&new_name, default_domain);
@@ -131,6 +133,7 @@ fn read_account(
         notes.push(replaced(domain, default_domain));
         domain = default_domain;
     }
+    // A backslash ends a Windows domain, unless it starts an escape sequence (XEP-0106).
     if let Some((windows_domain, rest)) = name.split_once('\\')
         && !rest.get(..2).is_some_and(|code| is_among(code, ESCAPE_CODES))
     {
@@ -147,6 +150,7 @@ fn has_sign_in_names(row: &Row<'_>) -> bool {
     !header.has_heading("jid") && (header.is_from_directory() || is_okta || !header.has(Column::Password))
 }
 
+/// The user's full name, or else the given name and the family name.
 fn read_name(row: &Row<'_>, notes: &mut Vec<Notice>) -> Option<String> {
     read_profile_field(row, Column::Name, notes).or_else(|| {
         let parts = [Column::GivenName, Column::FamilyName].map(|column| read_profile_field(row, column, notes));
@@ -154,6 +158,7 @@ fn read_name(row: &Row<'_>, notes: &mut Vec<Notice>) -> Option<String> {
     })
 }
 
+/// Reads a name or an email address as one clean line. `notes` gets a line if the value is changed or left out.
 fn read_profile_field(row: &Row<'_>, column: Column, notes: &mut Vec<Notice>) -> Option<String> {
     let text = decode_hex(row.get(column)?);
     let text = Vec::from_iter(text.lines().map(str::trim).filter(|it| !it.is_empty())).join(" ");
