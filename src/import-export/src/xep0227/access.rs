@@ -88,7 +88,8 @@ impl Access {
         names.map(fold_name).contains(&fold_name(text))
     }
 
-    /// Interprets the password field. The error says why it opens nothing.
+    /// Moves the content of the password field to where it belongs: the SCRAM keys, the lock or the password. The error
+    /// says why the content cannot be used to log in.
     fn read_password_field(&mut self, account: &BareJid) -> Result<(), &'static str> {
         let Some(field) = self.password_field.take().filter(|it| !it.trim().is_empty()) else { return Ok(()) };
         if let Some((hash, verifier)) = parse_ejabberd_keys(&field) {
@@ -116,6 +117,12 @@ impl Access {
             report_lock(importer, account, cause);
             importer.add_row(account, Row::Locked)?;
         }
+        self.write_credentials(importer, account, refusal)
+    }
+
+    /// Writes the password if there is one, or else the SCRAM keys. `refusal` says why the input's password is not
+    /// used.
+    fn write_credentials(self, importer: &mut Importer, account: &BareJid, refusal: Option<&str>) -> Result<()> {
         if let Some(password) = self.password {
             if self.verifiers.is_empty() && resembles_digest(password.expose()) {
                 let reason = "the password is hexadecimal, and is imported as it is; if it is a digest, set a new one";
@@ -123,16 +130,13 @@ impl Access {
             }
             return importer.add_password(account, password);
         }
-        if let Some(provider) = self.provider
-            && self.verifiers.is_empty()
-        {
-            let reason = format!("the provider {provider:.40} owns it; configure that provider here too");
-            importer.report.record_changed(ItemKind::Accounts, account, reason);
-            return Ok(());
-        }
         if self.verifiers.is_empty() {
-            let cause = refusal.unwrap_or("no password in the input");
-            let reason = format!("{cause}; it needs a new one, or an external provider");
+            let reason = if let Some(provider) = self.provider {
+                format!("the provider {provider:.40} owns it; configure that provider here too")
+            } else {
+                let cause = refusal.unwrap_or("no password in the input");
+                format!("{cause}; it needs a new one, or an external provider")
+            };
             importer.report.record_changed(ItemKind::Accounts, account, reason);
             return Ok(());
         }
@@ -153,9 +157,11 @@ fn fold_name(name: &str) -> String {
     Jid::parse(&format!("{name}@localhost")).map_or(name, |jid| jid.local().unwrap_or_default().into())
 }
 
+/// Whether the password yields the first of the verifiers. Without verifiers, any password matches.
 fn matches_verifiers(password: &Secret, verifiers: &BTreeMap<Hash, Verifier>) -> bool {
     let Some((hash, given)) = verifiers.first_key_value() else { return true };
-    let derived = Credentials::from_existing_password(password, [(); 3].map(|()| given.salt.clone()), given.iterations);
+    let salt_per_hash = [(); 3].map(|()| given.salt.clone());
+    let derived = Credentials::from_existing_password(password, salt_per_hash, given.iterations);
     derived.verifiers.get(hash).is_some_and(|it| it.stored_key.expose() == given.stored_key.expose())
 }
 

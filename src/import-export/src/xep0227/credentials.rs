@@ -32,17 +32,22 @@ pub(super) fn to_element(hash: Hash, verifier: &Verifier, encodes_twice: bool) -
         .with_children(verifier.alternatives.iter().map(alternative))
 }
 
+/// Parses a `<scram-credentials/>` element, with the alternative keys that Vesta's export adds.
 pub(super) fn from_element(element: &Element) -> Result<(Hash, Verifier), SkipReason> {
     let mechanism = element.attribute("mechanism").unwrap_or_default();
     let Some(Mechanism::Scram { hash, .. }) = Mechanism::from_name(mechanism) else {
         return Err(format!("the mechanism {mechanism:?} is not supported"));
     };
-    let [iterations, salt, stored, server] = ["iter-count", "salt", "stored-key", "server-key"]
-        .map(|name| element.child(NS_PIE_SCRAM, name).map(Element::text).unwrap_or_default());
+    let field = |name: &str| element.child(NS_PIE_SCRAM, name).map(Element::text).unwrap_or_default();
+    let iterations = field("iter-count");
+    let salt = field("salt");
+    let stored = field("stored-key");
+    let server = field("server-key");
     let mut verifier = parse_verifier(hash, &iterations, [&salt, &stored, &server])?;
     for keys in element.children().filter(|child| child.is(NS_VESTA, "alternative")) {
-        let [stored, server] = ["stored-key", "server-key"].map(|name| keys.attribute(name).unwrap_or_default());
-        let Verifier { stored_key, server_key, .. } = self::parse_verifier(hash, &iterations, [&salt, stored, server])?;
+        let stored = keys.attribute("stored-key").unwrap_or_default();
+        let server = keys.attribute("server-key").unwrap_or_default();
+        let Verifier { stored_key, server_key, .. } = parse_verifier(hash, &iterations, [&salt, stored, server])?;
         verifier.alternatives.push(Keys { stored_key, server_key });
     }
     Ok((hash, verifier))

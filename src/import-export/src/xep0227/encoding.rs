@@ -9,6 +9,9 @@ use encoding_rs::{Decoder, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use regex::{Captures, Regex};
 
 const CHUNK_BYTES: u64 = 1 << 16;
+const DECLARATION_BYTES_MAX: usize = 256;
+/// The length of the byte order mark in a file that has none.
+const NO_MARK: usize = 0;
 
 static DECLARATION: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r#"^[ \t\r\n]*<\?xml[^>]*encoding *= *["']([^"']*)"#).expect("the pattern is valid"));
@@ -24,7 +27,9 @@ pub(super) struct Utf8Input<R> {
     /// `None` for UTF-8.
     decoder: Option<Decoder>,
     undecoded: Vec<u8>,
+    /// The decoded chunk.
     text: String,
+    /// The number of bytes of `text` that the reader has taken.
     consumed: usize,
     has_ended: bool,
     /// The number of bytes read from `R`.
@@ -33,34 +38,40 @@ pub(super) struct Utf8Input<R> {
     pub(super) repair: Option<&'static str>,
 }
 
+fn unsupported(name: &str) -> io::Error {
+    io::Error::other(format!(
+        "the encoding {name:?} is not supported; convert the file with `iconv -f {name:?} -t UTF-8`, and declare UTF-8 in its first line"
+    ))
+}
+
 /// The encoding of a file that begins with `start`, and the length of its byte order mark (XML 1.0 §F.1).
 fn detect(start: &[u8]) -> io::Result<(&'static Encoding, usize)> {
-    let unsupported = |name: &str| {
-        io::Error::other(format!(
-            "the encoding {name:?} is not supported; convert the file with `iconv -f {name:?} -t UTF-8`, and declare UTF-8 in its first line"
-        ))
-    };
     match start {
         [0xff, 0xfe, 0, 0, ..] | [b'<', 0, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => return Err(unsupported("UTF-32")),
         [0x1f, 0x8b, ..] => {
             return Err(io::Error::other("the file is compressed; unpack it with `gunzip` or `tar xf`"));
         }
         [b'P', b'K', 3, 4, ..] => return Err(io::Error::other("the file is a ZIP archive; unpack it with `unzip`")),
-        [b'<', 0, ..] => return Ok((UTF_16LE, 0)),
-        [0, b'<', ..] => return Ok((UTF_16BE, 0)),
+        [b'<', 0, ..] => return Ok((UTF_16LE, NO_MARK)),
+        [0, b'<', ..] => return Ok((UTF_16BE, NO_MARK)),
         _ => {}
     }
     if let Some(marked) = Encoding::for_bom(start) {
         return Ok(marked);
     }
-    let first_line = String::from_utf8_lossy(&start[..start.len().min(256)]);
-    let Some(declaration) = DECLARATION.captures(&first_line) else { return Ok((UTF_8, 0)) };
+    Ok((declared_encoding(start)?, NO_MARK))
+}
+
+/// The encoding that the file's XML declaration names, or UTF-8 if it names none.
+fn declared_encoding(start: &[u8]) -> io::Result<&'static Encoding> {
+    let first_line = String::from_utf8_lossy(&start[..start.len().min(DECLARATION_BYTES_MAX)]);
+    let Some(declaration) = DECLARATION.captures(&first_line) else { return Ok(UTF_8) };
     let label = &declaration[1];
     // Java also writes names such as ISO8859_1.
     let spellings = [label.to_owned(), label.replace('_', "-"), label.replace('-', "")];
     let declared = spellings.iter().find_map(|it| Encoding::for_label_no_replacement(it.as_bytes()));
     // A declaration of UTF-16 that can be read as ASCII is left over from a conversion to UTF-8.
-    Ok((declared.ok_or_else(|| unsupported(label))?.output_encoding(), 0))
+    Ok(declared.ok_or_else(|| unsupported(label))?.output_encoding())
 }
 
 impl<R: Read> Utf8Input<R> {
@@ -111,7 +122,8 @@ impl<R: Read> Utf8Input<R> {
                 // The next chunk may complete this character.
                 self.undecoded = part.invalid().into();
             } else if !part.invalid().is_empty() {
-                self.text.push_str(&WINDOWS_1252.decode_without_bom_handling(part.invalid()).0);
+                let (decoded, _had_errors) = WINDOWS_1252.decode_without_bom_handling(part.invalid());
+                self.text.push_str(&decoded);
                 self.repair = Some(
                     "bytes that are not UTF-8 are read as Windows-1252; if that is wrong, declare the encoding in the file's first line",
                 );
@@ -164,6 +176,7 @@ fn utf16_units(reference: &str) -> Vec<u16> {
     };
     match char::from_u32(number) {
         Some(character) => character.encode_utf16(&mut [0; 2]).to_vec(),
+        // The number is half of a surrogate pair, or is beyond Unicode.
         None => vec![u16::try_from(number).unwrap_or(0)],
     }
 }

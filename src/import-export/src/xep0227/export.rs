@@ -112,7 +112,11 @@ impl Exporter<'_> {
     pub fn write_host(&self, out: &mut dyn Write, domain: &str, done: &dyn Fn()) -> Result<()> {
         let host = Element::new(NS_PIE, "host").with("jid", domain);
         write_enclosed(out, host, NS_PIE, |out| {
-            self.for_each_account(domain, |record| self.write_user(out, &record.account).map(|()| done()))
+            self.for_each_account(domain, |record| {
+                self.write_user(out, &record.account)?;
+                done();
+                Ok(())
+            })
         })
     }
 
@@ -136,6 +140,7 @@ impl Exporter<'_> {
         Ok(text.map(|text| Element::new(NS_VESTA, "properties").with_text(text)))
     }
 
+    /// Writes a room, group or pubsub node with its values, items and archive.
     fn write_entity(&self, out: &mut dyn Write, start_element: Element, record: &AccountRecord) -> Result<()> {
         let AccountRecord { account, created_at } = record;
         let data = self.runtime.block_on(self.store.all_data(account))?;
@@ -159,8 +164,27 @@ impl Exporter<'_> {
         })
     }
 
+    /// Writes an account's `<user/>` element.
     fn write_user(&self, out: &mut dyn Write, account: &BareJid) -> Result<()> {
         let mut elements = self.account_elements(account)?;
+        elements.extend(self.roster_elements(account)?);
+        elements.extend(self.value_elements(account)?);
+        let pep_nodes = self.runtime.block_on(stored::read_nodes(self.store, account))?;
+        if !pep_nodes.is_empty() {
+            elements.extend(node_export::to_elements(pep_nodes));
+        }
+        write_enclosed(out, Element::new(NS_PIE, "user").with_optional("name", account.local()), NS_PIE, |out| {
+            for element in &elements {
+                write_line(out, element, NS_PIE)?;
+            }
+            self.write_messages(out, account, View::Waiting, NS_PIE)?;
+            self.write_messages(out, account, View::Archived, NS_PIE)
+        })
+    }
+
+    /// Builds the roster, followed by the subscription requests that await an answer.
+    fn roster_elements(&self, account: &BareJid) -> Result<Vec<Element>> {
+        let mut elements = Vec::new();
         let mut roster = self.runtime.block_on(self.store.roster(account))?.items;
         roster.sort_by(|one, other| one.contact.cmp(&other.contact));
         if !roster.is_empty() {
@@ -170,6 +194,12 @@ impl Exporter<'_> {
         for request in roster.iter().filter_map(|item| item.pending_in.as_ref()) {
             elements.push(parse(account, request)?);
         }
+        Ok(elements)
+    }
+
+    /// Builds the elements for the account's stored values, such as its privacy lists and its vCard.
+    fn value_elements(&self, account: &BareJid) -> Result<Vec<Element>> {
+        let mut elements = Vec::new();
         let mut values = self.runtime.block_on(self.store.all_data(account))?;
         let lists = PrivacyLists::take_from(&mut values)?;
         if !lists.by_name.is_empty() {
@@ -182,21 +212,12 @@ impl Exporter<'_> {
                     elements.push(without_tokens(&parse(account, &value)?))
                 }
                 DEVICES_KEY | SECOND_FACTOR_KEY | UNFINISHED_IMPORT_KEY => {}
-                // The PEP nodes follow below, in XEP-0227's own format.
+                // `write_user` adds the PEP nodes, in XEP-0227's own format.
                 key if key.split(':').next() == Some("pubsub") => {}
                 key => elements.push(value_element(key, &value)),
             }
         }
-        let pep_nodes = self.runtime.block_on(stored::read_nodes(self.store, account))?;
-        if !pep_nodes.is_empty() {
-            elements.extend(node_export::to_elements(pep_nodes));
-        }
-        write_enclosed(out, Element::new(NS_PIE, "user").with_optional("name", account.local()), NS_PIE, |out| {
-            elements.iter().try_for_each(|element| write_line(out, element, NS_PIE))?;
-            [View::Waiting, View::Archived]
-                .into_iter()
-                .try_for_each(|view| self.write_messages(out, account, view, NS_PIE))
-        })
+        Ok(elements)
     }
 
     /// Builds the credentials and `<account/>`. A locked account's credentials go inside `<account/>`, so that other
@@ -239,6 +260,7 @@ impl Exporter<'_> {
         Ok(elements)
     }
 
+    /// Writes the offline messages or the archive, page by page. Writes nothing if there are no messages.
     fn write_messages(&self, out: &mut dyn Write, owner: &BareJid, view: View, parent_namespace: &str) -> Result<()> {
         let mut query =
             StoredQuery { view, peer: None, after: None, before: None, ids: None, limit: PAGE_SIZE, backwards: false };
@@ -251,14 +273,15 @@ impl Exporter<'_> {
         } else {
             Element::new(NS_PIE_MAM, "archive")
         };
+        // Only Vesta reads the services' data, so their archives keep the audit data.
+        let with_audit_data = parent_namespace == NS_VESTA;
         write_enclosed(out, list, parent_namespace, |out| {
             while let Some(last) = page.last() {
                 query.after = Some(last.id);
                 for message in &page {
                     let element = match view {
                         View::Waiting => offline_message(owner, message)?,
-                        // Only Vesta reads the services' data.
-                        _ => Self::archive_result(owner, message, parent_namespace == NS_VESTA)?,
+                        _ => Self::archive_result(owner, message, with_audit_data)?,
                     };
                     write_line(out, &element, "")?;
                 }
@@ -306,6 +329,7 @@ fn roster_item(item: &RosterItem) -> Element {
         .with_children(item.groups.iter().map(|group| Element::new(ns::ROSTER, "group").with_text(group)))
 }
 
+/// Copies only the attributes of each client, which leaves out the client's tokens.
 fn without_tokens(devices: &Element) -> Element {
     let device = |it: &Element| {
         it.attributes().fold(Element::new(NS_VESTA, "client"), |copy, (_, name, value)| copy.with(name, value))

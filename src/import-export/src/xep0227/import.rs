@@ -15,6 +15,7 @@ use crate::{Importer, Result, input_error};
 /// The namespace of XEP-0227 before version 1.0.
 const LEGACY_NS_PIE: &str = "http://www.xmpp.org/extensions/xep-0227.html#ns";
 
+/// The state of one pass over the input files.
 pub(super) struct Import<'a> {
     pub(super) importer: &'a mut Importer,
     pub(super) files: Files,
@@ -46,8 +47,10 @@ impl Root {
 
     /// An unreadable file counts as `Other`. Its error appears when it is imported.
     fn of_file(path: &Path) -> Self {
-        let root = Reader::open(path).and_then(|mut reader| reader.next_child());
-        root.ok().flatten().as_ref().map_or(Self::Other, Self::of)
+        match Reader::open(path).and_then(|mut reader| reader.next_child()) {
+            Ok(Some(root)) => Self::of(&root),
+            Ok(None) | Err(_) => Self::Other,
+        }
     }
 }
 
@@ -56,8 +59,10 @@ pub fn import(importer: &mut Importer, paths: &[PathBuf]) -> Result<()> {
     import_with_domain(importer, paths, None)
 }
 
-/// Like [`import()`], with the domain for files in the own format of Openfire's export plug-in, which names none.
+/// Like [`import()`], with a domain for the files that name none. Those are the files in the format of Openfire's
+/// export plug-in.
 pub fn import_with_domain(importer: &mut Importer, paths: &[PathBuf], domain: Option<&str>) -> Result<()> {
+    // Renames are planned from a first pass over the same files.
     let mut first_pass = importer.silent_copy()?;
     importer.plan_renames(move |survey| {
         first_pass.renames = survey.clone();
@@ -84,7 +89,9 @@ fn import_files(importer: &mut Importer, paths: &[PathBuf], domain: Option<&str>
         may_refer_to_groups: false,
         existing_groups: Vec::new(),
     };
-    paths.iter().try_for_each(|path| import.import_file(path, domain))?;
+    for path in &paths {
+        import.import_file(path, domain)?;
+    }
     if import.may_refer_to_groups {
         for name in import.existing_groups {
             let reason =
@@ -95,6 +102,7 @@ fn import_files(importer: &mut Importer, paths: &[PathBuf], domain: Option<&str>
     Ok(())
 }
 
+/// Replaces each directory in `paths` with its `.xml` files.
 fn list_files(paths: &[PathBuf]) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for path in paths {
@@ -123,10 +131,12 @@ fn canonical(path: &Path) -> Result<PathBuf> {
 }
 
 impl Import<'_> {
+    /// Imports a file that the command names, unless an earlier file has already included it.
     fn import_file(&mut self, path: &Path, domain: Option<&str>) -> Result<()> {
-        let is_first = self.files.visited.is_empty();
+        let is_first_file = self.files.visited.is_empty();
         let file = canonical(path)?;
-        if !self.files.visited.insert(file.clone()) {
+        let is_first_visit = self.files.visited.insert(file.clone());
+        if !is_first_visit {
             return Ok(());
         }
         self.files.root = file.parent().unwrap_or(&file).into();
@@ -136,7 +146,7 @@ impl Import<'_> {
         match reader.next_child()?.map(|root| (Root::of(&root), root)) {
             Some((Root::ServerData | Root::Host, root)) => self.import_outer_element(&mut reader, &root)?,
             Some((Root::OpenfirePlugin, root)) => openfire_plugin::import(self, &mut reader, &root, domain)?,
-            Some((Root::Other, _)) if !is_first => {
+            Some((Root::Other, _)) if !is_first_file => {
                 let reason = "not an export's main file, and nothing that is imported includes it";
                 self.importer.report.record_skipped("files", path.display(), reason);
                 return Ok(());
@@ -150,7 +160,7 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// Reports the repairs that a file has needed.
+    /// Removes the reader's file from the open files, and reports the repairs that the file has needed.
     pub(super) fn finish_file(&mut self, reader: &mut Reader) {
         let name = reader.path.display().to_string();
         self.files.open.pop();
@@ -189,6 +199,7 @@ impl Import<'_> {
         }
     }
 
+    /// Imports the users in a `<host/>`, or the entities in a `<services/>`.
     fn import_host(&mut self, reader: &mut Reader, element: &Element) -> Result<()> {
         let name = element.attribute("jid").unwrap_or_default();
         let Some(host) = BareJid::parse(name).ok().filter(|host| host.local().is_none()) else {
@@ -214,6 +225,7 @@ impl Import<'_> {
                 import.skip_unknown(reader, child)
             }
         })?;
+        // The element that disables the host may follow the host's users, so they are locked only now.
         if is_disabled {
             for account in &accounts {
                 access::report_lock(self.importer, account, "its host was disabled");

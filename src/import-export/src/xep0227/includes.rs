@@ -33,9 +33,11 @@ pub(super) struct Files {
     pub(super) total_bytes: u64,
 }
 
+/// What an include refers to.
 enum Target {
     File(PathBuf),
     Missing,
+    /// A URI with a scheme, a path outside the export's directory, or something that is not a file.
     Forbidden,
 }
 
@@ -62,7 +64,8 @@ impl Files {
         let decode = |reference: &str| percent_decode_str(reference).decode_utf8_lossy().into_owned();
         let mut directory = self.open.last().and_then(|file| file.parent()).unwrap_or(&self.root).to_owned();
         for base in reader.bases() {
-            directory = join(&directory, &decode(base.trim_end_matches(|it| it != '/')));
+            let base_directory = base.trim_end_matches(|it| it != '/');
+            directory = join(&directory, &decode(base_directory));
         }
         let standard = join(&directory, &decode(href));
         if reader.bases().chain([href]).any(has_scheme) || !standard.starts_with(&self.root) {
@@ -96,6 +99,7 @@ impl Import<'_> {
         Ok(())
     }
 
+    /// Visits the content of the included file, or of the fallback if that file cannot be used.
     fn include(&mut self, reader: &mut Reader, include: &Element, visit: &mut Visitor<'_>) -> Result<()> {
         let href = include.attribute("href").unwrap_or_default();
         let subject = format!("{href} in {}", reader.path.display());
@@ -111,7 +115,8 @@ impl Import<'_> {
                 reader.skip()
             }
             Target::Missing => {
-                if !self.visit_fallback(reader, visit)? {
+                let has_fallback = self.visit_fallback(reader, visit)?;
+                if !has_fallback {
                     return Err(reader.error(format_args!(
                         "cannot include {href:?}: the file is missing or inaccessible; copy the whole export, and import its main file"
                     )));
@@ -120,7 +125,7 @@ impl Import<'_> {
                 self.importer.report.record_changed("includes", subject, reason);
                 Ok(())
             }
-            _ => Err(reader.error(format_args!(
+            Target::File(_) | Target::Forbidden => Err(reader.error(format_args!(
                 "cannot include {href:?}: only files in this directory or below, at most {DEPTH_MAX} deep"
             ))),
         }
@@ -140,6 +145,8 @@ impl Import<'_> {
         Ok(has_fallback)
     }
 
+    /// Visits the root elements of an included file, unless the file is a repetition. `subject` names the include in
+    /// the report.
     fn include_file(&mut self, path: PathBuf, subject: &str, visit: &mut Visitor<'_>) -> Result<()> {
         let files = &mut self.files;
         let is_first_visit = files.visited.insert(path.clone());

@@ -71,6 +71,7 @@ impl MessageList {
         Ok(())
     }
 
+    /// Converts a child of the list: a `<message/>` of the offline messages, or a `<result/>` of an archive.
     fn parse(&mut self, import: &mut Import<'_>, mut element: Element) -> Result<MessageEntry, SkipReason> {
         if element.name() == "include" {
             return Err("XEP-0227 allows no <xi:include/> here; include the whole list in <user/>".into());
@@ -100,14 +101,18 @@ impl MessageList {
             .filter(|(_, time)| importer.message_id(self.category, time.at, self.count).is_ok())
             // A time that needs no assumption ranks first, and then XEP-0203's `<delay/>` above the legacy `<x/>`.
             .max_by_key(|(name, time)| (time.assumption.is_none(), *name == "delay"));
-        best.map(|(_, time)| time).unwrap_or_else(|| Reading {
+        if let Some((_, time)) = best {
+            return time;
+        }
+        Reading {
             at: Timestamp(self.default_time.0.min(importer.options.now.0)),
             assumption: Some(
                 "its time is missing, unreadable, before 1970 or in the future; it has the previous message's time, or the file's".into(),
             ),
-        })
+        }
     }
 
+    /// Builds the entry for the message store. `old_id` is the message's id in the export.
     fn entry(
         &mut self,
         importer: &mut Importer,
@@ -117,6 +122,7 @@ impl MessageList {
     ) -> Result<MessageEntry, SkipReason> {
         let new_id = importer.message_id(self.category, time.at, self.count)?;
         // Keep ids that Vesta itself exported. An offline message and its archived copy then become one entry again.
+        // Such an id is recognized by the arrival time that it encodes.
         let own_id = old_id
             .and_then(|id| u64::from_str_radix(id, 16).ok())
             .map(StoredId)
@@ -131,6 +137,7 @@ impl MessageList {
         if let Some(reason) = time.assumption {
             importer.report.record_changed(self.kind(), self.subject(), reason);
         }
+        // Vesta's export gives an offline message an id only if the message is also archived.
         Ok(MessageEntry { archived: entry.archived || own_id.is_some(), ..entry })
     }
 }

@@ -71,6 +71,7 @@ pub(super) fn read(
     }
 }
 
+/// Adds a configuration form, an affiliation, a subscription or an item to the node.
 fn add_to_node(node: &mut NodeSnapshot, element: &Element, now: Timestamp) -> Result<(), SkipReason> {
     xml::check_payload(element)?;
     let text = |name| element.attribute(name).unwrap_or_default();
@@ -86,25 +87,37 @@ fn add_to_node(node: &mut NodeSnapshot, element: &Element, now: Timestamp) -> Re
             }
             node.affiliations.push((xml::parse_jid(text("jid"))?.to_bare(), name));
         }
-        "subscription" => match text("subscription") {
-            "none" => {}
-            // Prosody names the attribute `subscribed`, and exports only active subscriptions.
-            "subscribed" | "" => node.subscriptions.push((xml::parse_jid(text("jid"))?, false)),
-            "pending" => node.subscriptions.push((xml::parse_jid(text("jid"))?, true)),
-            _ => return Err("the subscription is neither active nor pending".into()),
-        },
-        "item" if text("id").is_empty() => return Err("the item has no id".into()),
-        "item" => node.items.push(Item {
-            id: text("id").into(),
-            payload: element.children().next().cloned(),
-            publisher: xml::parse_jid(text("publisher"))
-                .map_or_else(|_| node.creator.to_string(), |jid| jid.bare_str().into()),
-            published_at: time_of(element).unwrap_or(now),
-        }),
+        "subscription" => {
+            let is_pending = match text("subscription") {
+                "none" => return Ok(()),
+                // Prosody names the attribute `subscribed`, and exports only active subscriptions.
+                "subscribed" | "" => false,
+                "pending" => true,
+                _ => return Err("the subscription is neither active nor pending".into()),
+            };
+            node.subscriptions.push((xml::parse_jid(text("jid"))?, is_pending));
+        }
+        "item" => add_item(node, element, now)?,
         _ => return Err("unknown element".into()),
     }
-    // The item has been added. This error only reports the loss of its other payloads.
-    if element.name() == "item" && element.children().count() > 1 {
+    Ok(())
+}
+
+/// Adds an item with its first payload. If it has more payloads, the item is still added, and the error reports their
+/// loss.
+fn add_item(node: &mut NodeSnapshot, element: &Element, now: Timestamp) -> Result<(), SkipReason> {
+    let text = |name| element.attribute(name).unwrap_or_default();
+    if text("id").is_empty() {
+        return Err("the item has no id".into());
+    }
+    node.items.push(Item {
+        id: text("id").into(),
+        payload: element.children().next().cloned(),
+        publisher: xml::parse_jid(text("publisher"))
+            .map_or_else(|_| node.creator.to_string(), |jid| jid.bare_str().into()),
+        published_at: time_of(element).unwrap_or(now),
+    });
+    if element.children().count() > 1 {
         return Err("an item keeps only its first payload".into());
     }
     Ok(())
@@ -114,18 +127,18 @@ fn add_to_node(node: &mut NodeSnapshot, element: &Element, now: Timestamp) -> Re
 pub(super) fn check_options(import: &mut Import<'_>, node: &mut NodeSnapshot) {
     let report = &mut import.importer.report;
     // Prosody writes a field without a value for an option that has PEP's default.
-    let is_known = node.options.field(ACCESS_MODEL).is_some_and(|field| match &field.values[..] {
+    let has_known_model = node.options.field(ACCESS_MODEL).is_some_and(|field| match &field.values[..] {
         [] => true,
         [model] => ACCESS_MODELS.contains(&model.as_str()),
         _ => false,
     });
     node.options.fields.retain(|field| field.values.iter().any(|value| !value.is_empty()));
     let is_for_contacts = NODES_FOR_CONTACTS.iter().any(|prefix| node.name.starts_with(prefix));
-    if !is_known && is_for_contacts && node.options.field(ACCESS_MODEL).is_none() {
+    if !has_known_model && is_for_contacts && node.options.field(ACCESS_MODEL).is_none() {
         xml::set_field(&mut node.options, ACCESS_MODEL, "presence");
         let reason = "its access model is missing, so contacts can read it, as is usual for this node";
         report.record_changed("PEP nodes", format_args!("{} {}", node.creator, node.name), reason);
-    } else if !is_known {
+    } else if !has_known_model {
         xml::set_field(&mut node.options, ACCESS_MODEL, "whitelist");
         let reason = "its access model is missing or unreadable, so the node is private until its owner configures it";
         report.record_changed("PEP nodes", format_args!("{} {}", node.creator, node.name), reason);

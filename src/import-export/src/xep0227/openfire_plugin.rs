@@ -15,6 +15,11 @@ const XEP0227_START: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\n<serv
 const OMISSIONS: &str = "Openfire's plug-in exports no lockouts, privacy lists, groups or rooms; lock the accounts again with \
                          `vesta ctl user lock`, or use `vesta import openfire`";
 
+/// The `askstatus` of a contact that the user has asked for a subscription.
+const ASK_STATUS_SUBSCRIBE: &str = "0";
+/// The `recvstatus` of a contact that has asked the user for a subscription.
+const RECEIVE_STATUS_SUBSCRIBE: &str = "1";
+
 const ITEM: Shape = Shape::new("Item", "jid name askstatus recvstatus substatus", &[Shape::text("Group")]);
 const USER: Shape = Shape::new(
     "User",
@@ -30,7 +35,8 @@ const USER: Shape = Shape::new(
     ],
 );
 
-/// Must be called before anything is read from the file.
+/// If the plug-in has written this XEP-0227 file, reports what it has left out. Must be called before anything is read
+/// from the file.
 pub(super) fn report_limits_of_xep0227(import: &mut Import<'_>, reader: &mut Reader) -> Result<()> {
     if reader.starts_with(XEP0227_START)? || reader.starts_with(&XEP0227_START.replace('\n', "\r\n"))? {
         let joined = "Openfire's plug-in joins the names of a contact's roster groups into one; `vesta import openfire` keeps them apart";
@@ -84,8 +90,13 @@ fn import_user(import: &mut Import<'_>, reader: &mut Reader, host: &BareJid, ele
     if let Some(created) = field("CreationDate").filter(|it| it != "0") {
         user.set_creation_time(import.importer, &created);
     }
-    let card =
-        xml::with_profile(Element::new(ns::VCARD, "vCard"), field("Name").as_deref(), field("Email").as_deref(), true);
+    let replaces = true;
+    let card = xml::with_profile(
+        Element::new(ns::VCARD, "vCard"),
+        field("Name").as_deref(),
+        field("Email").as_deref(),
+        replaces,
+    );
     if card.children().next().is_some() {
         user.add_element(import, card);
     }
@@ -107,7 +118,7 @@ fn convert_item(item: &Element) -> Vec<Element> {
         "3" => "both",
         other => other,
     };
-    let has_asked = text("askstatus") == "0";
+    let has_asked = text("askstatus") == ASK_STATUS_SUBSCRIBE;
     let contact = Element::new(ns::ROSTER, "item")
         .with("jid", text("jid"))
         .with("name", text("name"))
@@ -117,11 +128,10 @@ fn convert_item(item: &Element) -> Vec<Element> {
     let is_unedited = !has_asked && text("name").is_empty() && contact.nodes().is_empty();
     let roster = Element::new(ns::ROSTER, "query").with_child(contact);
     let request = Element::new(ns::CLIENT, "presence").with("type", "subscribe").with("from", text("jid"));
-    // The status 1 means that the contact has asked for a subscription. An item that only holds such a request is not
-    // listed in the roster.
+    // An item that only holds a request from the contact is not listed in the roster.
     match (text("recvstatus"), subscription) {
-        ("1", "none") if is_unedited => vec![request],
-        ("1", "none" | "to") => vec![roster, request],
+        (RECEIVE_STATUS_SUBSCRIBE, "none") if is_unedited => vec![request],
+        (RECEIVE_STATUS_SUBSCRIBE, "none" | "to") => vec![roster, request],
         _ => vec![roster],
     }
 }

@@ -26,6 +26,26 @@ struct OpenElement {
     base: Option<String>,
 }
 
+/// What a parser event means for the nesting of elements.
+enum Step {
+    StartTag,
+    EndTag,
+    /// Text, a comment or the like.
+    Content,
+    EndOfFile,
+}
+
+impl Step {
+    fn depth_change(self) -> isize {
+        match self {
+            Self::StartTag => 1,
+            Self::Content => 0,
+            Self::EndTag | Self::EndOfFile => -1,
+        }
+    }
+}
+
+/// A position in an XML file. The caller enters an element, and then reads it whole, skips it, or enters its children.
 pub(super) struct Reader {
     pub(super) path: PathBuf,
     /// The file's modification time, used for data that has no timestamp.
@@ -104,9 +124,8 @@ impl Reader {
         self.open_elements.iter().filter_map(|it| it.base.as_deref())
     }
 
-    /// Reads one XML parser event, and appends it to `copy`. Returns by how much the depth has changed, or `None` at
-    /// the end of the file.
-    fn read_event(&mut self, copy: &mut String) -> Result<Option<isize>> {
+    /// Reads one XML parser event, and appends its text to `copy`.
+    fn read_event(&mut self, copy: &mut String) -> Result<Step> {
         self.buffer.clear();
         let outcome = match self.xml.read_event_into(&mut self.buffer) {
             Ok(Event::Start(_)) if self.open_elements.len() + 2 >= DEPTH_MAX => {
@@ -119,15 +138,15 @@ impl Reader {
                     name: tag.name().into_inner().into(),
                     base: None,
                 });
-                Ok(Some(1))
+                Ok(Step::StartTag)
             }
             Ok(Event::End(tag)) => {
                 copy.extend(["</", &tag, ">"]);
                 self.open_elements.pop();
-                Ok(Some(-1))
+                Ok(Step::EndTag)
             }
             Ok(Event::DocType(_)) => Err("a document type declaration (DTD) is not allowed".into()),
-            Ok(Event::Eof) if self.open_elements.is_empty() => Ok(None),
+            Ok(Event::Eof) if self.open_elements.is_empty() => Ok(Step::EndOfFile),
             Ok(Event::Eof) => Err("the file ends inside an element".into()),
             Ok(event) => {
                 match &event {
@@ -138,7 +157,7 @@ impl Reader {
                     Event::GeneralRef(name) => copy.extend(["&", name, ";"]),
                     _ => {}
                 }
-                Ok(Some(0))
+                Ok(Step::Content)
             }
             Err(error) => Err(format!("invalid XML: {error}")),
         };
@@ -161,12 +180,9 @@ impl Reader {
             self.xml.get_mut().set_limit(ELEMENT_BYTES_MAX);
             self.namespace_scopes.truncate(self.open_elements.len());
             match self.read_event(&mut String::new())? {
-                // Text, a comment or the like.
-                Some(0) => {}
-                // The child's start tag.
-                Some(1) => break,
-                // The end of the current element, or of the file.
-                _ => return Ok(None),
+                Step::Content => {}
+                Step::StartTag => break,
+                Step::EndTag | Step::EndOfFile => return Ok(None),
             }
         }
         self.has_elements = true;
@@ -177,13 +193,7 @@ impl Reader {
         if let (Ok(element), Some(open)) = (&start_element, self.open_elements.last_mut()) {
             open.base = element.attribute_namespaced(ns::XML, "base").map(str::to_owned);
         }
-        // Keep the namespace declarations of this tag on a wrapper `<w>`, inside which `parse` reads its descendants.
-        let tag = quick_xml::events::BytesStart::from_content(start_tag.as_str(), name.len());
-        let declarations = tag.attributes().flatten().filter(|it| it.key.as_namespace_binding().is_some());
-        let declarations = String::from_iter(
-            declarations.map(|it| format!(" {}='{}'", it.key.into_inner(), it.value.replace('\'', "&apos;"))),
-        );
-        self.namespace_scopes.push(if declarations.is_empty() { declarations } else { format!("<w{declarations}>") });
+        self.namespace_scopes.push(namespace_scope(&start_tag, &name));
         Ok(Some(start_element))
     }
 
@@ -193,7 +203,7 @@ impl Reader {
         let mut text = self.open_elements.last().map(|it| format!("<{}>", it.start_tag)).unwrap_or_default();
         let mut depth = 1;
         while depth > 0 {
-            depth += self.read_event(&mut text)?.unwrap_or(-1);
+            depth += self.read_event(&mut text)?.depth_change();
         }
         Ok(self.parse(&text, self.open_elements.len()))
     }
@@ -203,7 +213,7 @@ impl Reader {
         let mut depth = 1;
         while depth > 0 {
             self.xml.get_mut().set_limit(ELEMENT_BYTES_MAX);
-            depth += self.read_event(&mut String::new())?.unwrap_or(-1);
+            depth += self.read_event(&mut String::new())?.depth_change();
         }
         Ok(())
     }
@@ -215,13 +225,29 @@ impl Reader {
         let wrapped = [&scopes.concat(), text, &"</w>".repeat(scopes.len())].concat();
         let wrapped = repair_characters(&wrapped, &mut self.has_replaced_characters);
         let root = Element::parse(wrapped.as_bytes()).map_err(|error| format!("invalid XML: {error}"))?;
-        let unwrap = |mut wrapper: Element, _: &&str| {
-            let (namespace, name) =
-                wrapper.children().next().map(|it| (it.namespace().to_owned(), it.name().to_owned()))?;
-            wrapper.take_child(&namespace, &name)
-        };
-        scopes.iter().try_fold(self.renames.element(root), unwrap).ok_or_else(|| "invalid XML".into())
+        let mut element = self.renames.element(root);
+        for _ in &scopes {
+            element = into_first_child(element).ok_or("invalid XML")?;
+        }
+        Ok(element)
     }
+}
+
+/// Copies the namespace declarations of a start tag to a wrapper tag `<w>`, inside which `Reader::parse` reads the
+/// element's descendants. The result is empty if the tag declares no namespace.
+fn namespace_scope(start_tag: &str, name: &str) -> String {
+    let tag = quick_xml::events::BytesStart::from_content(start_tag, name.len());
+    let declarations = tag.attributes().flatten().filter(|it| it.key.as_namespace_binding().is_some());
+    let declarations = String::from_iter(
+        declarations.map(|it| format!(" {}='{}'", it.key.into_inner(), it.value.replace('\'', "&apos;"))),
+    );
+    if declarations.is_empty() { declarations } else { format!("<w{declarations}>") }
+}
+
+/// Removes the wrapper around an element.
+fn into_first_child(mut wrapper: Element) -> Option<Element> {
+    let (namespace, name) = wrapper.children().next().map(|it| (it.namespace().to_owned(), it.name().to_owned()))?;
+    wrapper.take_child(&namespace, &name)
 }
 
 /// Reads a small XML file, which may have a declaration and comments.

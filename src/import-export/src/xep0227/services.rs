@@ -31,6 +31,7 @@ fn read_group_name(reader: &mut Reader) -> Result<Option<String>> {
 }
 
 impl Import<'_> {
+    /// Imports the `<entity/>` that was just entered: a room, a group or a pubsub node.
     pub(super) fn import_entity(&mut self, reader: &mut Reader, host: &BareJid, start_element: &Element) -> Result<()> {
         let text = |name| start_element.attribute(name).unwrap_or_default();
         let importer = &mut *self.importer;
@@ -51,26 +52,33 @@ impl Import<'_> {
         };
         let is_existing_group = kind == "groups" && importer.exists(&jid);
         let created = text("created").parse().map_or(reader.modified_at, Timestamp);
-        if !importer.create_account_or_entity(kind, &jid, jid.as_str(), created)? {
+        let is_created = importer.create_account_or_entity(kind, &jid, jid.as_str(), created)?;
+        if !is_created {
             if !is_existing_group {
                 return reader.skip();
             }
-            self.existing_groups.push(read_group_name(reader)?.unwrap_or_else(|| jid.to_string()));
+            let name = read_group_name(reader)?.unwrap_or_else(|| jid.to_string());
+            self.existing_groups.push(name);
             return Ok(());
         }
         self.may_refer_to_groups |= kind != "pubsub nodes";
         if kind == "rooms" {
             importer.ensure_room_service(host.as_str(), &subdomain);
         }
-        let mut history = MessageList::new(&jid, MessageCategory::RoomHistory, reader.modified_at);
+        self.import_entity_content(reader, &jid)
+    }
+
+    /// Imports the children of an `<entity/>`: its values, its items and its archive.
+    fn import_entity_content(&mut self, reader: &mut Reader, jid: &BareJid) -> Result<()> {
+        let mut history = MessageList::new(jid, MessageCategory::RoomHistory, reader.modified_at);
         while let Some(child) = reader.next_child()? {
             if child.is(NS_PIE_MAM, "archive") {
                 history.import(self, reader, &child)?;
                 continue;
             }
             match reader.read_element()?.and_then(|element| entity_row(&element)) {
-                Ok(row) => self.importer.add_row(&jid, row)?,
-                Err(reason) => self.importer.report.record_skipped("values", &jid, reason),
+                Ok(row) => self.importer.add_row(jid, row)?,
+                Err(reason) => self.importer.report.record_skipped("values", jid, reason),
             }
         }
         Ok(())

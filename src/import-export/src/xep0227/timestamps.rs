@@ -20,6 +20,7 @@ const FORMATS: [&str; 11] = [
     "%b %d, %Y %I:%M:%S %p",  // Java's DateFormat in English
     "%b %d, %Y, %I:%M:%S %p", // the same since Java 9
 ];
+const OFFSET_MINUTES_MAX: i64 = 18 * 60;
 const WEEKDAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 
 /// Offsets, with Java's names for them.
@@ -63,6 +64,7 @@ const ZONES: &[(&str, &str)] = &[
 const AMBIGUOUS_ZONES: &str = "CST CDT IST AST EST PST ACT AMT AMST PYT VET CAT WAT EET TRT \
                                MSK MSD SAMT YEKT OMST ALMT KRAT NOVT IRKT YAKT VLAT MAGT SAKT PETT ANAT";
 
+/// A time that was read from the input.
 pub(super) struct Reading {
     pub(super) at: Timestamp,
     /// The time zone that had to be assumed, as a reason for the report.
@@ -76,13 +78,17 @@ pub(super) fn parse(text: &str) -> Option<Reading> {
         return Some(Reading { at: Timestamp(unix_ms.try_into().ok()?), assumption: None });
     }
     let text = normalize(text);
-    FORMATS.into_iter().find_map(|format| {
-        let (local, zone) = NaiveDateTime::parse_and_remainder(&text, format).ok()?;
-        let is_implicit_utc = zone.is_empty() && format == LEGACY_FORMAT;
-        let (offset, assumption) = resolve_zone(if is_implicit_utc { "Z" } else { zone.trim() });
-        let unix_ms = local.and_utc().timestamp_millis() - parse_offset_minutes(offset)? * 60_000;
-        Some(Reading { at: Timestamp(unix_ms.try_into().ok()?), assumption })
-    })
+    FORMATS.into_iter().find_map(|format| parse_with_format(&text, format))
+}
+
+/// Reads a local time in `format`, and the time zone that follows it.
+fn parse_with_format(text: &str, format: &str) -> Option<Reading> {
+    let (local, zone) = NaiveDateTime::parse_and_remainder(text, format).ok()?;
+    let is_implicit_utc = zone.is_empty() && format == LEGACY_FORMAT;
+    let (offset, assumption) = resolve_zone(if is_implicit_utc { "Z" } else { zone.trim() });
+    let offset_ms = parse_offset_minutes(offset)? * 60_000;
+    let unix_ms = local.and_utc().timestamp_millis() - offset_ms;
+    Some(Reading { at: Timestamp(unix_ms.try_into().ok()?), assumption })
 }
 
 /// Reads seconds, milliseconds or microseconds since 1970 as milliseconds. Their magnitude tells them apart.
@@ -113,13 +119,13 @@ fn resolve_zone(zone: &str) -> (&str, Option<String>) {
             "the time zone {zone} is {problem}, and is read as GMT{offset}; to correct that, write the offset in the file"
         ))
     };
+    let looks_like_name = zone.len() <= 6 && zone.bytes().all(|it| it.is_ascii_alphabetic());
     match ZONES.iter().find(|(_, names)| is_in(names)) {
         Some((offset, _)) if is_in(AMBIGUOUS_ZONES) => (offset, assume(offset, "ambiguous")),
         Some((offset, _)) => (offset, None),
         None if zone.is_empty() => ("+00:00", Some("its time has no time zone, and is read as UTC".into())),
-        None if zone.len() <= 6 && zone.bytes().all(|it| it.is_ascii_alphabetic()) => {
-            ("+00:00", assume("+00:00", "unknown"))
-        }
+        None if looks_like_name => ("+00:00", assume("+00:00", "unknown")),
+        // The zone is itself an offset, as in `GMT+2`.
         None => (zone.trim_start_matches("GMT").trim_start_matches("UTC"), None),
     }
 }
@@ -129,5 +135,5 @@ fn parse_offset_minutes(offset: &str) -> Option<i64> {
     let digits = offset.strip_prefix(['+', '-'])?.replace(':', "");
     let number = i64::from(digits.parse::<u16>().ok()?);
     let minutes = if digits.len() <= 2 { number * 60 } else { number / 100 * 60 + number % 100 };
-    (minutes <= 18 * 60).then_some(if offset.starts_with('-') { -minutes } else { minutes })
+    (minutes <= OFFSET_MINUTES_MAX).then_some(if offset.starts_with('-') { -minutes } else { minutes })
 }

@@ -50,7 +50,9 @@ impl Shape {
 
 /// The subjects that the report has for each unknown name.
 #[derive(Default)]
-pub(super) struct UnknownParts(HashMap<String, Vec<String>>);
+pub(super) struct UnknownParts {
+    subjects_by_name: HashMap<String, Vec<String>>,
+}
 
 impl UnknownParts {
     /// Reports the parts of `element` that `shape` lacks. Values are left out, because they may be secret.
@@ -82,10 +84,10 @@ impl UnknownParts {
     /// one subject.
     pub(super) fn subject(&mut self, owner: &dyn Display, name: String) -> String {
         let subject = format!("{owner} {name}");
-        if self.0.len() >= NAMES_MAX {
+        if self.subjects_by_name.len() >= NAMES_MAX {
             return subject;
         }
-        let named = self.0.entry(name.clone()).or_default();
+        let named = self.subjects_by_name.entry(name.clone()).or_default();
         if !named.contains(&subject) {
             if named.len() == OWNERS_MAX {
                 return format!("others' {name}");

@@ -65,8 +65,11 @@ const CHILDREN: &[(Option<&str>, Shape)] = &[
 ];
 
 fn shape_of(child: &Element) -> Option<&'static Shape> {
-    let found = CHILDREN.iter().find(|(namespace, shape)| child.is(namespace.unwrap_or(child.namespace()), shape.name));
-    found.map(|(_, shape)| shape)
+    let (_, shape) = CHILDREN.iter().find(|(namespace, shape)| {
+        let namespace = namespace.unwrap_or(child.namespace());
+        child.is(namespace, shape.name)
+    })?;
+    Some(shape)
 }
 
 /// Data collected from several children of `<user/>`. It is written when the element ends.
@@ -135,7 +138,9 @@ impl PendingUser {
         // Reuse the interrupted run's time, so that messages without a timestamp get the same ids even if the file was
         // edited since.
         let default_time = importer.previous_creation_time(&account).unwrap_or(file_time);
-        if !importer.create_account_or_entity(ItemKind::Accounts, &account, account.as_str(), default_time)? {
+        let is_created =
+            importer.create_account_or_entity(ItemKind::Accounts, &account, account.as_str(), default_time)?;
+        if !is_created {
             return Ok(None);
         }
         importer.ensure_host(account.domain());
@@ -169,6 +174,7 @@ impl PendingUser {
         report.record_skipped("elements", subject, reason);
     }
 
+    /// Reads the child of `<user/>` that was just entered, and collects its data.
     fn read_child(&mut self, import: &mut Import<'_>, reader: &mut Reader, start_element: &Element) -> Result<()> {
         let Some(shape) = shape_of(start_element) else {
             import.unknown.record_element(&mut import.importer.report, &self.account, start_element);
@@ -228,18 +234,12 @@ impl PendingUser {
         match (element.namespace(), element.name()) {
             (NS_PIE_SCRAM, "scram-credentials") => self.access.verifiers.extend([credentials::from_element(element)?]),
             (NS_TIGASE_PLAIN, "plain-credentials") => self.access.password = Some(parse_tigase_password(element)?),
-            (ns::ROSTER, "query") => {
-                for item in element.children().filter(|child| child.name() == "item") {
-                    if let Err(reason) = self.add_contact(item) {
-                        let subject = format!("{} {}", self.account, item.attribute("jid").unwrap_or_default());
-                        report.record_skipped("contacts", subject, reason);
-                    }
-                }
-            }
+            (ns::ROSTER, "query") => self.add_roster(report, element),
             (_, "presence") => self.add_request(element)?,
             (ns::VCARD, "vCard") => {
                 xml::check_payload(element)?;
-                if self.vcard.replace(element.clone()).is_some() {
+                let earlier = self.vcard.replace(element.clone());
+                if earlier.is_some() {
                     return Err("a later vCard replaces it".into());
                 }
             }
@@ -257,6 +257,16 @@ impl PendingUser {
         Ok(())
     }
 
+    fn add_roster(&mut self, report: &mut Report, query: &Element) {
+        for item in query.children().filter(|child| child.name() == "item") {
+            if let Err(reason) = self.add_contact(item) {
+                let subject = format!("{} {}", self.account, item.attribute("jid").unwrap_or_default());
+                report.record_skipped("contacts", subject, reason);
+            }
+        }
+    }
+
+    /// Adds a subscription request that awaits the user's answer.
     fn add_request(&mut self, presence: &Element) -> Result<(), SkipReason> {
         let request = xml::to_client_stanza(presence)?;
         let is_subscription_request = request.kind == StanzaType::Presence(PresenceType::Subscribe);
@@ -295,10 +305,11 @@ impl PendingUser {
         Ok(())
     }
 
+    /// Reads the `<account/>` element of Vesta's own export.
     fn add_account_element(&mut self, report: &mut Report, element: &Element) -> Result<(), SkipReason> {
         let time = |name| element.attribute(name)?.parse().ok().map(Timestamp);
         self.is_from_vesta = true;
-        // In the export of an earlier release, rooms know the account by its name.
+        // An earlier release exports no id. Its rooms know the account by its name, so the name serves as the id.
         let id = element.attribute("id").filter(|id| !id.is_empty() && !id.contains(char::is_whitespace));
         self.rows.push(Row::ExportedId(AccountId::new(id.unwrap_or(self.account.as_str()))));
         let role = element.attribute("role").filter(|role| ROLES.contains(role));
@@ -324,6 +335,7 @@ impl PendingUser {
         Ok(())
     }
 
+    /// Writes all collected data to the account.
     pub(super) fn write(mut self, import: &mut Import<'_>) -> Result<()> {
         for node in self.nodes.values_mut() {
             nodes::check_options(import, node);
@@ -332,7 +344,9 @@ impl PendingUser {
         let account = &self.account;
         privacy::import(importer, account, &self.privacy)?;
         self.access.provider = external_provider(&self.rows);
-        self.rows.into_iter().try_for_each(|row| importer.add_row(account, row))?;
+        for row in self.rows {
+            importer.add_row(account, row)?;
+        }
         // In another server's export, a public vCard4 stands in for a missing vCard.
         let from_vcard4 = self
             .nodes
@@ -340,9 +354,12 @@ impl PendingUser {
             .filter(|node| !self.is_from_vesta && nodes::is_public(node))
             .and_then(|node| node.items.last()?.payload.as_ref())
             .map(vcard4::to_vcard_temp);
-        importer.report.record_imported("vCards", (self.vcard.is_some() || from_vcard4.is_some()).into());
-        importer.add_vcard(account, self.vcard.or(from_vcard4))?;
-        self.roster.into_values().try_for_each(|item| importer.add_contact(account, item))?;
+        let vcard = self.vcard.or(from_vcard4);
+        importer.report.record_imported("vCards", usize::from(vcard.is_some()));
+        importer.add_vcard(account, vcard)?;
+        for item in self.roster.into_values() {
+            importer.add_contact(account, item)?;
+        }
         let private = importer.add_private_xml(account, self.private_xml)?;
         if !self.nodes.is_empty() {
             importer.add_pep_nodes(account, self.nodes.into_values().collect(), private.as_ref())?;
