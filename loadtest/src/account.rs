@@ -43,8 +43,14 @@ impl Account {
 /// The file can't be read, or a line is malformed.
 pub fn read_accounts(path: &Path) -> Result<Vec<Account>, Error> {
     let text = std::fs::read_to_string(path).map_err(Error::file(path))?;
-    let malformed = |line| Error::Usage(format!("{}: line {line} is not a valid account", path.display()));
-    text.lines().enumerate().map(|(at, line)| parse_account_line(line).ok_or_else(|| malformed(at + 1))).collect()
+    let mut accounts = Vec::new();
+    for (index, line) in text.lines().enumerate() {
+        let Some(account) = parse_account_line(line) else {
+            return Err(Error::Usage(format!("{}: line {} is not a valid account", path.display(), index + 1)));
+        };
+        accounts.push(account);
+    }
+    Ok(accounts)
 }
 
 /// Writes lines that [`Account::to_line`] has made.

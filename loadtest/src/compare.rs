@@ -28,7 +28,8 @@ impl CompareCommand {
     /// # Errors
     /// A file cannot be read or has no runs.
     pub fn run(&self) -> Result<(), Error> {
-        let [before, after] = [&self.before, &self.after].map(|path| read_runs(std::slice::from_ref(path)));
+        let before = read_runs(std::slice::from_ref(&self.before));
+        let after = read_runs(std::slice::from_ref(&self.after));
         let text = compare(&before?, &after?);
         std::io::stdout().write_all(text.as_bytes()).map_err(Error::system("the standard output"))
     }
@@ -70,10 +71,10 @@ enum LabelMatching {
 
 impl LabelMatching {
     fn for_runs(before: &[Run], after: &[Run]) -> Self {
-        let labels = |runs: &[Run]| runs.iter().map(|run| run.label().to_owned()).collect::<BTreeSet<_>>().len();
-        match (labels(before), labels(after)) {
-            (1, 1) => LabelMatching::SingleLabel,
-            _ => LabelMatching::ByName,
+        if label_count(before) == 1 && label_count(after) == 1 {
+            LabelMatching::SingleLabel
+        } else {
+            LabelMatching::ByName
         }
     }
 
@@ -82,10 +83,18 @@ impl LabelMatching {
     }
 }
 
+/// The number of distinct labels.
+fn label_count(runs: &[Run]) -> usize {
+    let labels: BTreeSet<&str> = runs.iter().map(Run::label).collect();
+    labels.len()
+}
+
+/// Every series, with the group that contains it.
 fn all_series<'a>(groups: &'a [RunGroup<'a>]) -> impl Iterator<Item = (&'a RunGroup<'a>, &'a Series<'a>)> {
     groups.iter().flat_map(|group| group.series.iter().map(move |series| (group, series)))
 }
 
+/// Finds the series with a matching label, in the group that has the scenario and parameters of `reference`.
 fn find_series<'a>(
     groups: &'a [RunGroup],
     reference: &RunGroup,
@@ -117,6 +126,7 @@ fn write_series_comparison(out: &mut String, group: &RunGroup, before: &Series, 
     out.push('\n');
 }
 
+/// Formats one figure. `*` marks a difference beyond the variation between runs, and `?` that the variation is unknown.
 fn format_row(figure: &str, before: &MedianAndRange, after: &MedianAndRange) -> String {
     let mark = match before.differs_from(after) {
         Some(true) => " *",
@@ -132,10 +142,12 @@ fn format_row(figure: &str, before: &MedianAndRange, after: &MedianAndRange) -> 
 
 /// Formats the change as a percentage of `before`.
 fn format_change(before: f64, after: f64) -> String {
-    match (before, after) {
-        _ if before == after => "0.0 %".into(),
-        (0.0, _) => "new".into(),
-        _ => format!("{:+.1} %", (after - before) / before.abs() * 100.0),
+    if before == after {
+        "0.0 %".into()
+    } else if before == 0.0 {
+        "new".into()
+    } else {
+        format!("{:+.1} %", (after - before) / before.abs() * 100.0)
     }
 }
 

@@ -146,6 +146,7 @@ impl ContactGroups {
         for_each_concurrently(logged_in, concurrency, progress, subscribe).await
     }
 
+    /// Sends initial presence and the missing subscription requests, and waits until all subscriptions are mutual.
     async fn subscribe_to_contacts(&self, user: &mut User) -> Result<(), Error> {
         let others = self.group_of(user.index).filter(|other| *other != user.index);
         let contacts = others.map(|other| self.jid(other)).collect::<Result<HashSet<_>, _>>()?;
@@ -153,13 +154,13 @@ impl ContactGroups {
         if roster.items.iter().any(|item| !contacts.contains(&item.jid.to_bare())) {
             return Err(Error::Usage(format!("{} has other contacts: use other accounts", user.jid.bare_str())));
         }
-        let has_subscription = |contact: &BareJid, states: &[Subscription]| {
-            roster.items.iter().any(|item| item.jid.to_bare() == *contact && states.contains(&item.subscription))
+        let has_subscription = |contact: &BareJid, state: Subscription| {
+            roster.items.iter().any(|item| item.jid.to_bare() == *contact && item.subscription == state)
         };
         let mut missing = contacts;
-        missing.retain(|contact| !has_subscription(contact, &[Subscription::Both]));
+        missing.retain(|contact| !has_subscription(contact, Subscription::Both));
         let mut out = b"<presence/>".to_vec();
-        for contact in missing.iter().filter(|contact| !has_subscription(contact, &[Subscription::To])) {
+        for contact in missing.iter().filter(|contact| !has_subscription(contact, Subscription::To)) {
             presence_stanza(PresenceType::Subscribe, contact.clone()).write(&mut out, None);
         }
         user.stream.send_raw(&out).await?;
@@ -190,6 +191,7 @@ async fn await_subscriptions(stream: &mut Stream, jid: &FullJid, mut missing: Ha
             (StanzaType::Presence(PresenceType::Subscribe), Some(from)) => {
                 stream.send(&presence_stanza(PresenceType::Subscribed, from.to_bare())).await?;
             }
+            // A roster push, which reports a changed subscription.
             (StanzaType::Iq(IqType::Set), _) => {
                 for item in parse_roster(&stanza).items.iter().filter(|item| item.subscription == Subscription::Both) {
                     missing.remove(&item.jid.to_bare());

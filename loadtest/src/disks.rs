@@ -21,7 +21,8 @@ fn disk_written_bytes(disk: &Path) -> Option<u64> {
     if !disk.join("device").exists() {
         return None;
     }
-    Some(sectors_written(&fs::read_to_string(disk.join("stat")).ok()?)? * SECTOR_BYTES)
+    let stat = fs::read_to_string(disk.join("stat")).ok()?;
+    Some(sectors_written(&stat)? * SECTOR_BYTES)
 }
 
 /// Parses the number of sectors written, which is the seventh field of a disk's `stat` file.

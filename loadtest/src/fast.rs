@@ -12,8 +12,10 @@ use crate::error::Error;
 use crate::login;
 use crate::target::Target;
 
+/// The token mechanism, which binds the proof to the TLS connection.
 const MECHANISM: HashedToken = HashedToken(Some(ChannelBindingType::TlsExporter));
 
+/// Builds `<authenticate/>` with the initial response `message`. `device` identifies the client that owns the token.
 fn authenticate_element(mechanism: &str, message: &[u8], device: usize) -> Element {
     Element::new(ns::SASL2, "authenticate")
         .with("mechanism", mechanism)
@@ -21,6 +23,7 @@ fn authenticate_element(mechanism: &str, message: &[u8], device: usize) -> Eleme
         .with_child(Element::new(ns::SASL2, "user-agent").with("id", format!("loadtest{device}")))
 }
 
+/// Returns the `<success/>` element. Skips the stream header and features that precede it after a pipelined request.
 async fn wait_for_success(stream: &mut Stream) -> Result<Element, Error> {
     loop {
         match stream.next().await? {
@@ -38,11 +41,13 @@ async fn wait_for_success(stream: &mut Stream) -> Result<Element, Error> {
 /// The server does not support FAST, or the connection does not use TLS.
 pub async fn get_token(target: &Target, account: &Account, device: usize) -> Result<Token, Error> {
     let mut stream = login::connect(target).await?;
-    let request = authenticate_element("PLAIN", format!("\0{}\0{}", account.name, account.password).as_bytes(), device);
-    stream
-        .send_element(&request.with_child(Element::new(ns::FAST, "request-token").with("mechanism", MECHANISM.name())))
-        .await?;
-    let token = wait_for_success(&mut stream).await?.child(ns::FAST, "token").and_then(Token::parse);
+    let credentials = format!("\0{}\0{}", account.name, account.password);
+    let token_request = Element::new(ns::FAST, "request-token").with("mechanism", MECHANISM.name());
+    let request = authenticate_element("PLAIN", credentials.as_bytes(), device).with_child(token_request);
+    stream.send_element(&request).await?;
+
+    let success = wait_for_success(&mut stream).await?;
+    let token = success.child(ns::FAST, "token").and_then(Token::parse);
     token.ok_or_else(|| Error::Usage(format!("the server issues no token for {}", MECHANISM.name())))
 }
 
@@ -57,12 +62,19 @@ pub async fn resume(
     resume: Command,
 ) -> Result<(Stream, Result<u32, Failed>), Error> {
     let mut stream = login::connect_with_starttls(target).await?;
-    let proof = client_proof(&token.secret, MECHANISM.binding(stream.channel_bindings()).unwrap_or_default());
-    let request =
-        authenticate_element(MECHANISM.name(), &[account.name.as_bytes(), b"\0", proof.expose()].concat(), device);
-    let request = request.with_child(Element::new(ns::FAST, "fast")).with_child(resume.to_element());
-    stream.send_raw(&[login::stream_header(target).as_bytes(), &request.to_bytes(ns::CLIENT)].concat()).await?;
-    match wait_for_success(&mut stream).await?.children().find_map(|child| ServerElement::read(child).ok().flatten()) {
+    let channel_binding = MECHANISM.binding(stream.channel_bindings()).unwrap_or_default();
+    let proof = client_proof(&token.secret, channel_binding);
+    let initial_response = [account.name.as_bytes(), b"\0", proof.expose()].concat();
+    let request = authenticate_element(MECHANISM.name(), &initial_response, device)
+        .with_child(Element::new(ns::FAST, "fast"))
+        .with_child(resume.to_element());
+    // Sending the stream header and the request together saves a round trip.
+    let pipelined = [login::stream_header(target).as_bytes(), &request.to_bytes(ns::CLIENT)].concat();
+    stream.send_raw(&pipelined).await?;
+
+    let success = wait_for_success(&mut stream).await?;
+    let answer = success.children().find_map(|child| ServerElement::read(child).ok().flatten());
+    match answer {
         Some(ServerElement::Resumed { handled }) => Ok((stream, Ok(handled))),
         Some(ServerElement::Failed(failed)) => Ok((stream, Err(failed))),
         other => Err(Error::Unexpected { expected: "a resumed stream", got: format!("{other:?}") }),

@@ -74,8 +74,7 @@ pub async fn connect_with_starttls(target: &Target) -> Result<Stream, Error> {
         open_stream(&mut stream, target).await?;
         stream.send_raw(b"<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await?;
         let answer = stream.next().await?;
-        let Item::Element(element) = &answer else { return Err(Error::unexpected("<proceed/> for STARTTLS", &answer)) };
-        if !element.is(ns::TLS, "proceed") {
+        if !matches!(&answer, Item::Element(element) if element.is(ns::TLS, "proceed")) {
             return Err(Error::unexpected("<proceed/> for STARTTLS", &answer));
         }
         target.start_tls(&mut stream).await?;
@@ -107,6 +106,7 @@ pub fn stream_header(target: &Target) -> String {
     )
 }
 
+/// Exchanges stream headers, and returns the server's features.
 async fn open_stream(stream: &mut Stream, target: &Target) -> Result<Element, Error> {
     stream.send_raw(stream_header(target).as_bytes()).await?;
     match stream.next().await? {
@@ -127,13 +127,16 @@ async fn authenticate_plain(stream: &mut Stream, account: &Account) -> Result<()
 /// Authenticates with SCRAM (RFC 5802 §5), without channel binding.
 async fn authenticate_scram(stream: &mut Stream, account: &Account, hash: Hash) -> Result<SaltedPassword, Error> {
     let client_first = format!("n={},r={}", account.name, next_nonce());
-    send_auth(stream, Mechanism::Scram { hash, plus: false }.name(), &format!("n,,{client_first}")).await?;
+    let mechanism = Mechanism::Scram { hash, plus: false };
+    // `n,,` is the GS2 header of a client without channel binding.
+    send_auth(stream, mechanism.name(), &format!("n,,{client_first}")).await?;
     let challenge = read_sasl_element(stream, "challenge").await?;
     let attribute = |name| challenge.split(',').find_map(|it| it.strip_prefix(name)).unwrap_or_default();
     let salt = decode_base64(attribute("s=")).unwrap_or_default();
     let iterations = attribute("i=").parse().unwrap_or_default();
     let salted = scram_keys(account, hash, salt, iterations)?;
 
+    // `biws` is the GS2 header in Base64.
     let without_proof = format!("c=biws,r={}", attribute("r="));
     let auth_message = format!("{client_first},{challenge},{without_proof}");
     let proof = encode_base64(&scram::client_proof(hash, &salted.password, auth_message.as_bytes()));

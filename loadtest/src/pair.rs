@@ -101,25 +101,16 @@ impl Pair {
         shared: &SharedState,
     ) -> Self {
         let SharedState { recorder, progress } = shared.clone();
-        let reader = ProbeReader::for_messages();
-        let sequence_tracker = SequenceTracker::default();
-        let received_count = 0;
-        let send_times_us = Vec::new();
-        let ack_counter = None;
         let incoming = ReceivingEnd {
             stream: receiver,
-            reader,
-            sequence_tracker,
-            received_count,
-            send_times_us,
-            ack_counter,
+            reader: ProbeReader::for_messages(),
+            sequence_tracker: SequenceTracker::default(),
+            received_count: 0,
+            send_times_us: Vec::new(),
+            ack_counter: None,
             recorder: recorder.clone(),
             progress,
         };
-        let sent_count = 0;
-        let bounced_count = 0;
-        let bounce_reader = ProbeReader::for_messages();
-        let acks = None;
         Self {
             sender,
             incoming,
@@ -127,10 +118,10 @@ impl Pair {
             pacing,
             wakeup: wake,
             recorder,
-            sent_count,
-            bounced_count,
-            bounce_reader,
-            acks,
+            sent_count: 0,
+            bounced_count: 0,
+            bounce_reader: ProbeReader::for_messages(),
+            acks: None,
         }
     }
 
@@ -153,8 +144,9 @@ impl Pair {
             let has_backlog = self.send_due_messages().await?;
             let ended_us = self.recorder.ended_us();
             let is_idle = !has_backlog && self.in_flight() == 0 && self.unacked_count() == 0;
-            let is_done = |ended_us| is_idle || self.is_drain_timed_out(ended_us);
-            if ended_us.is_some_and(is_done) {
+            if let Some(ended_us) = ended_us
+                && (is_idle || self.is_drain_timed_out(ended_us))
+            {
                 break;
             }
             match timeout(IDLE_TIMEOUT, self.wait_for_activity(has_backlog)).await {
@@ -186,7 +178,8 @@ impl Pair {
         match (self.pacing, self.recorder.ended_us()) {
             (Pacing::Window(_), Some(_)) => self.sent_count,
             (Pacing::Window(window), None) => self.sent_count + window.saturating_sub(self.in_flight()),
-            (Pacing::Schedule(schedule), ended_us) => schedule.due_count(now_us.min(ended_us.unwrap_or(now_us))),
+            (Pacing::Schedule(schedule), Some(ended_us)) => schedule.due_count(now_us.min(ended_us)),
+            (Pacing::Schedule(schedule), None) => schedule.due_count(now_us),
         }
     }
 
@@ -279,6 +272,7 @@ impl Pair {
 }
 
 impl SenderAcks {
+    /// Records the latency of each message that the acks in `bytes` cover.
     fn record_acks(&mut self, bytes: &[u8], recorder: &Recorder) -> Result<(), Error> {
         let newly_acked = self.counter.scan(bytes) as usize;
         if newly_acked > self.send_times_us.len() {

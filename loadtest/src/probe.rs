@@ -32,8 +32,11 @@ fn build_marker(element: &str) -> Vec<u8> {
 /// Writes one kind of latency probe: a stanza that carries a sequence number and its send time.
 #[derive(Debug)]
 pub struct ProbeWriter {
+    /// The start of the stanza, up to the value of its `id`.
     prefix: Vec<u8>,
+    /// The bytes between the stanza's start tag and the probe's numbers.
     marker: Vec<u8>,
+    /// The padding and the end tags.
     suffix: Vec<u8>,
 }
 
@@ -65,11 +68,14 @@ impl ProbeWriter {
         Self::with_padding(format!("<message to='{to}' type='{kind}' id='"), String::new(), "</body></message>", bytes)
     }
 
+    /// A writer of stanzas that are padded to `bytes`. `open` has the start tags between the stanza's own and
+    /// `<body>`, and `end` has all end tags.
     fn with_padding(before_id: String, open: String, end: &str, bytes: usize) -> Self {
         let marker = [open.as_bytes(), &BODY_MARKER].concat();
         let unpadded_len =
             before_id.len() + DIGITS_PER_NUMBER + b"'>".len() + marker.len() + ENCODED_PROBE_BYTES + end.len();
-        let suffix = [&vec![b'.'; bytes.saturating_sub(unpadded_len)][..], end.as_bytes()].concat();
+        let padding = vec![b'.'; bytes.saturating_sub(unpadded_len)];
+        let suffix = [padding.as_slice(), end.as_bytes()].concat();
         Self { prefix: before_id.into_bytes(), marker, suffix }
     }
 
@@ -126,27 +132,35 @@ impl ProbeReader {
             joined = [&std::mem::take(&mut self.partial_match)[..], chunk].concat();
             &joined
         };
-        let mut at = 0;
-        while let Some(found_at) = self.finder.find(&bytes[at..]) {
-            let begin = at + found_at;
-            let numbers = begin + self.marker.len();
-            let Some(numbers) = bytes.get(numbers..numbers + ENCODED_PROBE_BYTES) else {
-                self.partial_match.extend_from_slice(&bytes[begin..]);
+        let mut scanned = 0;
+        while let Some(offset) = self.finder.find(&bytes[scanned..]) {
+            let marker_start = scanned + offset;
+            let marker_end = marker_start + self.marker.len();
+            let Some(numbers) = bytes.get(marker_end..marker_end + ENCODED_PROBE_BYTES) else {
+                self.partial_match.extend_from_slice(&bytes[marker_start..]);
                 return;
             };
             if let Some(probe) = parse_probe(numbers) {
                 on_probe(probe);
             }
-            at = begin + self.marker.len();
+            scanned = marker_end;
         }
-        // Keep a marker that the chunk's end cuts off. It starts at the last `<`, because a marker contains only one.
-        let tail = &bytes[bytes.len().saturating_sub(self.marker.len() - 1).max(at)..];
-        if let Some(begin) = memrchr(b'<', tail).filter(|begin| self.marker.starts_with(&tail[*begin..])) {
-            self.partial_match.extend_from_slice(&tail[begin..]);
+        self.keep_partial_marker(&bytes[scanned..]);
+    }
+
+    /// Keeps the end of `rest` for the next scan, if it is the start of a marker.
+    fn keep_partial_marker(&mut self, rest: &[u8]) {
+        let longest_partial = self.marker.len() - 1;
+        let tail = &rest[rest.len().saturating_sub(longest_partial)..];
+        // A partial marker starts at the last `<`, because a marker contains only one.
+        let Some(start) = memrchr(b'<', tail) else { return };
+        if self.marker.starts_with(&tail[start..]) {
+            self.partial_match.extend_from_slice(&tail[start..]);
         }
     }
 }
 
+/// Parses `SEQUENCE_NUMBER:SENT_US:`, in which both numbers have a fixed width.
 fn parse_probe(numbers: &[u8]) -> Option<Probe> {
     let number = |digits: &[u8]| std::str::from_utf8(digits).ok()?.parse().ok();
     Some(Probe {

@@ -129,18 +129,30 @@ impl MonitoredProcesses {
 fn child_pids(pid: u32) -> Vec<u32> {
     let Ok(tasks) = std::fs::read_dir(format!("/proc/{pid}/task")) else { return Vec::new() };
     let texts = tasks.flatten().filter_map(|task| std::fs::read_to_string(task.path().join("children")).ok());
-    texts.flat_map(|text| text.split_whitespace().filter_map(|pid| pid.parse().ok()).collect::<Vec<_>>()).collect()
+    let mut children = Vec::new();
+    for text in texts {
+        children.extend(text.split_whitespace().filter_map(|child| child.parse::<u32>().ok()));
+    }
+    children
 }
 
 fn read_process_usage(pid: u32) -> Result<ResourceUsage, Error> {
+    // The indexes of the CPU times among the fields that follow the process name. The last two count exited children.
+    const UTIME: usize = 11;
+    const STIME: usize = 12;
+    const CUTIME: usize = 13;
+    const CSTIME: usize = 14;
     let stat = read_proc_file(&format!("/proc/{pid}/stat"))?;
-    // In `/proc/PID/stat`, the process name in parentheses may contain spaces. `state` is the first field after the
-    // name. `utime`, `stime`, `cutime` and `cstime` (the last two for exited children) are the 12th to 15th.
-    let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
-    let seconds = |at: usize| fields.get(at).and_then(|field| field.parse().ok()).unwrap_or(0.0) / TICKS_PER_SECOND;
+    // The process name is in parentheses, and may contain spaces.
+    let after_name = stat.rsplit(')').next().unwrap_or_default();
+    let fields: Vec<&str> = after_name.split_whitespace().collect();
+    let seconds = |index: usize| {
+        let ticks: f64 = fields.get(index).and_then(|field| field.parse().ok()).unwrap_or(0.0);
+        ticks / TICKS_PER_SECOND
+    };
     Ok(ResourceUsage {
-        user_cpu_seconds: seconds(11) + seconds(13),
-        system_cpu_seconds: seconds(12) + seconds(14),
+        user_cpu_seconds: seconds(UTIME) + seconds(CUTIME),
+        system_cpu_seconds: seconds(STIME) + seconds(CSTIME),
         context_switches: context_switches(pid)?,
         sql_statement_count: 0,
     })
@@ -152,13 +164,17 @@ fn context_switches(pid: u32) -> Result<u64, Error> {
     let tasks = std::fs::read_dir(&path).map_err(Error::file(Path::new(&path)))?;
     // A thread may exit during the scan.
     let texts = tasks.flatten().filter_map(|task| std::fs::read_to_string(task.path().join("status")).ok());
-    Ok(texts
-        .map(|text| field_value(&text, "voluntary_ctxt_switches:") + field_value(&text, "nonvoluntary_ctxt_switches:"))
-        .sum())
+    let mut sum = 0;
+    for status in texts {
+        sum += field_value(&status, "voluntary_ctxt_switches:") + field_value(&status, "nonvoluntary_ctxt_switches:");
+    }
+    Ok(sum)
 }
 
 fn memory_bytes(pid: u32) -> Result<u64, Error> {
-    Ok(field_value(&read_proc_file(&format!("/proc/{pid}/smaps_rollup"))?, "Pss:") * 1024)
+    let rollup = read_proc_file(&format!("/proc/{pid}/smaps_rollup"))?;
+    let pss_kib = field_value(&rollup, "Pss:");
+    Ok(pss_kib * 1024)
 }
 
 /// The number in the line that begins with `name`.

@@ -12,6 +12,8 @@ use tokio::time::Instant;
 
 /// The interval between progress updates.
 pub const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+/// The terminal codes that move the cursor to the start of the line and erase the line.
+const CLEAR_LINE: &str = "\r\x1b[K";
 
 /// The progress of one process's tasks in the current stage.
 #[derive(Debug, Default)]
@@ -46,7 +48,8 @@ impl Progress {
     pub fn add_completed(&self, count: u64) {
         let done = self.completed_count.fetch_add(count, Ordering::Relaxed) + count;
         let total = self.total_count.load(Ordering::Relaxed);
-        if done >= total && done - count < total {
+        let was_unfinished = done - count < total;
+        if was_unfinished && done >= total {
             self.finished.notify_one();
         }
     }
@@ -117,18 +120,19 @@ impl StatusLine {
     /// Redraws the line, unless it was just drawn. Updates from several processes arrive in quick succession.
     pub fn show(&mut self, snapshot: Snapshot) {
         let now = Instant::now();
-        let (before, last) = &self.last_update;
-        if now - *before < REPORT_INTERVAL / 2 && last.stage == snapshot.stage {
+        let (last_time, last) = &self.last_update;
+        let since_last = now - *last_time;
+        if since_last < REPORT_INTERVAL / 2 && last.stage == snapshot.stage {
             return;
         }
         // A stage that has just started has no rate yet.
         let is_same_stage = last.stage == snapshot.stage && snapshot.done >= last.done;
         let newly_done = if is_same_stage { snapshot.done - last.done } else { 0 };
-        let per_second = newly_done as f64 / (now - *before).as_secs_f64().max(0.001);
+        let per_second = newly_done as f64 / since_last.as_secs_f64().max(0.001);
         if self.is_shown && !snapshot.stage.is_empty() {
             let text = snapshot.status_text(per_second, now - self.started_at);
             // The line is only informational, so write errors are ignored.
-            let _ = write!(std::io::stderr(), "\r\x1b[K{text}");
+            let _ = write!(std::io::stderr(), "{CLEAR_LINE}{text}");
         }
         self.last_update = (now, snapshot);
     }
@@ -137,7 +141,7 @@ impl StatusLine {
 impl Drop for StatusLine {
     fn drop(&mut self) {
         if self.is_shown {
-            let _ = write!(std::io::stderr(), "\r\x1b[K");
+            let _ = write!(std::io::stderr(), "{CLEAR_LINE}");
         }
     }
 }

@@ -16,6 +16,7 @@ impl Random {
 
     /// A uniform number that is at least 0 and less than 1.
     pub fn next_fraction(&mut self) -> f64 {
+        // Use the top 53 bits, which is the precision of an `f64`.
         (self.next() >> 11) as f64 / (1u64 << 53) as f64
     }
 
@@ -29,6 +30,7 @@ impl Random {
         -(1.0 - self.next_fraction()).ln()
     }
 
+    /// One step of SplitMix64, with the constants of its reference implementation.
     fn next(&mut self) -> u64 {
         self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.state ^ (self.state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

@@ -1,6 +1,7 @@
 //! Records the throughput and the latencies of a process's tasks during the measurement window.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
@@ -24,6 +25,7 @@ pub struct Recorder {
 struct Measurements {
     latencies: Latencies,
     named_latencies: BTreeMap<&'static str, Latencies>,
+    /// The number of operations completed in each second of the window.
     timeline: Vec<u64>,
 }
 
@@ -62,7 +64,13 @@ impl Recorder {
 
     /// When the measurement window ended, if it has.
     pub fn ended_us(&self) -> Option<u64> {
-        Some(self.window_end_us.load(Ordering::Relaxed)).filter(|until_us| *until_us != u64::MAX)
+        let end_us = self.window_end_us.load(Ordering::Relaxed);
+        if end_us == u64::MAX { None } else { Some(end_us) }
+    }
+
+    /// The measurement window. It is empty until the measurement starts.
+    fn window_us(&self) -> Range<u64> {
+        self.window_start_us.load(Ordering::Relaxed)..self.window_end_us.load(Ordering::Relaxed)
     }
 
     /// Records operations, such as deliveries or logins, that completed at `now_us`, each given by its scheduled start
@@ -70,7 +78,7 @@ impl Recorder {
     /// scheduled within the window, however late it completes. Otherwise the figures would omit the requests that the
     /// server answers too late.
     pub fn record(&self, now_us: u64, scheduled_us: impl IntoIterator<Item = u64>) {
-        let window = self.window_start_us.load(Ordering::Relaxed)..self.window_end_us.load(Ordering::Relaxed);
+        let window = self.window_us();
         if now_us < window.start {
             return;
         }
@@ -94,7 +102,7 @@ impl Recorder {
     /// Records latencies under `name` without adding to the throughput. Only operations scheduled within the
     /// measurement window are recorded.
     pub fn record_named(&self, name: &'static str, now_us: u64, scheduled_us: impl IntoIterator<Item = u64>) {
-        let window = self.window_start_us.load(Ordering::Relaxed)..self.window_end_us.load(Ordering::Relaxed);
+        let window = self.window_us();
         let mut recorded = self.measurements.lock().unwrap_or_else(PoisonError::into_inner);
         for scheduled_us in scheduled_us.into_iter().filter(|scheduled_us| window.contains(scheduled_us)) {
             recorded.named_latencies.entry(name).or_default().record(now_us.saturating_sub(scheduled_us));

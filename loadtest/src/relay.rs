@@ -80,7 +80,7 @@ pub async fn serve(listener: TcpListener) -> Result<(), Error> {
                     Some((side, other)) if side != hello.side => {
                         relays.spawn(relay(connection, other));
                     }
-                    // The same end has connected again, and replaces the earlier connection.
+                    // Wait for the other end. If the same end has connected again, it replaces the earlier connection.
                     _ => {
                         unpaired.insert(hello.pair_id, (hello.side, connection));
                     }

@@ -36,8 +36,8 @@ impl Report {
     /// Adds a number, rounded to an integer from 100 up and to three decimals below that.
     #[must_use]
     pub fn with_number(self, name: &str, value: f64) -> Self {
-        let digits = if value.abs() >= 100.0 { 1.0 } else { 1000.0 };
-        self.with(name, (value * digits).round() / digits)
+        let precision = if value.abs() >= 100.0 { 1.0 } else { 1000.0 };
+        self.with(name, (value * precision).round() / precision)
     }
 
     /// Adds the count and rate of the measured operations, and the resource cost for the server and the load generator.
@@ -45,6 +45,7 @@ impl Report {
     #[must_use]
     pub fn with_cost(self, events: &'static str, count: u64, cost: &ResourceCost) -> Self {
         let per_100_000 = |amount: f64| amount * 100_000.0 / count.max(1) as f64;
+        let per_event = |amount: u64| amount as f64 / count.max(1) as f64;
         let seconds = cost.elapsed.as_secs_f64();
         let report = self
             .with(events, count)
@@ -53,15 +54,12 @@ impl Report {
             .with_number("server_cpu_seconds_per_100_000", per_100_000(cost.server_usage.cpu_seconds()))
             .with_number("server_user_seconds_per_100_000", per_100_000(cost.server_usage.user_cpu_seconds))
             .with_number("server_system_seconds_per_100_000", per_100_000(cost.server_usage.system_cpu_seconds))
-            .with_number(
-                "server_context_switches_per_event",
-                cost.server_usage.context_switches as f64 / count.max(1) as f64,
-            )
-            .with_number("disk_written_bytes_per_event", cost.disk_written_bytes as f64 / count.max(1) as f64)
+            .with_number("server_context_switches_per_event", per_event(cost.server_usage.context_switches))
+            .with_number("disk_written_bytes_per_event", per_event(cost.disk_written_bytes))
             .with_number("own_cpu_seconds_per_100_000", per_100_000(cost.load_generator_usage.cpu_seconds()));
         match cost.server_usage.sql_statement_count {
             0 => report,
-            statements => report.with_number("statements_per_event", statements as f64 / count.max(1) as f64),
+            statements => report.with_number("statements_per_event", per_event(statements)),
         }
     }
 
@@ -69,10 +67,7 @@ impl Report {
     #[must_use]
     pub fn with_latencies(self, latencies: &Latencies) -> Self {
         let percentiles = [("p50_ms", 50.0), ("p90_ms", 90.0), ("p99_ms", 99.0), ("p99_9_ms", 99.9), ("max_ms", 100.0)];
-        percentiles
-            .into_iter()
-            .fold(self, |report, (name, percentile)| report.with_number(name, latencies.percentile_ms(percentile)))
-            .with("latency_histogram", json!(latencies.buckets_ms()))
+        self.with_distribution("", &percentiles, latencies)
     }
 
     /// Adds the latencies recorded under `name`, if there are any.
@@ -80,13 +75,15 @@ impl Report {
     pub fn with_named_latencies(self, name: &str, tally: &Tally) -> Self {
         let Some(latencies) = tally.named.get(name) else { return self };
         let percentiles = [("p50_ms", 50.0), ("p99_ms", 99.0), ("p99_9_ms", 99.9), ("max_ms", 100.0)];
-        let figure = |percentile: &str| format!("{name}_{percentile}");
-        percentiles
-            .into_iter()
-            .fold(self, |report, (percentile, value)| {
-                report.with_number(&figure(percentile), latencies.percentile_ms(value))
-            })
-            .with(&figure("latency_histogram"), json!(latencies.buckets_ms()))
+        self.with_distribution(&format!("{name}_"), &percentiles, latencies)
+    }
+
+    /// Adds the named `percentiles` of `latencies`, and their histogram. Each figure's name starts with `prefix`.
+    fn with_distribution(mut self, prefix: &str, percentiles: &[(&str, f64)], latencies: &Latencies) -> Self {
+        for (name, percentile) in percentiles {
+            self = self.with_number(&format!("{prefix}{name}"), latencies.percentile_ms(*percentile));
+        }
+        self.with(&format!("{prefix}latency_histogram"), json!(latencies.buckets_ms()))
     }
 
     /// Adds the number of measured operations, such as deliveries, in each second: pairs of a second and a count.

@@ -21,12 +21,11 @@ const MICROS_PER_SECOND: u64 = 1_000_000;
 impl Schedule {
     /// How many messages, over all pairs, are due by `now_us`.
     pub fn due_count(&self, now_us: u64) -> u64 {
-        match now_us.checked_sub(self.start_us) {
-            None => 0,
-            Some(elapsed_us) => {
-                ((elapsed_us / self.tick_us + 1) * self.tick_us * self.messages_per_second).div_ceil(MICROS_PER_SECOND)
-            }
-        }
+        let Some(elapsed_us) = now_us.checked_sub(self.start_us) else { return 0 };
+        // All messages up to the end of the current tick are due at its start.
+        let started_ticks = elapsed_us / self.tick_us + 1;
+        let covered_us = started_ticks * self.tick_us;
+        (covered_us * self.messages_per_second).div_ceil(MICROS_PER_SECOND)
     }
 
     /// The intended send time of message `number`, counted from 0 over all pairs.

@@ -64,7 +64,9 @@ async fn send_command(stream: &mut Stream, command: &Command) -> Result<ServerEl
 /// the stream must carry no other stanzas and no nested messages.
 #[derive(Debug, Default)]
 pub struct AckCounter {
+    /// The number of messages received from the server.
     handled_count: u32,
+    /// The number of our stanzas that the server has acknowledged.
     acked_count: u32,
     is_ack_requested: bool,
     /// The end of the previous chunk, if it may be the start of an ack, an ack request or a message's end tag.
@@ -130,8 +132,8 @@ fn classify_tag(bytes: &[u8]) -> TagMatch {
         return TagMatch::AckRequest;
     }
     if bytes.starts_with(ACK_START) {
-        return memchr(b'>', bytes)
-            .map_or(TagMatch::Incomplete, |end| TagMatch::Ack(parse_handled_count(&bytes[..end])));
+        let Some(end) = memchr(b'>', bytes) else { return TagMatch::Incomplete };
+        return TagMatch::Ack(parse_handled_count(&bytes[..end]));
     }
     let is_prefix = [MESSAGE_END, REQUEST_START, ACK_START].iter().any(|whole| whole.starts_with(bytes));
     if is_prefix { TagMatch::Incomplete } else { TagMatch::Other }
@@ -139,7 +141,9 @@ fn classify_tag(bytes: &[u8]) -> TagMatch {
 
 /// Parses the `h` attribute of an ack's tag.
 fn parse_handled_count(tag: &[u8]) -> Option<u32> {
-    let digits = tag.get(memmem::find(tag, b" h=")? + 4..)?;
+    const ATTRIBUTE: &[u8] = b" h=";
+    let opening_quote = memmem::find(tag, ATTRIBUTE)? + ATTRIBUTE.len();
+    let digits = tag.get(opening_quote + 1..)?;
     let end = digits.iter().position(|digit| !digit.is_ascii_digit()).unwrap_or(digits.len());
     std::str::from_utf8(&digits[..end]).ok()?.parse().ok()
 }

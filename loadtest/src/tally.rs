@@ -87,7 +87,8 @@ impl Latencies {
         const BUCKETS_PER_POWER_OF_TEN: f64 = 24.0;
         let mut buckets = BTreeMap::<i32, u64>::new();
         for value in self.0.iter_recorded() {
-            let bucket = ((value.value_iterated_to().max(1) as f64).log10() * BUCKETS_PER_POWER_OF_TEN).ceil() as i32;
+            let latency_us = value.value_iterated_to().max(1) as f64;
+            let bucket = (latency_us.log10() * BUCKETS_PER_POWER_OF_TEN).ceil() as i32;
             *buckets.entry(bucket).or_default() += value.count_at_value();
         }
         let bound_us = |bucket: i32| 10f64.powf(f64::from(bucket) / BUCKETS_PER_POWER_OF_TEN).round();
@@ -97,7 +98,11 @@ impl Latencies {
 
 impl Default for Latencies {
     fn default() -> Self {
-        let mut histogram = Histogram::new_with_bounds(1, 100_000_000, 3).expect("the bounds are valid");
+        const LOWEST_US: u64 = 1;
+        const HIGHEST_US: u64 = 100_000_000;
+        const SIGNIFICANT_DIGITS: u8 = 3;
+        let mut histogram =
+            Histogram::new_with_bounds(LOWEST_US, HIGHEST_US, SIGNIFICANT_DIGITS).expect("the bounds are valid");
         histogram.auto(true);
         Self(histogram)
     }

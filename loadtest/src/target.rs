@@ -120,7 +120,8 @@ impl Target {
         connection.set_nodelay(true).map_err(Error::system("an option of the socket"))?;
         let mut stream = Stream::from_transport(connection, &self.config);
         if self.security() == Security::Direct {
-            stream.upgrade_to_tls(&self.config, true).await?;
+            let is_direct = true;
+            stream.upgrade_to_tls(&self.config, is_direct).await?;
         }
         if self.security() == Security::Websocket {
             stream.upgrade_to_websocket(&format!("ws://{server}/ws")).await?;
@@ -133,9 +134,11 @@ impl Target {
     /// # Errors
     /// The handshake fails.
     pub async fn start_tls(&self, stream: &mut Stream) -> Result<(), Error> {
-        Ok(stream.upgrade_to_tls(&self.config, false).await?)
+        let is_direct = false;
+        Ok(stream.upgrade_to_tls(&self.config, is_direct).await?)
     }
 
+    /// The source address for connection `number`, or `None` to let the system choose.
     fn local_address(&self, number: usize, server: SocketAddr) -> Option<SocketAddr> {
         /// The first source address, 127.1.0.1, which avoids listeners on 127.0.0.x.
         const FIRST_SOURCE_ADDRESS: u32 = 0x7f01_0001;
