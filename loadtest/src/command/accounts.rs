@@ -48,6 +48,15 @@ pub struct AccountsScenario {
     processes: MonitoredProcesses,
 }
 
+/// An account that has logged in once.
+struct PreparedAccount {
+    /// The number at the end of the account's name.
+    number: usize,
+    account: Account,
+    /// Whether this run registered the account.
+    is_new: bool,
+}
+
 impl Scenario for AccountsScenario {
     const NAME: &'static str = "accounts";
 
@@ -61,15 +70,13 @@ impl Scenario for AccountsScenario {
         let progress = worker.progress.clone();
         let numbers = worker.share.item_range(self.count);
         progress.begin_stage("making accounts", numbers.len() as u64);
-        let create = async |number| {
-            let (account, is_new) = self.create_account(&target, format!("{}{number}", self.prefix)).await?;
-            Ok((number, account, is_new))
-        };
-        let mut created = for_each_concurrently(numbers, self.at_once, &progress, create).await?;
-        created.sort_by_key(|(number, ..)| *number);
+        let create = |number| self.create_account(&target, number);
+        let mut accounts = for_each_concurrently(numbers, self.at_once, &progress, create).await?;
+        accounts.sort_by_key(|prepared| prepared.number);
+
         let mut tally = Tally::default();
-        tally.add("made", created.iter().filter(|(.., is_new)| *is_new).count() as u64);
-        tally.accounts = created.iter().filter_map(|(_, account, _)| account.to_line()).collect();
+        tally.add("made", accounts.iter().filter(|prepared| prepared.is_new).count() as u64);
+        tally.accounts = accounts.iter().filter_map(|prepared| prepared.account.to_line()).collect();
         Ok(tally)
     }
 
@@ -80,13 +87,14 @@ impl Scenario for AccountsScenario {
 }
 
 impl AccountsScenario {
-    /// Registers and then authenticates on one stream. Also returns whether the account is new.
-    async fn create_account(&self, target: &Target, name: String) -> Result<(Account, bool), Error> {
+    /// Registers and then authenticates on one stream.
+    async fn create_account(&self, target: &Target, number: usize) -> Result<PreparedAccount, Error> {
+        let name = format!("{}{number}", self.prefix);
         let mut account = Account { name, password: self.password.clone(), salted_password: None };
         let mut stream = login::connect(target).await?;
         let is_new = register(&mut stream, &account).await?;
         account.salted_password = login::authenticate(&mut stream, &account, self.mechanism).await?;
-        Ok((account, is_new))
+        Ok(PreparedAccount { number, account, is_new })
     }
 }
 

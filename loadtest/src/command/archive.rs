@@ -94,7 +94,7 @@ impl Scenario for ArchiveScenario {
     }
 
     async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        if self.archived_messages < (self.pages * POSITION_NAMES.len()) as u64 * u64::from(self.page_messages) {
+        if self.archived_messages < POSITION_NAMES.len() as u64 * self.messages_per_position() {
             return Err(Error::Usage(
                 "the archive has too few messages to read that many pages at each position".into(),
             ));
@@ -107,35 +107,42 @@ impl Scenario for ArchiveScenario {
             archives.push(self.open_archive(&target, pair, &progress).await?);
         }
         worker.wait_at_barrier(Barrier::Connected).await?;
+
         let concurrency = archives.len();
+        // The display counts pages, so finished archives go to a counter that is not shown.
         let hidden_progress = Progress::default();
         let recorder = Recorder::default();
         worker.wait_at_barrier(Barrier::Begin).await?;
         recorder.start_measurement();
-        progress
-            .begin_stage("reading pages", (archives.len() * POSITION_NAMES.len() * self.pages * self.rounds) as u64);
-        for_each_concurrently(archives, concurrency, &hidden_progress, |archive| {
-            self.measure_reads(archive, &recorder, &progress)
-        })
-        .await?;
+        let page_count = archives.len() * POSITION_NAMES.len() * self.pages * self.rounds;
+        progress.begin_stage("reading pages", page_count as u64);
+        let measure = |archive| self.measure_reads(archive, &recorder, &progress);
+        for_each_concurrently(archives, concurrency, &hidden_progress, measure).await?;
         worker.wait_at_barrier(Barrier::End).await?;
         Ok(recorder.take_tally())
     }
 
     fn report(&self, run: &RunResults) -> Result<Report, Error> {
-        let report = Report::new(Self::NAME)
+        let mut report = Report::new(Self::NAME)
             .with("security", self.common.target.security_name())
             .with("pairs", self.pairs)
             .with("archived_messages", self.archived_messages)
             .with("page_messages", self.page_messages)
             .with_cost("pages", run.tally.event_count(), &run.cost())
             .with_latencies(&run.tally.latencies);
-        let report = POSITION_NAMES.iter().fold(report, |report, start| report.with_named_latencies(start, &run.tally));
+        for name in POSITION_NAMES {
+            report = report.with_named_latencies(name, &run.tally);
+        }
         Ok(report.with_timeline(&run.tally))
     }
 }
 
 impl ArchiveScenario {
+    /// The number of messages that one round reads at one position.
+    fn messages_per_position(&self) -> u64 {
+        self.pages as u64 * u64::from(self.page_messages)
+    }
+
     /// Opens the archive of the second account in `pair_accounts`, and fills it to the required size.
     async fn open_archive(
         &self,
@@ -156,10 +163,8 @@ impl ArchiveScenario {
             let got = format!("{} of {} messages", contents.message_count, self.archived_messages);
             return Err(Error::Unexpected { expected: "an archive that contains all sent messages", got });
         }
-        Ok(OpenArchive {
-            stream,
-            start_positions: contents.start_positions(self.pages as u64 * u64::from(self.page_messages)),
-        })
+        let start_positions = contents.start_positions(self.messages_per_position());
+        Ok(OpenArchive { stream, start_positions })
     }
 
     /// Sends messages from the first account to the second until `progress` is complete.
@@ -173,15 +178,8 @@ impl ArchiveScenario {
         let wakers: [Arc<Notify>; CONCURRENT_WRITERS] = Default::default();
         let mut pairs = Vec::new();
         for (number, waker) in wakers.iter().enumerate() {
-            let resource = format!("archive{number}");
-            let (sender, _) = log_in(target, &pair_accounts[0], self.common.mechanism, &resource).await?;
-            let (mut receiver, jid) = log_in(target, &pair_accounts[1], self.common.mechanism, &resource).await?;
-            send_initial_presence(&mut receiver, &jid).await?;
-            let writer = ProbeWriter::for_chat_messages(jid.as_str(), self.size);
-            pairs.push(
-                Pair::new(sender, receiver, writer, Pacing::Window(IN_FLIGHT_MESSAGES_MAX), waker.clone(), &shared)
-                    .run(),
-            );
+            let pair = self.connect_pair(target, pair_accounts, number, waker, &shared).await?;
+            pairs.push(pair.run());
         }
         let mut writing = pin!(try_join_all(pairs));
         let tallies = tokio::select! {
@@ -195,12 +193,30 @@ impl ArchiveScenario {
             }
         };
         let lost: u64 = tallies.iter().map(|tally| tally.count("lost")).sum();
-        match lost {
-            0 => Ok(()),
-            _ => Err(Error::Unexpected { expected: "all messages", got: format!("{lost} fewer") }),
+        if lost > 0 {
+            return Err(Error::Unexpected { expected: "all messages", got: format!("{lost} fewer") });
         }
+        Ok(())
     }
 
+    /// Logs in a sender on the first account, and its receiver on the second. `number` makes their resources unique.
+    async fn connect_pair(
+        &self,
+        target: &Target,
+        pair_accounts: &[Account],
+        number: usize,
+        waker: &Arc<Notify>,
+        shared: &SharedState,
+    ) -> Result<Pair, Error> {
+        let resource = format!("archive{number}");
+        let (sender, _) = log_in(target, &pair_accounts[0], self.common.mechanism, &resource).await?;
+        let (mut receiver, jid) = log_in(target, &pair_accounts[1], self.common.mechanism, &resource).await?;
+        send_initial_presence(&mut receiver, &jid).await?;
+        let writer = ProbeWriter::for_chat_messages(jid.as_str(), self.size);
+        Ok(Pair::new(sender, receiver, writer, Pacing::Window(IN_FLIGHT_MESSAGES_MAX), waker.clone(), shared))
+    }
+
+    /// Reads consecutive pages at each position in turn, and records each page's latency.
     async fn measure_reads(&self, archive: OpenArchive, recorder: &Recorder, progress: &Progress) -> Result<(), Error> {
         let OpenArchive { mut stream, start_positions } = archive;
         for _ in 0..self.rounds {
@@ -213,20 +229,22 @@ impl ArchiveScenario {
                     recorder.record(now_us, [requested_us]);
                     recorder.record_named(name, now_us, [requested_us]);
                     progress.add_completed(1);
-                    position = match page.fin.page.last {
-                        Some(last) if page.message_count == self.page_messages => Position::After(last),
-                        _ => {
-                            let got = format!("a page of {}", page.message_count);
-                            return Err(Error::Unexpected {
-                                expected: "a page with the requested number of messages",
-                                got,
-                            });
-                        }
-                    };
+                    position = self.position_after(page)?;
                 }
             }
         }
         Ok(())
+    }
+
+    /// The position of the next page. Fails if `page` is not full, because its latency would not be comparable.
+    fn position_after(&self, page: Page) -> Result<Position, Error> {
+        match page.fin.page.last {
+            Some(last) if page.message_count == self.page_messages => Ok(Position::After(last)),
+            _ => {
+                let got = format!("a page of {}", page.message_count);
+                Err(Error::Unexpected { expected: "a page with the requested number of messages", got })
+            }
+        }
     }
 }
 
@@ -234,10 +252,15 @@ impl ArchiveIndex {
     /// The starting position for each of the [`POSITION_NAMES`], with at least `read_count` messages after it.
     fn start_positions(&self, read_count: u64) -> [Position; 3] {
         let end = self.message_count.saturating_sub(read_count);
-        let last_page_start_up_to = |offset_max| self.page_starts.iter().rfind(|(before, _)| *before <= offset_max);
-        [0, end / 2, end].map(|offset_max| {
-            last_page_start_up_to(offset_max).map_or(Position::First, |(_, position)| position.clone())
-        })
+        [0, end / 2, end].map(|offset| self.page_containing(offset))
+    }
+
+    /// The position of the last page that has at most `offset` messages before it.
+    fn page_containing(&self, offset: u64) -> Position {
+        match self.page_starts.iter().rfind(|(messages_before, _)| *messages_before <= offset) {
+            Some((_, position)) => position.clone(),
+            None => Position::First,
+        }
     }
 }
 
@@ -264,6 +287,15 @@ struct Page {
     fin: Fin,
 }
 
+/// Parses the IQ result that ends a page. Returns `None` for any other answer.
+fn parse_fin(answer: &Envelope) -> Option<Fin> {
+    if answer.kind != StanzaType::Iq(IqType::Result) {
+        return None;
+    }
+    let payload = answer.payload_element().ok().flatten()?;
+    Fin::parse(&payload).ok()
+}
+
 /// Requests a page of the account's own archive (XEP-0313 §4) and waits until it is complete.
 async fn fetch_page(stream: &mut Stream, messages_max: u32, position: Position) -> Result<Page, Error> {
     const QUERY_ID: &str = "page";
@@ -275,13 +307,8 @@ async fn fetch_page(stream: &mut Stream, messages_max: u32, position: Position) 
         match &item {
             Item::Stanza(Envelope { kind: StanzaType::Message(_), .. }) => message_count += 1,
             Item::Stanza(stanza) if stanza.id.as_deref() == Some(QUERY_ID) => {
-                let payload = stanza.payload_element().ok().flatten();
-                let fin = payload.and_then(|payload| Fin::parse(&payload).ok());
-                let fin = if stanza.kind == StanzaType::Iq(IqType::Result) { fin } else { None };
-                return match fin {
-                    Some(fin) => Ok(Page { message_count, fin }),
-                    None => Err(Error::unexpected("the end of a page", &item)),
-                };
+                let fin = parse_fin(stanza).ok_or_else(|| Error::unexpected("the end of a page", &item))?;
+                return Ok(Page { message_count, fin });
             }
             Item::Close => return Err(vesta_client::Error::Closed.into()),
             _ => {}

@@ -30,10 +30,8 @@ const READ_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) fn tally_audience(audience: &[Participant], tally: &mut Tally) {
     for participant in audience {
         participant.add_to_tally(tally);
-        tally.add(
-            "disordered",
-            u64::from(participant.arrival_order_hash.finish() != audience[0].arrival_order_hash.finish()),
-        );
+        let is_disordered = participant.arrival_order_hash.finish() != audience[0].arrival_order_hash.finish();
+        tally.add("disordered", u64::from(is_disordered));
     }
 }
 
@@ -66,14 +64,18 @@ pub(super) async fn exchange_messages(
     let mut tasks = JoinSet::new();
     for (number, participant) in participants.into_iter().enumerate() {
         let progress = progress.clone();
-        tasks.spawn(async move { Ok::<_, Error>((number, participant.run(messages, &progress).await?)) });
+        tasks.spawn(async move {
+            let participant = participant.run(messages, &progress).await?;
+            Ok::<_, Error>((number, participant))
+        });
     }
-    let mut participants = Vec::with_capacity(tasks.len());
+    let mut finished = Vec::with_capacity(tasks.len());
     while let Some(ended) = tasks.join_next().await {
-        participants.push(ended.map_err(Error::from_join_error)??);
+        finished.push(ended.map_err(Error::from_join_error)??);
     }
-    participants.sort_by_key(|(number, _)| *number);
-    Ok(participants.into_iter().map(|(_, participant)| participant).collect())
+    // Restore the original order, in which the participants of one audience are adjacent.
+    finished.sort_by_key(|(number, _)| *number);
+    Ok(finished.into_iter().map(|(_, participant)| participant).collect())
 }
 
 /// A client that receives every message, and sends its share of them if it is a speaker.
@@ -82,6 +84,7 @@ pub(super) struct Participant {
     index: u64,
     /// The number of participants that send messages. They have the lowest indexes.
     speaker_count: u64,
+    /// The number of messages in flight, across all speakers.
     send_window: u64,
     /// The number of messages scheduled so far, across all speakers.
     scheduled_count: u64,
@@ -123,10 +126,12 @@ impl Participant {
         }
     }
 
+    /// Takes part in the next `messages` messages, until all have arrived or a read times out.
     async fn run(mut self, messages: u64, progress: &Progress) -> Result<Self, Error> {
         let first = self.scheduled_count;
         self.scheduled_count += messages;
-        let mut due: Vec<u64> = (first..self.scheduled_count.min(first + self.send_window)).collect();
+        let first_window_end = self.scheduled_count.min(first + self.send_window);
+        let mut due: Vec<u64> = (first..first_window_end).collect();
         while self.received_count < self.scheduled_count {
             self.send_due_messages(&due).await?;
             let Ok(bytes) = timeout(READ_TIMEOUT, self.stream.read_raw()).await else {
@@ -143,10 +148,11 @@ impl Participant {
     /// Sends the messages in `due` that belong to this participant.
     async fn send_due_messages(&mut self, due: &[u64]) -> Result<(), Error> {
         let mut out = Vec::new();
-        for number in
-            due.iter().filter(|number| **number < self.scheduled_count && *number % self.speaker_count == self.index)
-        {
-            self.writer.write(&mut out, Probe { sequence_number: *number, sent_us: self.recorder.now_us() });
+        for &number in due {
+            let is_scheduled = number < self.scheduled_count;
+            if is_scheduled && number % self.speaker_count == self.index {
+                self.writer.write(&mut out, Probe { sequence_number: number, sent_us: self.recorder.now_us() });
+            }
         }
         if !out.is_empty() {
             self.stream.send_raw(&out).await?;
@@ -165,9 +171,11 @@ impl Participant {
         let sequence_trackers = &mut self.sequence_trackers;
         let arrival_hash = &mut self.arrival_order_hash;
         self.reader.scan(bytes, |probe| {
-            let order = sequence_trackers.entry(probe.sequence_number % speaker_count).or_default();
+            let speaker = probe.sequence_number % speaker_count;
+            let number_for_speaker = probe.sequence_number / speaker_count;
             probe.sequence_number.hash(arrival_hash);
-            if order.record(probe.sequence_number / speaker_count) {
+            let is_new = sequence_trackers.entry(speaker).or_default().record(number_for_speaker);
+            if is_new {
                 numbers.push(probe.sequence_number);
                 sent_us.push(probe.sent_us);
             }
@@ -177,11 +185,13 @@ impl Participant {
         Ok(numbers)
     }
 
+    /// Adds the lost, duplicate and reordered messages of each speaker to `tally`.
     fn add_to_tally(&self, tally: &mut Tally) {
         let empty = SequenceTracker::default();
-        for index in 0..self.speaker_count.min(self.scheduled_count) {
-            let order = self.sequence_trackers.get(&index).unwrap_or(&empty);
-            let sent = (self.scheduled_count + self.speaker_count - 1 - index) / self.speaker_count;
+        for speaker in 0..self.speaker_count.min(self.scheduled_count) {
+            let order = self.sequence_trackers.get(&speaker).unwrap_or(&empty);
+            // The speaker sent message number `speaker`, and then one in every `speaker_count`.
+            let sent = (self.scheduled_count - speaker).div_ceil(self.speaker_count);
             tally.add("lost", order.lost_count(sent));
             tally.add("doubled", order.duplicate_count);
             tally.add("overtaken", order.reordered_count);

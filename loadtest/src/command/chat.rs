@@ -124,14 +124,16 @@ impl Scenario for ChatScenario {
 
 impl ChatScenario {
     pub(super) fn build_report(&self, name: &'static str, run: &RunResults) -> Report {
-        let security = self.relay.map_or_else(|| self.common.target.security_name(), |_| "clear".to_owned());
-        let report = Report::new(name).with("security", security).with("pairs", self.pairs);
-        let report = match self.rate {
+        let security = if self.relay.is_some() { "clear".to_owned() } else { self.common.target.security_name() };
+        let mut report = Report::new(name).with("security", security).with("pairs", self.pairs);
+        report = match self.rate {
             Some(rate) => report.with("rate", rate),
             None => report.with("window", self.window),
         };
-        let report = report.with("message_bytes", self.size);
-        let report = if self.acknowledge { report.with("acknowledge", true) } else { report };
+        report = report.with("message_bytes", self.size);
+        if self.acknowledge {
+            report = report.with("acknowledge", true);
+        }
         let report = report
             .with_cost("messages", run.tally.event_count(), &run.cost())
             .with_latencies(&run.tally.latencies)
@@ -153,11 +155,11 @@ impl ChatScenario {
         let schedule = self.schedule(worker, streams.len() as u64);
         let mut tasks = JoinSet::new();
         for (number, (streams, waker)) in streams.into_iter().zip(&wakers).enumerate() {
-            let writer = ProbeWriter::for_chat_messages(&streams.to, self.size);
-            let pacing =
-                schedule.map_or(Pacing::Window(self.window), |it| Pacing::Schedule(it.for_pair(number as u64)));
-            let pair = Pair::new(streams.sender, streams.receiver, writer, pacing, waker.clone(), &shared);
-            tasks.spawn(if self.acknowledge { pair.with_acks() } else { pair }.run());
+            let pacing = match schedule {
+                Some(schedule) => Pacing::Schedule(schedule.for_pair(number as u64)),
+                None => Pacing::Window(self.window),
+            };
+            tasks.spawn(self.build_pair(streams, pacing, waker, &shared).run());
         }
         tokio::select! {
             measured = self.measure(worker, &shared.recorder) => measured?,
@@ -169,6 +171,8 @@ impl ChatScenario {
             }
             pacing_error = wake_on_schedule(schedule, &shared.recorder, &wakers) => return Err(pacing_error),
         }
+
+        // Wake the pairs, so that they see that the measurement has ended.
         wakers.iter().for_each(|waker| waker.notify_one());
         let mut tally = Tally::default();
         while let Some(ended) = tasks.join_next().await {
@@ -178,6 +182,12 @@ impl ChatScenario {
         Ok(tally)
     }
 
+    fn build_pair(&self, streams: PairStreams, pacing: Pacing, waker: &Arc<Notify>, shared: &SharedState) -> Pair {
+        let writer = ProbeWriter::for_chat_messages(&streams.to, self.size);
+        let pair = Pair::new(streams.sender, streams.receiver, writer, pacing, waker.clone(), shared);
+        if self.acknowledge { pair.with_acks() } else { pair }
+    }
+
     /// The fixed-rate send schedule for a process with `pair_count` sender and receiver pairs.
     fn schedule(&self, worker: &Worker, pair_count: u64) -> Option<Schedule> {
         // Each process sends at least one message per second, even if the total rate is lower.
@@ -185,9 +195,20 @@ impl ChatScenario {
         Some(Schedule { start_us: 0, tick_us: self.tick_us, messages_per_second, pair_count })
     }
 
+    /// The duration of the measurement, or `None` if it ends after a number of messages.
+    fn measured_seconds(&self) -> Option<f64> {
+        match self.seconds {
+            Some(seconds) => Some(seconds as f64),
+            None if self.rate.is_some() => Some(OPEN_LOOP_SECONDS as f64),
+            None => None,
+        }
+    }
+
+    /// Times the warm-up and the measurement, while the pairs' tasks send.
     async fn measure(&self, worker: &mut Worker, recorder: &Recorder) -> Result<(), Error> {
-        let seconds = self.seconds.or(self.rate.map(|_| OPEN_LOOP_SECONDS)).map(|seconds| seconds as f64);
-        run_stage(worker, "warming up", self.warm_up, seconds.map(|seconds| seconds * WARM_UP_FRACTION)).await;
+        let seconds = self.measured_seconds();
+        let warm_up_seconds = seconds.map(|seconds| seconds * WARM_UP_FRACTION);
+        run_stage(worker, "warming up", self.warm_up, warm_up_seconds).await;
         worker.wait_at_barrier(Barrier::Begin).await?;
         recorder.start_measurement();
         run_stage(worker, "measuring", self.messages, seconds).await;
@@ -211,15 +232,11 @@ impl ChatScenario {
         }
         let (target, accounts) = self.common.load()?;
         let connect = |pair_accounts| self.connect_pair(&target, pair_accounts, remote);
-        for_each_concurrently(
-            accounts_of_pairs(&accounts, numbers)?.chunks_exact(2),
-            CONCURRENT_CONNECTS,
-            &worker.progress,
-            connect,
-        )
-        .await
+        let pairs = accounts_of_pairs(&accounts, numbers)?.chunks_exact(2);
+        for_each_concurrently(pairs, CONCURRENT_CONNECTS, &worker.progress, connect).await
     }
 
+    /// Logs in a sender and its receiver. With `remote`, the receiver is the account of the same name on that server.
     async fn connect_pair(
         &self,
         target: &Target,
@@ -231,18 +248,16 @@ impl ChatScenario {
         };
         let mechanism = self.common.mechanism;
         let (mut sender, _) = log_in(target, sender_account, mechanism, "chat").await?;
-        let (target, receiver_account) = match remote {
+        let (receiver_target, receiver_account) = match remote {
             None => (target, receiver_account),
-            Some((target, accounts)) => {
-                let missing = || Error::Usage(format!("the other server has no account {}", receiver_account.name));
-                (target, accounts.iter().find(|it| it.name == receiver_account.name).ok_or_else(missing)?)
-            }
+            Some((remote_target, accounts)) => (remote_target, find_remote_account(accounts, &receiver_account.name)?),
         };
-        let (mut receiver, jid) = log_in(target, receiver_account, mechanism, "chat").await?;
+        let (mut receiver, jid) = log_in(receiver_target, receiver_account, mechanism, "chat").await?;
         send_initial_presence(&mut receiver, &jid).await?;
         if self.acknowledge {
-            enable(&mut sender, false).await?;
-            enable(&mut receiver, false).await?;
+            let is_resumable = false;
+            enable(&mut sender, is_resumable).await?;
+            enable(&mut receiver, is_resumable).await?;
         }
         let to = match self.to {
             AddressKind::Bare => jid.bare_str(),
@@ -250,6 +265,11 @@ impl ChatScenario {
         };
         Ok(PairStreams { sender, receiver, to: to.to_owned() })
     }
+}
+
+fn find_remote_account<'a>(accounts: &'a [Account], name: &str) -> Result<&'a Account, Error> {
+    let found = accounts.iter().find(|account| account.name == name);
+    found.ok_or_else(|| Error::Usage(format!("the other server has no account {name}")))
 }
 
 /// Returns the accounts of the given pairs, two for each.
@@ -272,7 +292,9 @@ async fn connect_to_relay(target: &Target, number: usize) -> Result<PairStreams,
     let mut receiver = target.dial().await?;
     sender.send_raw(Hello { pair_id, side: Side::A }.to_string().as_bytes()).await?;
     receiver.send_raw(Hello { pair_id, side: Side::B }.to_string().as_bytes()).await?;
-    Ok(PairStreams { sender, receiver, to: format!("load{}@{}/chat", 2 * number + 1, target.domain()) })
+    // The relay ignores the address, which only makes the messages look like those sent to a server.
+    let to = format!("load{}@{}/chat", 2 * number + 1, target.domain());
+    Ok(PairStreams { sender, receiver, to })
 }
 
 /// Runs a stage for `seconds` if given, and otherwise until this process's share of `messages` is done.

@@ -33,6 +33,25 @@ pub struct PhoneConversationsScenario {
     seconds: u32,
 }
 
+impl PhoneConversationsScenario {
+    /// Starts this worker's share of the turns at a fixed rate, each from a random phone to a random contact.
+    async fn send_turns(&self, worker: &Worker, fleet: &Fleet, population: &Population) {
+        const SEED: u64 = 1;
+        let numbers = worker.share.item_range(self.size.users);
+        let total_turns = self.rate.get().saturating_mul(self.seconds);
+        let turns = worker.share.item_count(total_turns.into()) as u32;
+        let interval = Duration::from_secs(self.seconds.into()) / turns.max(1);
+        let mut random = Random::new(SEED, numbers.start as u64);
+        let next_turn = |due_us| {
+            let sender = numbers.start + random.next_below(numbers.len());
+            let contact_index = random.next_below(self.size.contacts);
+            let contact = self.size.contacts_of(sender).nth(contact_index).unwrap_or(sender);
+            (sender, stanzas::typing_and_chat_message(&population.jid(contact), due_us))
+        };
+        fleet.send_paced(turns, interval, next_turn).await;
+    }
+}
+
 impl Scenario for PhoneConversationsScenario {
     const NAME: &'static str = "day";
 
@@ -47,19 +66,14 @@ impl Scenario for PhoneConversationsScenario {
         if numbers.is_empty() || self.size.contacts == 0 {
             return Err(Error::Usage("each process needs a user, and each user needs contacts".into()));
         }
-        fleet.log_in(numbers.clone(), self.at_once).await?;
+        fleet.log_in(numbers, self.at_once).await?;
         worker.wait_at_barrier(Barrier::Connected).await?;
         population.wait_until_idle().await;
+
         population.start_measurement();
         worker.wait_at_barrier(Barrier::Begin).await?;
-        let turns = worker.share.item_count(self.rate.get().saturating_mul(self.seconds).into()) as u32;
-        let mut random = Random::new(1, numbers.start as u64);
-        let next_turn = |due_us| {
-            let sender = numbers.start + random.next_below(numbers.len());
-            let contact = self.size.contacts_of(sender).nth(random.next_below(self.size.contacts)).unwrap_or(sender);
-            (sender, stanzas::typing_and_chat_message(&population.jid(contact), due_us))
-        };
-        fleet.send_paced(turns, Duration::from_secs(self.seconds.into()) / turns.max(1), next_turn).await;
+        self.send_turns(worker, &fleet, &population).await;
+        // Wait for the other processes to finish sending, because their messages also reach this process's phones.
         worker.wait_at_barrier(Barrier::Connected).await?;
         population.wait_until_idle().await;
         worker.wait_at_barrier(Barrier::End).await?;
@@ -69,6 +83,7 @@ impl Scenario for PhoneConversationsScenario {
     }
 
     fn report(&self, run: &RunResults) -> Result<Report, Error> {
+        // A turn is complete when its read marker has reached the sender.
         let report = Report::new(Self::NAME)
             .with("security", self.common.target.security_name())
             .with("users", self.size.users)

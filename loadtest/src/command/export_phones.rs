@@ -38,24 +38,29 @@ impl ExportPhonesCommand {
     /// The size is invalid, or a file can't be written.
     pub fn run(self) -> Result<(), Error> {
         self.size.validate()?;
-        // All accounts share one salt, so that the keys are derived only once.
-        let keys = [(Hash::Sha1, "SCRAM-SHA-1"), (Hash::Sha256, "SCRAM-SHA-256"), (Hash::Sha512, "SCRAM-SHA-512")].map(
-            |(hash, mechanism)| {
-                (mechanism, SaltedPassword::derive(hash, &PASSWORD.into(), vec![1; 16], SCRAM_ITERATIONS))
-            },
-        );
+        let sha1 = salted_password(Hash::Sha1);
+        self.write_accounts_file(&sha1)?;
+        let credentials = [
+            credentials_xml("SCRAM-SHA-1", &sha1),
+            credentials_xml("SCRAM-SHA-256", &salted_password(Hash::Sha256)),
+            credentials_xml("SCRAM-SHA-512", &salted_password(Hash::Sha512)),
+        ];
+        self.write_export_file(&credentials.concat()).map_err(Error::file(&self.out))
+    }
+
+    /// Writes the file from which the scenarios read the phones' accounts.
+    fn write_accounts_file(&self, salted: &SaltedPassword) -> Result<(), Error> {
         let account = |number| Account {
             name: format!("phone{number}"),
             password: PASSWORD.into(),
-            salted_password: Some(keys[0].1.clone()),
+            salted_password: Some(salted.clone()),
         };
         let lines: Vec<_> = (0..self.size.users).filter_map(|number| account(number).to_line()).collect();
-        account::write_lines(&self.accounts, &lines)?;
-        self.write(&keys.map(|(mechanism, salted)| credentials_xml(mechanism, &salted)).concat())
-            .map_err(Error::file(&self.out))
+        account::write_lines(&self.accounts, &lines)
     }
 
-    fn write(&self, credentials: &str) -> io::Result<()> {
+    /// Writes the XEP-0227 file. `credentials` is the XML of the SCRAM keys that all users share.
+    fn write_export_file(&self, credentials: &str) -> io::Result<()> {
         let mut out = BufWriter::new(File::create(&self.out)?);
         let domain = &self.domain;
         writeln!(out, "<server-data xmlns='urn:xmpp:pie:0'><host jid='{domain}'>")?;
@@ -65,7 +70,8 @@ impl ExportPhonesCommand {
                 write!(out, "<item jid='phone{contact}@{domain}' subscription='both'/>")?;
             }
             write!(out, "</query><pubsub xmlns='{}'>", ns::PUBSUB)?;
-            for (node, item) in stanzas::pep_items(&self.size.rooms_of(number, domain)[0].0) {
+            let [(first_room, _), ..] = self.size.rooms_of(number, domain);
+            for (node, item) in stanzas::pep_items(&first_room) {
                 write!(out, "<items node='{node}'>{item}</items>")?;
             }
             writeln!(out, "</pubsub></user>")?;
@@ -75,10 +81,17 @@ impl ExportPhonesCommand {
     }
 }
 
+/// Derives the salted password for `hash`. All accounts share one salt, so that the keys are derived only once.
+fn salted_password(hash: Hash) -> SaltedPassword {
+    let salt = vec![1; 16];
+    SaltedPassword::derive(hash, &PASSWORD.into(), salt, SCRAM_ITERATIONS)
+}
+
 fn credentials_xml(mechanism: &str, salted: &SaltedPassword) -> String {
     let keys = Keys::from_salted_password(salted.hash, &salted.password);
-    let [salt, server, stored] =
-        [&salted.salt[..], keys.server_key.expose(), keys.stored_key.expose()].map(encode_base64);
+    let salt = encode_base64(&salted.salt);
+    let server = encode_base64(keys.server_key.expose());
+    let stored = encode_base64(keys.stored_key.expose());
     format!(
         "<scram-credentials xmlns='urn:xmpp:pie:0#scram' mechanism='{mechanism}'><iter-count>{SCRAM_ITERATIONS}</iter-count>\
          <salt>{salt}</salt><server-key>{server}</server-key><stored-key>{stored}</stored-key></scram-credentials>"

@@ -39,7 +39,8 @@ impl Scenario for FederationScenario {
 
     async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let target = Target::new(self.chat.common.target.with_server(self.remote_server, &self.remote_domain))?;
-        self.chat.exchange_messages(worker, Some(&(target, account::read_accounts(&self.remote_accounts)?))).await
+        let accounts = account::read_accounts(&self.remote_accounts)?;
+        self.chat.exchange_messages(worker, Some(&(target, accounts))).await
     }
 
     fn report(&self, run: &RunResults) -> Result<Report, Error> {

@@ -1,6 +1,8 @@
 //! The `hall` command: phones join one large room, and then some of them send a message each.
 
 use std::num::{NonZeroU32, NonZeroUsize};
+use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -12,6 +14,9 @@ use crate::process::MonitoredProcesses;
 use crate::report::Report;
 use crate::tally::Tally;
 use crate::workers::{Barrier, RunResults, Scenario, Worker};
+
+/// The number of the phone that creates the room.
+const OWNER: usize = 0;
 
 /// Arguments of the `hall` command.
 #[derive(Debug, Args)]
@@ -52,27 +57,29 @@ impl Scenario for LargeRoomScenario {
         let fleet = Fleet::new(&population, &worker.progress);
         let numbers = worker.share.item_range(size.users);
         let room = format!("hall@{}.{}", self.room_service, population.target.domain());
-        if numbers.contains(&0) {
-            let mut owner = Phone::connect(&population, 0).await?;
-            owner.create_room(&room).await?;
-            owner.log_out().await?;
+        // The process that has the room's owner creates the room, and sends all messages.
+        let has_owner = numbers.contains(&OWNER);
+        if has_owner {
+            create_room(&population, &room).await?;
         }
+
         population.start_measurement();
         worker.wait_at_barrier(Barrier::Start).await?;
         let join = async |number| {
             let mut phone = Phone::connect(&population, number).await?;
-            phone.join_room(&room).await.map(|()| phone)
+            phone.join_room(&room).await?;
+            Ok::<_, Error>(phone)
         };
         fleet.bring_online(numbers.clone(), self.at_once, join).await?;
         worker.wait_at_barrier(Barrier::Connected).await?;
         population.wait_until_idle().await;
         worker.wait_at_barrier(Barrier::Settled).await?;
+
         worker.wait_at_barrier(Barrier::Begin).await?;
-        if numbers.contains(&0) {
-            let mut speakers = numbers.cycle();
-            let next_message = |due_us| (speakers.next().unwrap_or(0), vec![stanzas::room_message(&room, due_us)]);
-            fleet.send_paced(self.messages, Duration::from_secs(1) / self.rate.get(), next_message).await;
+        if has_owner {
+            self.send_messages(&fleet, numbers, &room).await;
         }
+        // The other processes wait here until all messages are sent.
         worker.wait_at_barrier(Barrier::Connected).await?;
         population.wait_until_idle().await;
         worker.wait_at_barrier(Barrier::End).await?;
@@ -99,4 +106,24 @@ impl Scenario for LargeRoomScenario {
             .with("lost", (run.tally.count("sent") * occupants).saturating_sub(deliveries));
         Ok(with_phone_figures(report, run))
     }
+}
+
+impl LargeRoomScenario {
+    /// Sends the messages at a fixed rate, from the phones in `speakers` in turn.
+    async fn send_messages(&self, fleet: &Fleet, speakers: Range<usize>, room: &str) {
+        let mut speakers = speakers.cycle();
+        let next_message = |due_us| {
+            let speaker = speakers.next().unwrap_or(OWNER);
+            (speaker, vec![stanzas::room_message(room, due_us)])
+        };
+        let interval = Duration::from_secs(1) / self.rate.get();
+        fleet.send_paced(self.messages, interval, next_message).await;
+    }
+}
+
+/// Creates the persistent room in a separate session of its owner.
+async fn create_room(population: &Arc<Population>, room: &str) -> Result<(), Error> {
+    let mut owner = Phone::connect(population, OWNER).await?;
+    owner.create_room(room).await?;
+    owner.log_out().await
 }

@@ -62,16 +62,18 @@ impl Scenario for IdleScenario {
         progress.begin_stage("logging in", numbers.len() as u64);
         let mut streams = for_each_concurrently(numbers, self.at_once, &progress, connect).await?;
         worker.wait_at_barrier(Barrier::Connected).await?;
+
         progress.begin_stage("settling", 0);
         sleep(Duration::from_secs(self.settle_s)).await;
         worker.wait_at_barrier(Barrier::Settled).await?;
+
         progress.begin_stage("holding", 0);
         worker.wait_at_barrier(Barrier::Begin).await?;
         sleep(Duration::from_secs(self.hold_s)).await;
         worker.wait_at_barrier(Barrier::End).await?;
         let mut tally = Tally::default();
         tally.add("sessions", streams.len() as u64);
-        tally.add("sessions_lost", streams.iter_mut().filter_map(check_disconnected).count() as u64);
+        tally.add("sessions_lost", count_disconnected(&mut streams));
         Ok(tally)
     }
 
@@ -97,13 +99,23 @@ impl Scenario for IdleScenario {
     }
 }
 
-/// Returns `Some` if the server has closed the connection. Discards any data received, such as presence or whitespace.
-fn check_disconnected(stream: &mut Stream) -> Option<()> {
-    loop {
-        match stream.read_raw().now_or_never() {
-            None => return None,
-            Some(Ok(bytes)) if !bytes.is_empty() => {}
-            Some(_) => return Some(()),
+fn count_disconnected(streams: &mut [Stream]) -> u64 {
+    let mut count = 0;
+    for stream in streams {
+        if is_disconnected(stream) {
+            count += 1;
         }
     }
+    count
+}
+
+/// Whether the server has closed the connection. Discards any data received, such as presence or whitespace.
+fn is_disconnected(stream: &mut Stream) -> bool {
+    while let Some(read) = stream.read_raw().now_or_never() {
+        let has_data = read.is_ok_and(|bytes| !bytes.is_empty());
+        if !has_data {
+            return true;
+        }
+    }
+    false
 }

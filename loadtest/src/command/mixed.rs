@@ -126,11 +126,14 @@ impl UserBehavior {
             return None;
         }
         let wait = Duration::from_secs_f64(60.0 / per_minute * random.next_exponential());
+        // Each action is chosen with a probability that is proportional to its rate.
         let chosen = random.next_fraction() * per_minute;
-        let action = match () {
-            () if chosen < messages_per_minute => Action::SendMessage,
-            () if chosen < messages_per_minute + presences_per_minute => Action::ChangePresence,
-            () => Action::LogOutAndIn,
+        let action = if chosen < messages_per_minute {
+            Action::SendMessage
+        } else if chosen < messages_per_minute + presences_per_minute {
+            Action::ChangePresence
+        } else {
+            Action::LogOutAndIn
         };
         Some((wait, action))
     }
@@ -175,21 +178,22 @@ impl SimulatedUser {
         }
     }
 
+    /// Performs random actions, and receives between them, until `end`.
     async fn run(mut self, end: Instant) -> Result<Tally, Error> {
-        let mut now = Instant::now();
+        let mut due = Instant::now();
         while let Some((wait, action)) = self.behavior.next_action(&mut self.random) {
             // Schedule from the previous action's planned time, so that a slow server does not reduce the load.
-            now += wait;
-            self.receive_until(now.min(end)).await?;
-            if now >= end {
+            due += wait;
+            self.receive_until(due.min(end)).await?;
+            if due >= end {
                 return Ok(self.tally);
             }
             match action {
-                Action::SendMessage => self.send_message(now).await?,
-                Action::ChangePresence => self.change_presence(now).await?,
+                Action::SendMessage => self.send_message(due).await?,
+                Action::ChangePresence => self.change_presence(due).await?,
                 Action::LogOutAndIn => {
-                    now += Duration::from_secs(self.behavior.away_s);
-                    self = self.log_out_and_in(now.min(end)).await?;
+                    due += Duration::from_secs(self.behavior.away_s);
+                    self = self.log_out_and_in(due.min(end)).await?;
                 }
             }
         }
@@ -211,12 +215,15 @@ impl SimulatedUser {
         }
     }
 
+    /// Counts the contacts' messages and presence updates in `bytes`, and records their latencies.
     fn handle_input(&mut self, bytes: &[u8]) {
         let Self { message_reader, presence_reader, recorder, tally, logged_in_at_us, .. } = self;
         let now_us = recorder.now_us();
         let own_number = self.user.index as u64;
         let mut count = |name, probe: Probe| {
-            if probe.sequence_number != own_number && probe.sent_us >= *logged_in_at_us {
+            let is_from_contact = probe.sequence_number != own_number;
+            let was_sent_while_online = probe.sent_us >= *logged_in_at_us;
+            if is_from_contact && was_sent_while_online {
                 tally.add(name, 1);
                 recorder.record(now_us, [probe.sent_us]);
             }

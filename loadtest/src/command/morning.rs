@@ -1,6 +1,7 @@
 //! The `morning` command: everybody logs in as a phone does. Each fetches its roster, block list, bookmarks and
 //! archive, asks for its contacts' presence and last items, and joins three rooms.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use clap::Args;
@@ -52,19 +53,17 @@ impl Scenario for PhoneLoginScenario {
                 "--bystanders must be 0, or at least 2 and fewer than the users of one process".into(),
             ));
         }
+        let bystanders = numbers.start..numbers.start + self.bystanders;
+        let measured_phones = bystanders.end..numbers.end;
         worker.wait_at_barrier(Barrier::Start).await?;
-        fleet.log_in(numbers.start..numbers.start + self.bystanders, self.at_once).await?;
+        fleet.log_in(bystanders.clone(), self.at_once).await?;
         population.wait_until_idle().await;
+
         population.start_measurement();
         worker.wait_at_barrier(Barrier::Begin).await?;
-        let mut random = Random::new(1, numbers.start as u64);
-        let chat = fleet.send_paced(u32::MAX, BYSTANDER_INTERVAL, |due_us| {
-            let sender = numbers.start + random.next_below(self.bystanders - 1);
-            (sender, stanzas::typing_and_chat_message(&population.jid(sender + 1), due_us))
-        });
         tokio::select! {
-            outcome = fleet.log_in(numbers.start + self.bystanders..numbers.end, self.at_once) => outcome?,
-            () = chat, if self.bystanders > 0 => {}
+            outcome = fleet.log_in(measured_phones, self.at_once) => outcome?,
+            () = chat_among(&fleet, &population, bystanders), if self.bystanders > 0 => {}
         }
         worker.wait_at_barrier(Barrier::Connected).await?;
         population.wait_until_idle().await;
@@ -96,4 +95,16 @@ impl Scenario for PhoneLoginScenario {
             .with("lost", run.tally.count("sent").saturating_sub(run.tally.count("markers")));
         Ok(with_phone_figures(report, run))
     }
+}
+
+/// Has random bystanders start conversation turns with the next bystander, until the future is dropped.
+async fn chat_among(fleet: &Fleet, population: &Population, bystanders: Range<usize>) {
+    const SEED: u64 = 1;
+    let mut random = Random::new(SEED, bystanders.start as u64);
+    let next_turn = |due_us| {
+        let sender = bystanders.start + random.next_below(bystanders.len() - 1);
+        let recipient = population.jid(sender + 1);
+        (sender, stanzas::typing_and_chat_message(&recipient, due_us))
+    };
+    fleet.send_paced(u32::MAX, BYSTANDER_INTERVAL, next_turn).await;
 }

@@ -97,17 +97,18 @@ impl Scenario for OfflineScenario {
         let messages = senders.len() as u64 * self.messages_each;
         let hidden_progress = Progress::default();
         progress.begin_stage("writing", messages);
-        let recipients = for_each_concurrently(senders, concurrency, &hidden_progress, |sender| {
-            self.send_messages(&context, sender)
-        })
-        .await?;
+        let send = |sender| self.send_messages(&context, sender);
+        let recipients = for_each_concurrently(senders, concurrency, &hidden_progress, send).await?;
+
         worker.wait_at_barrier(Barrier::Begin).await?;
         progress.begin_stage("fetching", messages);
         let fetch = |recipient| self.receive_offline_messages(&context, recipient);
         let fetched = for_each_concurrently(recipients, self.at_once, &hidden_progress, fetch).await?;
         worker.wait_at_barrier(Barrier::End).await?;
         let mut tally = context.recorder.take_tally();
-        fetched.into_iter().for_each(|one| tally.merge(one));
+        for recipient_tally in fetched {
+            tally.merge(recipient_tally);
+        }
         Ok(tally)
     }
 
@@ -132,18 +133,19 @@ impl Scenario for OfflineScenario {
 /// Adds the rate and CPU cost of one phase of a run to the report.
 pub(super) fn with_phase_figures(report: Report, name: &str, events: u64, cost: &ResourceCost) -> Report {
     let events = events as f64;
-    let seconds = cost.elapsed.as_secs_f64();
-    report.with_number(&format!("{name}_per_second"), events / seconds).with_number(
-        &format!("{name}_cpu_seconds_per_100_000"),
-        cost.server_usage.cpu_seconds() * 100_000.0 / events.max(1.0),
-    )
+    let per_second = events / cost.elapsed.as_secs_f64();
+    let cpu_seconds_per_100_000 = cost.server_usage.cpu_seconds() * 100_000.0 / events.max(1.0);
+    report
+        .with_number(&format!("{name}_per_second"), per_second)
+        .with_number(&format!("{name}_cpu_seconds_per_100_000"), cpu_seconds_per_100_000)
 }
 
 impl OfflineScenario {
     async fn connect<'a>(&self, target: &Target, pair_accounts: &'a [Account]) -> Result<Sender<'a>, Error> {
         let [sender, recipient] = pair_accounts else { return Err(Error::Usage("a pair needs two accounts".into())) };
         let (mut stream, _) = log_in(target, sender, self.common.mechanism, "offline").await?;
-        enable(&mut stream, false).await?;
+        let is_resumable = false;
+        enable(&mut stream, is_resumable).await?;
         Ok(Sender { stream, to: recipient })
     }
 
@@ -159,17 +161,10 @@ impl OfflineScenario {
         let mut acknowledged = 0;
         while acknowledged < self.messages_each {
             let due = self.messages_each.min(acknowledged + self.window);
-            let mut out = Vec::new();
-            for sequence_number in sent_us.len() as u64..due {
-                let now_us = recorder.now_us();
-                writer.write(&mut out, Probe { sequence_number, sent_us: now_us });
-                sent_us.push(now_us);
-            }
-            if !out.is_empty() {
-                out.extend_from_slice(stream_management::ACK_REQUEST);
-            }
+            let mut out = write_batch(&writer, recorder, &mut sent_us, due);
             out.extend(counter.take_pending_ack().unwrap_or_default());
             stream.send_raw(&out).await?;
+
             let bytes = read_with_timeout(&mut stream, "an acknowledgement").await?;
             bounces.scan(&bytes, |_| bounced_count += 1);
             let newly_acked = u64::from(counter.scan(&bytes));
@@ -192,42 +187,76 @@ impl OfflineScenario {
         context: &TaskContext<'_>,
         recipient: Recipient<'_>,
     ) -> Result<Tally, Error> {
-        let TaskContext { target, recorder, progress } = context;
         let Recipient { account, bounced_count } = recipient;
-        let (mut stream, _) = log_in(target, account, self.common.mechanism, "offline").await?;
-        let mut reader = ProbeReader::for_messages();
-        let mut order = SequenceTracker::default();
-        let mut received = 0;
-        let requested_us = recorder.now_us();
+        let (mut stream, _) = log_in(&context.target, account, self.common.mechanism, "offline").await?;
+        let mut inbox = Inbox::new(context.recorder.now_us());
         stream.send_raw(b"<presence/>").await?;
-        let mut count_received = |bytes: &[u8]| {
-            let mut new = 0;
-            reader.scan(bytes, |probe| new += u64::from(order.record(probe.sequence_number)));
-            recorder.record(recorder.now_us(), std::iter::repeat_n(requested_us, new as usize));
-            progress.add_completed(new);
-            received += new;
-            received
-        };
         let expected = self.messages_each - bounced_count;
-        let mut is_waiting = expected > 0;
-        while is_waiting {
+        while inbox.received_count < expected {
             match read_with_timeout(&mut stream, "a message").await {
-                Ok(bytes) => is_waiting = count_received(&bytes) < expected,
+                Ok(bytes) => inbox.count_messages(&bytes, context),
                 // The remaining messages are lost.
-                Err(Error::TimedOut(_)) => is_waiting = false,
+                Err(Error::TimedOut(_)) => break,
                 Err(error) => return Err(error),
             }
         }
         stream.send_closing_tag().await?;
         while let Ok(bytes) = read_with_timeout(&mut stream, "the end").await {
-            count_received(&bytes);
+            inbox.count_messages(&bytes, context);
         }
+
+        let order = inbox.order;
         let mut tally = Tally::default();
         tally.add("lost", order.lost_count(self.messages_each).saturating_sub(bounced_count));
         tally.add("doubled", order.duplicate_count);
         tally.add("overtaken", order.reordered_count);
         tally.add("refused", bounced_count);
         Ok(tally)
+    }
+}
+
+/// Serializes the unsent messages whose numbers are below `due`, followed by an ack request if there are any. `sent_us`
+/// has the send time of each earlier message, and gains those of the new ones.
+fn write_batch(writer: &ProbeWriter, recorder: &Recorder, sent_us: &mut Vec<u64>, due: u64) -> Vec<u8> {
+    let mut out = Vec::new();
+    for sequence_number in sent_us.len() as u64..due {
+        let now_us = recorder.now_us();
+        writer.write(&mut out, Probe { sequence_number, sent_us: now_us });
+        sent_us.push(now_us);
+    }
+    if !out.is_empty() {
+        out.extend_from_slice(stream_management::ACK_REQUEST);
+    }
+    out
+}
+
+/// Tracks the offline messages that one recipient receives.
+struct Inbox {
+    reader: ProbeReader,
+    order: SequenceTracker,
+    /// The number of distinct messages received.
+    received_count: u64,
+    /// When the recipient sent the presence that triggers delivery. Latency is measured from this time.
+    requested_us: u64,
+}
+
+impl Inbox {
+    fn new(requested_us: u64) -> Self {
+        Self { reader: ProbeReader::for_messages(), order: SequenceTracker::default(), received_count: 0, requested_us }
+    }
+
+    /// Counts the new messages in `bytes`, and records their latency.
+    fn count_messages(&mut self, bytes: &[u8], context: &TaskContext<'_>) {
+        let mut new_count: u64 = 0;
+        self.reader.scan(bytes, |probe| {
+            if self.order.record(probe.sequence_number) {
+                new_count += 1;
+            }
+        });
+        let start_times_us = std::iter::repeat_n(self.requested_us, new_count as usize);
+        context.recorder.record(context.recorder.now_us(), start_times_us);
+        context.progress.add_completed(new_count);
+        self.received_count += new_count;
     }
 }
 

@@ -56,6 +56,7 @@ impl Scenario for PresenceScenario {
         let groups = ContactGroups::new(target, accounts, self.common.mechanism, &self.contacts)?;
         let users = groups.prepare_users(groups.users_in_share(worker.share), "presence", &worker.progress).await?;
         worker.wait_at_barrier(Barrier::Connected).await?;
+
         let recorder = Arc::new(Recorder::default());
         let member =
             |user: User| Member::new(groups.position_in_group(user.index), groups.contacts_per_user(), user, &recorder);
@@ -137,9 +138,10 @@ impl Member {
         }
     }
 
+    /// Changes presence once per round, and then waits for each contact's change or for a read timeout.
     async fn run(mut self, rounds: u32, progress: Arc<Progress>) -> Result<Self, Error> {
         for _ in 0..rounds {
-            let sequence_number = self.position_in_group << ROUND_BITS | self.sent_count;
+            let sequence_number = (self.position_in_group << ROUND_BITS) | self.sent_count;
             let mut out = Vec::new();
             self.writer.write(&mut out, Probe { sequence_number, sent_us: self.recorder.now_us() });
             self.user.stream.send_raw(&out).await?;
@@ -149,7 +151,8 @@ impl Member {
                     self.received_count = self.contact_count * self.sent_count;
                     break;
                 };
-                progress.add_completed(self.handle_input(&bytes?)?);
+                let new_count = self.handle_input(&bytes?)?;
+                progress.add_completed(new_count);
             }
         }
         Ok(self)
@@ -167,8 +170,10 @@ impl Member {
         self.reader.scan(bytes, |probe| {
             let sender = probe.sequence_number >> ROUND_BITS;
             let round = probe.sequence_number & ((1 << ROUND_BITS) - 1);
-            let order = if sender != position { sequence_trackers.get_mut(sender as usize) } else { None };
-            if order.is_some_and(|order| order.record(round)) {
+            if sender != position
+                && let Some(tracker) = sequence_trackers.get_mut(sender as usize)
+                && tracker.record(round)
+            {
                 sent_us.push(probe.sent_us);
             }
         });
@@ -179,9 +184,10 @@ impl Member {
     }
 
     fn add_to_tally(&self, tally: &mut Tally) {
-        for (_, order) in
-            self.sequence_trackers.iter().enumerate().filter(|(sender, _)| *sender as u64 != self.position_in_group)
-        {
+        for (sender, order) in self.sequence_trackers.iter().enumerate() {
+            if sender as u64 == self.position_in_group {
+                continue;
+            }
             tally.add("lost", order.lost_count(self.sent_count));
             tally.add("doubled", order.duplicate_count);
             tally.add("overtaken", order.reordered_count);

@@ -9,18 +9,23 @@ use vesta_xmpp::{Element, Envelope, IqType, Jid, PresenceType, StanzaType, ns};
 
 use super::CommonArguments;
 use super::audience::{Participant, exchange_messages, tally_audience, wait_for_stanza};
+use crate::account::Account;
 use crate::error::Error;
 use crate::for_each::for_each_concurrently;
 use crate::login::log_in;
 use crate::probe::ProbeWriter;
 use crate::process::MonitoredProcesses;
+use crate::progress::Progress;
 use crate::recorder::Recorder;
 use crate::report::Report;
 use crate::tally::Tally;
+use crate::target::Target;
 use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// Concurrent logins.
 const CONCURRENT_SUBSCRIBES: usize = 8;
+/// Only the first subscriber of a node, which also creates it, publishes.
+const PUBLISHERS_PER_NODE: usize = 1;
 
 #[derive(Debug, Args)]
 pub struct PubsubScenario {
@@ -49,6 +54,13 @@ pub struct PubsubScenario {
     service: Option<String>,
 }
 
+/// The address of a pubsub node.
+struct Node<'a> {
+    service: &'a Jid,
+    name: String,
+}
+
+/// Sends `verb`, such as `<subscribe/>`, to the service and waits for the result.
 async fn send_pubsub_request(stream: &mut Stream, service: &Jid, verb: Element) -> Result<(), Error> {
     let pubsub = Element::new(ns::PUBSUB, "pubsub").with_child(verb);
     stream.send(&Envelope::iq(IqType::Set, "pubsub", Some(&pubsub)).with_to(service.clone())).await?;
@@ -71,8 +83,7 @@ impl Scenario for PubsubScenario {
                 self.nodes
             )));
         }
-        let service = self.service.clone().unwrap_or_else(|| format!("pubsub.{}", target.domain()));
-        let service = Jid::parse(&service).map_err(|error| Error::Usage(format!("{service}: {error}")))?;
+        let service = self.service_jid(&target)?;
         let progress = worker.progress.clone();
         let recorder = Arc::new(Recorder::default());
         worker.wait_at_barrier(Barrier::Start).await?;
@@ -80,28 +91,12 @@ impl Scenario for PubsubScenario {
         let mut subscribers = Vec::new();
         progress.begin_stage("subscribing", (nodes.len() * size) as u64);
         for number in nodes {
-            let node = format!("load{}-{number}", std::process::id());
-            let subscribe = async |index: usize| {
-                let account = &accounts[number * size + index];
-                let (mut stream, jid) = log_in(&target, account, self.common.mechanism, "pubsub").await?;
-                stream.send(&Envelope::new(StanzaType::Presence(PresenceType::Available))).await?;
-                if index == 0 {
-                    send_pubsub_request(&mut stream, &service, Element::new(ns::PUBSUB, "create").with("node", &node))
-                        .await?;
-                }
-                send_pubsub_request(
-                    &mut stream,
-                    &service,
-                    Element::new(ns::PUBSUB, "subscribe").with("node", &node).with("jid", jid.bare_str()),
-                )
-                .await?;
-                let writer = ProbeWriter::for_pubsub_items(service.as_str(), &node, self.bytes);
-                Ok::<_, Error>(Participant::new(stream, (index, 1), self.window, writer, recorder.clone()))
-            };
-            subscribers.push(Box::pin(subscribe(0)).await?);
-            subscribers.extend(for_each_concurrently(1..size, CONCURRENT_SUBSCRIBES, &progress, subscribe).await?);
+            let node = Node { service: &service, name: format!("load{}-{number}", std::process::id()) };
+            let node_accounts = &accounts[number * size..(number + 1) * size];
+            subscribers.extend(self.populate_node(&target, &node, node_accounts, &recorder, &progress).await?);
         }
         worker.wait_at_barrier(Barrier::Connected).await?;
+
         let subscribers = exchange_messages(subscribers, self.warm_up, "warming up", &progress).await?;
         worker.wait_at_barrier(Barrier::Begin).await?;
         recorder.start_measurement();
@@ -124,5 +119,49 @@ impl Scenario for PubsubScenario {
             .with_latencies(&run.tally.latencies)
             .with_timeline(&run.tally);
         Ok(report.with_counts(&["lost", "doubled", "overtaken", "disordered"], &run.tally))
+    }
+}
+
+impl PubsubScenario {
+    fn service_jid(&self, target: &Target) -> Result<Jid, Error> {
+        let service = self.service.clone().unwrap_or_else(|| format!("pubsub.{}", target.domain()));
+        Jid::parse(&service).map_err(|error| Error::Usage(format!("{service}: {error}")))
+    }
+
+    /// Creates a node and subscribes `accounts` to it.
+    async fn populate_node(
+        &self,
+        target: &Target,
+        node: &Node<'_>,
+        accounts: &[Account],
+        recorder: &Arc<Recorder>,
+        progress: &Progress,
+    ) -> Result<Vec<Participant>, Error> {
+        let subscribe = |index: usize| self.add_subscriber(target, node, &accounts[index], index, recorder);
+        // The first subscriber creates the node, so the others wait for it.
+        let mut subscribers = vec![Box::pin(subscribe(0)).await?];
+        subscribers.extend(for_each_concurrently(1..accounts.len(), CONCURRENT_SUBSCRIBES, progress, subscribe).await?);
+        Ok(subscribers)
+    }
+
+    /// Logs in and subscribes to `node`. The subscriber with index 0 creates the node first.
+    async fn add_subscriber(
+        &self,
+        target: &Target,
+        node: &Node<'_>,
+        account: &Account,
+        index: usize,
+        recorder: &Arc<Recorder>,
+    ) -> Result<Participant, Error> {
+        let (mut stream, jid) = log_in(target, account, self.common.mechanism, "pubsub").await?;
+        stream.send(&Envelope::new(StanzaType::Presence(PresenceType::Available))).await?;
+        if index == 0 {
+            let create = Element::new(ns::PUBSUB, "create").with("node", &node.name);
+            send_pubsub_request(&mut stream, node.service, create).await?;
+        }
+        let subscribe = Element::new(ns::PUBSUB, "subscribe").with("node", &node.name).with("jid", jid.bare_str());
+        send_pubsub_request(&mut stream, node.service, subscribe).await?;
+        let writer = ProbeWriter::for_pubsub_items(node.service.as_str(), &node.name, self.bytes);
+        Ok(Participant::new(stream, (index, PUBLISHERS_PER_NODE), self.window, writer, recorder.clone()))
     }
 }

@@ -24,11 +24,12 @@ pub struct RelayCommand {
 impl RelayCommand {
     /// Runs the relay until the process is interrupted.
     pub fn run(&self) -> Result<(), Error> {
-        let mut runtime = tokio::runtime::Builder::new_multi_thread();
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
         if let Some(threads) = self.threads {
-            runtime.worker_threads(threads.get());
+            builder.worker_threads(threads.get());
         }
-        runtime.enable_all().build().map_err(Error::system("a runtime"))?.block_on(async {
+        let runtime = builder.enable_all().build().map_err(Error::system("a runtime"))?;
+        runtime.block_on(async {
             let listener = TcpListener::bind(self.listen).await.map_err(Error::system("the address to listen on"))?;
             eprintln!("relaying on {}", self.listen);
             tokio::select! {

@@ -3,7 +3,7 @@
 //!
 //! With several server addresses, each session resumes at the address that follows its original one in the list.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use clap::Args;
@@ -62,6 +62,7 @@ struct Session {
     sent_count: u32,
     /// The number of stanzas received.
     handled_count: u32,
+    /// The FAST token, with `--fast`.
     token: Option<vesta_xmpp::sasl::fast::Token>,
 }
 
@@ -70,6 +71,22 @@ struct ResumeContext {
     accounts: Vec<Account>,
     /// One target for each server endpoint.
     targets: Vec<Target>,
+}
+
+/// Counts the failed resumption attempts of all sessions of a process.
+#[derive(Default)]
+struct FailedAttempts {
+    count: AtomicU64,
+}
+
+impl FailedAttempts {
+    /// Counts a failure. Only the first error is printed, because thousands of sessions may fail in the same way.
+    fn record(&self, error: &Error) {
+        let earlier_failures = self.count.fetch_add(1, Ordering::Relaxed);
+        if earlier_failures == 0 {
+            eprintln!("first failed resumption: {error}");
+        }
+    }
 }
 
 impl Scenario for ResumeScenario {
@@ -82,46 +99,34 @@ impl Scenario for ResumeScenario {
     async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (_, accounts) = self.common.load()?;
         let numbers = worker.share.item_range(self.sessions.unwrap_or(accounts.len()));
-        let context = ResumeContext {
-            accounts,
-            targets: self.common.target.split_by_server().map(Target::new).collect::<Result<_, _>>()?,
-        };
+        let targets = self.common.target.split_by_server().map(Target::new).collect::<Result<_, _>>()?;
+        let context = ResumeContext { accounts, targets };
         let progress = worker.progress.clone();
         let recorder = Recorder::default();
         progress.begin_stage("logging in", numbers.len() as u64);
         let open = |number| self.open_session(&context, number);
         let opened = for_each_concurrently(numbers, self.at_once, &progress, open).await?;
         let (sessions, streams): (Vec<_>, Vec<_>) = opened.into_iter().unzip();
+
         worker.wait_at_barrier(Barrier::Begin).await?;
         recorder.start_measurement();
         let began_us = recorder.now_us();
         drop(streams);
         progress.begin_stage("resuming", sessions.len() as u64);
-        let is_error_printed = AtomicBool::new(false);
-        let refused = AtomicU64::new(0);
+        let failures = FailedAttempts::default();
         let resume = async |session: Session| {
-            for attempt in 0..self.attempts {
-                match self.resume(&context, &session).await {
-                    Ok(stream) => {
-                        recorder.record(recorder.now_us(), [began_us]);
-                        return Ok(Some(stream));
-                    }
-                    Err(error) if !is_error_printed.swap(true, Ordering::Relaxed) => {
-                        eprintln!("first failed resumption: {error}")
-                    }
-                    Err(_) => {}
-                }
-                refused.fetch_add(1, Ordering::Relaxed);
-                let jitter = Random::new(attempt.into(), session.index as u64).next_fraction() * u64::MAX as f64;
-                sleep(Backoff::default().delay_for_attempt(attempt, jitter as u64).unwrap_or_default()).await;
+            let stream = self.resume_with_retries(&context, &session, &failures).await;
+            if stream.is_some() {
+                recorder.record(recorder.now_us(), [began_us]);
             }
-            Ok(None)
+            Ok(stream)
         };
         let resumed = for_each_concurrently(sessions, self.resume_at_once, &progress, resume).await?;
         worker.wait_at_barrier(Barrier::End).await?;
+
         let mut tally = recorder.take_tally();
         tally.add("sessions", resumed.len() as u64);
-        tally.add("refused", refused.load(Ordering::Relaxed));
+        tally.add("refused", failures.count.load(Ordering::Relaxed));
         tally.add("not_resumed", resumed.iter().filter(|stream| stream.is_none()).count() as u64);
         progress.begin_stage("logging out", tally.event_count());
         for_each_concurrently(resumed.into_iter().flatten(), self.at_once, &progress, log_out).await?;
@@ -149,7 +154,8 @@ impl ResumeScenario {
         let account = &context.accounts[number % context.accounts.len()];
         let resource = format!("resume{number}");
         let (mut stream, jid) = log_in(context.target(number), account, self.common.mechanism, &resource).await?;
-        let Some(id) = stream_management::enable(&mut stream, true).await? else {
+        let is_resumable = true;
+        let Some(id) = stream_management::enable(&mut stream, is_resumable).await? else {
             return Err(Error::Usage("the server does not offer stream resumption".into()));
         };
         stream.send_raw(b"<presence/>").await?;
@@ -159,21 +165,39 @@ impl ResumeScenario {
         Ok((Session { index: number, id, sent_count: 1, handled_count, token }, stream))
     }
 
+    /// Tries to resume up to `--attempts` times, with a backoff after each failure. Returns `None` if all fail.
+    async fn resume_with_retries(
+        &self,
+        context: &ResumeContext,
+        session: &Session,
+        failures: &FailedAttempts,
+    ) -> Option<Stream> {
+        for attempt in 0..self.attempts {
+            match self.resume(context, session).await {
+                Ok(stream) => return Some(stream),
+                Err(error) => failures.record(&error),
+            }
+            let jitter = Random::new(attempt.into(), session.index as u64).next_fraction() * u64::MAX as f64;
+            let delay = Backoff::default().delay_for_attempt(attempt, jitter as u64).unwrap_or_default();
+            sleep(delay).await;
+        }
+        None
+    }
+
     /// Resumes the session at the next server address in the list.
     async fn resume(&self, context: &ResumeContext, session: &Session) -> Result<Stream, Error> {
         let Session { index, id, sent_count: sent, handled_count, token } = session;
         let account = &context.accounts[index % context.accounts.len()];
+        let next_target = context.target(index + 1);
         let (stream, outcome) = match token {
             Some(token) => {
                 let resume =
                     vesta_xmpp::stream_management::Command::Resume { previous: id.clone(), handled: *handled_count };
-                let resumed =
-                    timeout(READ_TIMEOUT, fast::resume(context.target(index + 1), account, (*index, token), resume));
+                let resumed = timeout(READ_TIMEOUT, fast::resume(next_target, account, (*index, token), resume));
                 resumed.await.map_err(|_| Error::TimedOut("a resumption"))??
             }
             None => {
-                let mut stream =
-                    connect_and_authenticate(context.target(index + 1), account, self.common.mechanism).await?;
+                let mut stream = connect_and_authenticate(next_target, account, self.common.mechanism).await?;
                 let outcome = stream_management::resume(&mut stream, id, *handled_count).await?;
                 (stream, outcome)
             }

@@ -92,12 +92,10 @@ impl Scenario for RoomsScenario {
             self.populate_room(&target, room, accounts, &recorder, &progress)
         };
         let hidden_progress = Progress::default();
-        let occupants = for_each_concurrently(rooms, SETUP_CONCURRENCY, &hidden_progress, fill)
-            .await?
-            .into_iter()
-            .flatten()
-            .collect();
+        let filled_rooms = for_each_concurrently(rooms, SETUP_CONCURRENCY, &hidden_progress, fill).await?;
+        let occupants = filled_rooms.into_iter().flatten().collect();
         worker.wait_at_barrier(Barrier::Connected).await?;
+
         let occupants = exchange_messages(occupants, self.warm_up, "warming up", &progress).await?;
         worker.wait_at_barrier(Barrier::Begin).await?;
         recorder.start_measurement();
@@ -149,21 +147,40 @@ impl RoomsScenario {
         let service = self.service.clone().unwrap_or_else(|| format!("rooms.{}", target.domain()));
         let address = format!("load{}-{room}@{service}", std::process::id());
         let address = BareJid::parse(&address).map_err(|error| Error::Usage(format!("{address}: {error}")))?;
+        let streams = self.join_occupants(target, &address, accounts, progress).await?;
+        let occupant = |(index, stream)| {
+            let writer = ProbeWriter::for_room_messages(address.as_str(), self.bytes);
+            Participant::new(stream, (index, self.speaker_count()), self.window, writer, recorder.clone())
+        };
+        Ok(streams.into_iter().map(occupant).collect())
+    }
+
+    /// Has all `accounts` join the room. Returns their streams, each with its index in `accounts`, in that order.
+    async fn join_occupants(
+        &self,
+        target: &Target,
+        address: &BareJid,
+        accounts: &[Account],
+        progress: &Progress,
+    ) -> Result<Vec<(usize, Stream)>, Error> {
         let (all_joined, _) = watch::channel(false);
         let drain_tasks = Mutex::new(JoinSet::new());
         let join_occupant = async |index: usize| {
             let (mut stream, _) = log_in(target, &accounts[index], self.common.mechanism, "room").await?;
-            join_room(&mut stream, &address, &format!("occupant{index}")).await?;
+            join_room(&mut stream, address, &format!("occupant{index}")).await?;
             if index == 0 {
-                unlock_room(&mut stream, &address).await?;
+                unlock_room(&mut stream, address).await?;
             }
             progress.add_completed(1);
             let listener = drain_until_all_joined(index, stream, all_joined.subscribe());
             drain_tasks.lock().unwrap_or_else(PoisonError::into_inner).spawn(listener);
             Ok::<_, Error>(())
         };
+        // The first occupant creates and unlocks the room, so the others wait for it.
         Box::pin(join_occupant(0)).await?;
         for_each_concurrently(1..accounts.len(), SETUP_CONCURRENCY, &Progress::default(), join_occupant).await?;
+
+        // Stop the tasks that drain the streams, and take the streams back.
         all_joined.send_replace(true);
         let mut drain_tasks = drain_tasks.into_inner().unwrap_or_else(PoisonError::into_inner);
         let mut streams = Vec::with_capacity(accounts.len());
@@ -171,11 +188,7 @@ impl RoomsScenario {
             streams.push(ended.map_err(Error::from_join_error)??);
         }
         streams.sort_by_key(|(index, _)| *index);
-        let occupant = |(index, stream)| {
-            let writer = ProbeWriter::for_room_messages(address.as_str(), self.bytes);
-            Participant::new(stream, (index, self.speaker_count()), self.window, writer, recorder.clone())
-        };
-        Ok(streams.into_iter().map(occupant).collect())
+        Ok(streams)
     }
 }
 

@@ -53,10 +53,8 @@ impl Scenario for LoginStormScenario {
         let groups = Arc::new(ContactGroups::new(target, accounts, self.common.mechanism, &self.contacts)?);
         let numbers = groups.users_in_share(worker.share);
         let progress = worker.progress.clone();
-        // Build the rosters first. This costs one login even for a user whose roster exists.
-        let users = groups.prepare_users(numbers.clone(), "before-storm", &progress).await?;
-        progress.begin_stage("logging out", users.len() as u64);
-        for_each_concurrently(users, self.contacts.at_once, &progress, |user| log_out(user.stream)).await?;
+        self.build_rosters(&groups, worker).await?;
+
         let recorder = Arc::new(Recorder::default());
         let permits = Arc::new(Semaphore::new(self.storm_at_once.max(1)));
         worker.wait_at_barrier(Barrier::Begin).await?;
@@ -97,6 +95,17 @@ impl Scenario for LoginStormScenario {
     }
 }
 
+impl LoginStormScenario {
+    /// Creates any missing subscriptions, and logs out again. This costs one login even for a user whose roster exists.
+    async fn build_rosters(&self, groups: &ContactGroups, worker: &Worker) -> Result<(), Error> {
+        let progress = &worker.progress;
+        let users = groups.prepare_users(groups.users_in_share(worker.share), "before-storm", progress).await?;
+        progress.begin_stage("logging out", users.len() as u64);
+        for_each_concurrently(users, self.contacts.at_once, progress, |user| log_out(user.stream)).await?;
+        Ok(())
+    }
+}
+
 /// Logs in and waits for the contacts' presence. Also returns the number of contacts that were not seen.
 async fn log_in_and_await_contacts(
     groups: Arc<ContactGroups>,
@@ -132,6 +141,7 @@ fn is_roster_result(stanza: &Envelope) -> bool {
 
 /// The sender of an available presence, if it comes from a session in the storm.
 fn available_contact(stanza: &Envelope) -> Option<BareJid> {
-    let from = stanza.from.as_ref().filter(|from| from.resource() == Some(RESOURCE))?;
-    (stanza.kind == StanzaType::Presence(PresenceType::Available)).then(|| from.to_bare())
+    let from = stanza.from.as_ref()?;
+    let is_available = stanza.kind == StanzaType::Presence(PresenceType::Available);
+    if is_available && from.resource() == Some(RESOURCE) { Some(from.to_bare()) } else { None }
 }

@@ -83,10 +83,11 @@ impl Scenario for SubscriptionsScenario {
         let mut online = Vec::new();
         progress.begin_stage("subscribing", (rooms.len() * self.subscribers) as u64);
         for number in rooms {
-            let accounts = &accounts[number * self.subscribers..][..self.subscribers];
+            let accounts = &accounts[number * self.subscribers..(number + 1) * self.subscribers];
             online.extend(self.populate_room(&target, number, accounts, &recorder, &progress).await?);
         }
         worker.wait_at_barrier(Barrier::Connected).await?;
+
         let online = exchange_messages(online, self.warm_up, "warming up", &progress).await?;
         worker.wait_at_barrier(Barrier::Begin).await?;
         recorder.start_measurement();
@@ -129,10 +130,12 @@ impl SubscriptionsScenario {
             let (mut stream, _) = log_in(target, &accounts[index], self.common.mechanism, "app").await?;
             stream.send(&Envelope::new(StanzaType::Presence(PresenceType::Available))).await?;
             subscribe(&mut stream, &room, &format!("subscriber{index}")).await?;
-            Ok::<_, Error>((index < self.online.get()).then(|| {
-                let writer = ProbeWriter::for_room_messages(room.as_str(), self.bytes);
-                Participant::new(stream, (index, self.online.get()), self.window, writer, recorder.clone())
-            }))
+            if index >= self.online.get() {
+                // Dropping the stream takes this subscriber offline.
+                return Ok::<_, Error>(None);
+            }
+            let writer = ProbeWriter::for_room_messages(room.as_str(), self.bytes);
+            Ok(Some(Participant::new(stream, (index, self.online.get()), self.window, writer, recorder.clone())))
         };
         // The first subscription creates the room.
         let owner = Box::pin(add_subscriber(0)).await?;
