@@ -19,6 +19,8 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 const PASSWORD: &str = "the benchmark's password";
 const MESSAGES_PER_BATCH: u64 = 100_000;
+/// The sender waits for the receiver after this many messages, so that the server's queue stays short.
+const MESSAGES_PER_PING: u64 = 200;
 
 /// The client configuration, without stream management to match the Smack benchmark. `SSL_CERT_FILE` names the
 /// certificate.
@@ -54,35 +56,40 @@ async fn receive_messages(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Res
 #[cfg(feature = "tokio-xmpp")]
 async fn receive_with_tokio_xmpp(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result<()> {
     use futures_util::StreamExt;
-    use tokio_xmpp::{Client, Event, Stanza, connect::DnsConfig, jid::Jid, parsers::iq::Iq};
+    use tokio_xmpp::{Client, Event, connect::DnsConfig, jid::Jid};
     for number in 1..=count {
         let jid = Jid::new(&format!("user{number}@localhost/benchmark"))?;
         let server = DnsConfig::addr(&format!("127.0.0.1:{port}"));
         let mut client = Client::new_starttls(jid, PASSWORD, server, Default::default());
-        let mut received = 0;
         client.next().await.filter(Event::is_online).ok_or("no login")?;
-        tasks.spawn(async move {
-            while let Some(event) = client.next().await {
-                match event {
-                    Event::Stanza(Stanza::Message(message)) if !message.bodies.is_empty() => {
-                        count_message(&mut received)
-                    }
-                    // The other libraries answer a ping by themselves.
-                    Event::Stanza(Stanza::Iq(Iq::Get { from, id, .. })) => {
-                        if let Err(error) =
-                            client.send_stanza(Iq::Result { from: None, to: from, id, payload: None }.into()).await
-                        {
-                            return eprintln!("cannot answer a ping: {error}");
-                        }
-                    }
-                    _ => {}
-                }
-            }
-        });
+        tasks.spawn(count_tokio_xmpp_messages(client));
     }
     Ok(())
 }
 
+/// Counts one connection's messages until the connection ends.
+#[cfg(feature = "tokio-xmpp")]
+async fn count_tokio_xmpp_messages(mut client: tokio_xmpp::Client) {
+    use futures_util::StreamExt;
+    use tokio_xmpp::{Event, Stanza, parsers::iq::Iq};
+    let mut received = 0;
+    while let Some(event) = client.next().await {
+        match event {
+            Event::Stanza(Stanza::Message(message)) if !message.bodies.is_empty() => count_message(&mut received),
+            // The other libraries answer a ping by themselves.
+            Event::Stanza(Stanza::Iq(Iq::Get { from, id, .. })) => {
+                let pong = Iq::Result { from: None, to: from, id, payload: None };
+                if let Err(error) = client.send_stanza(pong.into()).await {
+                    eprintln!("cannot answer a ping: {error}");
+                    return;
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Connects a client whose events are discarded.
 async fn connect(number: u64, port: u16, tasks: &mut JoinSet<()>) -> Result<Client> {
     let (client, events) = Client::connect(config(number, port)?).await?;
     tasks.spawn(events.discard());
@@ -96,7 +103,7 @@ async fn send_messages(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result
     for number in 1..=count {
         client.chat(to.clone(), &body).await?;
         // Any answer to the ping, even an error, shows that the receiver has processed the earlier messages.
-        if number.is_multiple_of(200)
+        if number.is_multiple_of(MESSAGES_PER_PING)
             && let Err(error @ vesta_client::Error::TimedOut(_)) = client.ping(Some(to.clone())).await
         {
             return Err(error.into());
@@ -112,12 +119,24 @@ async fn transfer_file(port: u16, bytes: u64, tasks: &mut JoinSet<()>) -> Result
     options.direct_address = Some(Ipv4Addr::LOCALHOST.into());
     let mut offers = receiver.file_offers();
     let file = OutgoingFile::new("zeros", bytes, tokio::io::repeat(0).take(bytes));
-    let receive =
-        async { Result::Ok(offers.next().await.ok_or("no offer")?.accept(tokio::io::sink(), &options).await?) };
-    let send = async { Ok(sender.send_file(receiver.jid().ok_or("no session")?, file, &options).await?) };
+    let receive = async {
+        let offer = offers.next().await.ok_or("no offer")?;
+        Result::Ok(offer.accept(tokio::io::sink(), &options).await?)
+    };
+    let send = async {
+        let to = receiver.jid().ok_or("no session")?;
+        Ok(sender.send_file(to, file, &options).await?)
+    };
     tokio::try_join!(send, receive)?;
+    print_peak_memory()
+}
+
+/// Prints this process's peak resident memory, in KiB.
+fn print_peak_memory() -> Result<()> {
     let status = std::fs::read_to_string("/proc/self/status")?;
-    println!("{}", status.split_whitespace().skip_while(|it| *it != "VmHWM:").nth(1).ok_or("no VmHWM")?);
+    let mut words = status.split_whitespace().skip_while(|word| *word != "VmHWM:");
+    let peak_kib = words.nth(1).ok_or("no VmHWM")?;
+    println!("{peak_kib}");
     Ok(())
 }
 
