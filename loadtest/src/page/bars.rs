@@ -47,27 +47,35 @@ impl Display for BarChart {
 }
 
 impl Bar {
+    /// Writes the label, the bar, its whisker and its value into the row that starts at the y coordinate `top`.
     fn write(&self, out: &mut fmt::Formatter<'_>, scale: &Scale, top: f64) -> fmt::Result {
-        let [begin, end, min, max] =
-            [0.0, self.value.median, self.value.min, self.value.max].map(|it| scale.coordinate(it));
-        let text = top + 14.0;
-        let bar = top + 20.0;
-        let middle = top + 29.0;
+        let left = scale.coordinate(0.0);
+        let label_y = top + 14.0;
+        writeln!(out, "<text x=\"{left}\" y=\"{label_y}\">{}</text>", Escaped(&self.label))?;
+
+        let bar_y = top + 20.0;
         // A zero-length bar stays visible.
-        let width = (end - begin).max(1.0);
-        writeln!(out, "<text x=\"{begin}\" y=\"{text}\">{}</text>", Escaped(&self.label))?;
+        let width = (scale.coordinate(self.value.median) - left).max(1.0);
         let class = colour_class(self.colour_index);
         writeln!(
             out,
-            "<rect class=\"{class}\" x=\"{begin}\" y=\"{bar}\" width=\"{width:.1}\" height=\"18\" rx=\"2\"/>"
+            "<rect class=\"{class}\" x=\"{left}\" y=\"{bar_y}\" width=\"{width:.1}\" height=\"18\" rx=\"2\"/>"
         )?;
-        if max > min {
-            writeln!(out, "<line class=\"whisker\" x1=\"{min:.1}\" y1=\"{middle}\" x2=\"{max:.1}\" y2=\"{middle}\"/>")?;
+
+        let min_x = scale.coordinate(self.value.min);
+        let max_x = scale.coordinate(self.value.max);
+        let middle = top + 29.0;
+        if max_x > min_x {
+            writeln!(
+                out,
+                "<line class=\"whisker\" x1=\"{min_x:.1}\" y1=\"{middle}\" x2=\"{max_x:.1}\" y2=\"{middle}\"/>"
+            )?;
         }
-        let x = max.max(begin + width) + 6.0;
-        let y = middle + 4.5;
+
+        let value_x = max_x.max(left + width) + 6.0;
+        let value_y = middle + 4.5;
         let value = figure::format(self.value.median);
-        writeln!(out, "<text class=\"value\" x=\"{x:.1}\" y=\"{y}\">{}</text>", Escaped(value))
+        writeln!(out, "<text class=\"value\" x=\"{value_x:.1}\" y=\"{value_y}\">{}</text>", Escaped(value))
     }
 }
 

@@ -103,9 +103,14 @@ impl Chart {
     }
 
     fn write_legend(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut last = None;
+        let mut previous_colour = None;
         write!(out, "<ul class=\"legend\">")?;
-        for line in self.lines.iter().filter(|line| last.replace(line.colour_index) != Some(line.colour_index)) {
+        for line in &self.lines {
+            // Consecutive lines of one colour belong to one series, which gets one entry.
+            if previous_colour == Some(line.colour_index) {
+                continue;
+            }
+            previous_colour = Some(line.colour_index);
             let swatch = "<line class=\"line\" x1=\"0\" y1=\"4\" x2=\"28\" y2=\"4\"/>";
             let class = colour_class(line.colour_index);
             write!(out, "<li><svg class=\"swatch {class}\" viewBox=\"0 0 28 8\" aria-hidden=\"true\">{swatch}</svg>")?;

@@ -44,6 +44,8 @@ impl Display for Document<'_> {
     }
 }
 
+/// Writes one scenario's section: its headline figures, its charts, and the collapsed details. `labels` lists all
+/// systems under test on the page, and determines their colours.
 fn write_group(out: &mut fmt::Formatter<'_>, group: &RunGroup, labels: &[&str]) -> fmt::Result {
     let scenario = Escaped(group.scenario);
     let parameters = Escaped(&group.parameters);

@@ -15,27 +15,34 @@ const POINT_MERGE_DISTANCE: f64 = 0.01;
 /// order.
 pub fn percentile_curve(histograms: impl IntoIterator<Item = Vec<(f64, f64)>>) -> Vec<Point> {
     let mut buckets: Vec<(f64, f64)> = histograms.into_iter().flatten().filter(|(_, count)| *count > 0.0).collect();
-    buckets.sort_by(|one, other| one.0.total_cmp(&other.0));
+    buckets.sort_by(|(left_bound, _), (right_bound, _)| left_bound.total_cmp(right_bound));
     let total: f64 = buckets.iter().map(|(_, count)| count).sum();
     // The curve ends at the percentile above which only one sample lies.
     let end = total.max(1.0).log10();
     let mut points: Vec<Point> = Vec::new();
     let mut counted = 0.0;
-    for (upper, count) in buckets {
-        let start = percentile_position(counted, total);
-        counted += count;
-        let next = percentile_position(counted, total).min(end);
+    for (upper_bound, count) in buckets {
         // A bucket spans from the cumulative fraction before it to the cumulative fraction that includes it.
-        for x in [start, next] {
-            match points.last_mut() {
-                Some(last) if x - last.0 < POINT_MERGE_DISTANCE => *last = (last.0, upper.max(last.1)),
-                _ => points.push((x, upper)),
-            }
-        }
+        let bucket_start = percentile_position(counted, total);
+        counted += count;
+        let bucket_end = percentile_position(counted, total).min(end);
+        add_point(&mut points, bucket_start, upper_bound);
+        add_point(&mut points, bucket_end, upper_bound);
     }
     points
 }
 
+/// Appends a point. If it is too close to the last point, only raises that point's latency.
+fn add_point(points: &mut Vec<Point>, position: f64, latency: f64) {
+    match points.last_mut() {
+        Some((last_position, last_latency)) if position - *last_position < POINT_MERGE_DISTANCE => {
+            *last_latency = latency.max(*last_latency);
+        }
+        _ => points.push((position, latency)),
+    }
+}
+
+/// The position on the axis (see [`Point`]) of the percentile that covers `counted` of `total` samples.
 fn percentile_position(counted: f64, total: f64) -> f64 {
     let above = (total - counted) / total;
     if above > 0.0 { -above.log10() } else { f64::INFINITY }

@@ -36,8 +36,10 @@ impl Display for Markdown<'_> {
 fn write_table(out: &mut fmt::Formatter<'_>, table: &Table) -> fmt::Result {
     writeln!(out, "{}\n", EscapedMarkdown(&table.caption))?;
     write_row(out, table.columns.iter().map(String::as_str))?;
-    let rule = if table.is_numeric { "---:" } else { "---" };
-    write_row(out, std::iter::once("---").chain(std::iter::repeat_n(rule, table.columns.len().saturating_sub(1))))?;
+    // The delimiter row sets the alignment: row headers on the left, and numbers on the right.
+    let cell_rule = if table.is_numeric { "---:" } else { "---" };
+    let cell_rules = std::iter::repeat_n(cell_rule, table.columns.len().saturating_sub(1));
+    write_row(out, std::iter::once("---").chain(cell_rules))?;
     for (header, cells) in &table.rows {
         let cells: Vec<String> = std::iter::once(header).chain(cells).map(text_with_note).collect();
         write_row(out, cells.iter().map(String::as_str))?;

@@ -12,21 +12,21 @@ const LOG_SCALE_RATIO: f64 = 20.0;
 /// A bar chart of the server's CPU time per 100,000 measured operations, or else its memory per session, with one bar
 /// per system under test. Returns `None` if no run measured either.
 pub fn cost_chart(group: &RunGroup, labels: &[&str]) -> Option<BarChart> {
-    const COST_FIGURES: [(&str, &str); 2] = [
-        (figure::SERVER_CPU_FIGURE, "CPU seconds of the server per 100,000 events"),
-        ("bytes_per_session", "Memory of the server per session, in bytes"),
-    ];
-    let chart_for = |(figure, caption)| bar_chart(group, labels, figure, caption);
-    COST_FIGURES.into_iter().find_map(chart_for)
+    let cpu_chart = bar_chart(group, labels, figure::SERVER_CPU_FIGURE, "CPU seconds of the server per 100,000 events");
+    cpu_chart.or_else(|| bar_chart(group, labels, "bytes_per_session", "Memory of the server per session, in bytes"))
 }
 
+/// A bar chart of `figure`, or `None` if no run has that figure.
 fn bar_chart(group: &RunGroup, labels: &[&str], figure: &str, caption: &str) -> Option<BarChart> {
     let bar = |series: &Series| {
         let value = series.median_and_range(figure)?;
         Some(Bar { label: series.label.to_owned(), colour_index: colour_index(series, labels), value })
     };
     let bars: Vec<Bar> = group.series.iter().filter_map(bar).collect();
-    (!bars.is_empty()).then(|| BarChart { caption: caption.to_owned(), bars })
+    if bars.is_empty() {
+        return None;
+    }
+    Some(BarChart { caption: caption.to_owned(), bars })
 }
 
 /// A chart of latency by percentile, with one curve per system under test, which combines all its runs.
@@ -47,51 +47,73 @@ fn percentile_chart(group: &RunGroup, labels: &[&str], prefix: &str, subject: &s
         Line { label: series.label.to_owned(), colour_index: colour_index(series, labels), points }
     };
     let lines: Vec<Line> = group.series.iter().map(line).filter(|line| !line.points.is_empty()).collect();
-    let (greatest_x, _) = max_coordinates(&lines)?;
-    let values = || lines.iter().flat_map(|line| &line.points).map(|(_, ms)| *ms);
-    let scale = Scale::logarithmic(values().fold(f64::INFINITY, f64::min), values().fold(0.0, f64::max), Y_RANGE);
-    let y = Axis { scale, ticks: labelled_ticks(scale) };
-    let x = Scale::from_zero_exact(greatest_x.clamp(1.0, 4.5), X_RANGE);
-    let shown = PERCENTILE_TICKS.iter().filter(|(position, _)| *position <= greatest_x.max(1.0));
-    let x = Axis { scale: x, ticks: shown.map(|(position, text)| (*position, (*text).to_owned())).collect() };
+    let (last_position, _) = max_coordinates(&lines)?;
     Some(Chart {
         caption: format!("{subject} in ms by percentile, logarithmic"),
         description: describe_medians(group, &format!("{prefix}p99_ms"), "99 % within", "ms"),
-        x,
-        y,
+        x: percentile_axis(last_position),
+        y: latency_axis(&lines),
         lines,
     })
 }
 
+/// The axis of percentiles for curves that end at `last_position`. A position is defined by [`latency::Point`].
+fn percentile_axis(last_position: f64) -> Axis {
+    /// The axis reaches at least the 90th percentile.
+    const END_MIN: f64 = 1.0;
+    /// The axis ends soon after the 99.99th percentile.
+    const END_MAX: f64 = 4.5;
+    let scale = Scale::from_zero_exact(last_position.clamp(END_MIN, END_MAX), X_RANGE);
+    let mut ticks = Vec::new();
+    for (position, label) in PERCENTILE_TICKS {
+        if position <= last_position.max(END_MIN) {
+            ticks.push((position, label.to_owned()));
+        }
+    }
+    Axis { scale, ticks }
+}
+
+/// A logarithmic axis that covers all latencies in `lines`.
+fn latency_axis(lines: &[Line]) -> Axis {
+    let latencies_ms = || lines.iter().flat_map(|line| &line.points).map(|(_, ms)| *ms);
+    let lowest = latencies_ms().fold(f64::INFINITY, f64::min);
+    let highest = latencies_ms().fold(0.0, f64::max);
+    let scale = Scale::logarithmic(lowest, highest, Y_RANGE);
+    Axis { scale, ticks: labelled_ticks(scale) }
+}
+
 /// A chart of throughput (such as messages or logins per second) over time, with one line per run.
 pub fn timeline_chart(group: &RunGroup, labels: &[&str]) -> Option<Chart> {
-    let lines_for = |series: &Series| {
-        let label = series.label.to_owned();
-        let colour = colour_index(series, labels);
-        let timelines = series.runs.iter().map(|run| without_last_second(run.number_pairs("timeline")));
-        timelines
-            .filter(|points| points.len() > 1)
-            .map(|points| Line { label: label.clone(), colour_index: colour, points })
-            .collect::<Vec<_>>()
-    };
-    let lines: Vec<Line> = group.series.iter().flat_map(lines_for).collect();
-    let (seconds, rate) = max_coordinates(&lines)?;
-    let peaks = lines.iter().filter_map(|line| max_coordinates(std::slice::from_ref(line)));
-    let lowest_peak = peaks.map(|(_, peak)| peak).fold(rate, f64::min);
-    // On a linear axis, much lower rates would be flat lines near zero.
-    let y = if lowest_peak * LOG_SCALE_RATIO < rate {
-        Scale::logarithmic(lowest_peak, rate, Y_RANGE)
-    } else {
-        Scale::from_zero(rate, Y_RANGE)
-    };
+    let mut lines = Vec::new();
+    for series in &group.series {
+        for run in &series.runs {
+            let points = without_last_second(run.number_pairs("timeline"));
+            if points.len() > 1 {
+                lines.push(Line { label: series.label.to_owned(), colour_index: colour_index(series, labels), points });
+            }
+        }
+    }
+    let (seconds, highest_rate) = max_coordinates(&lines)?;
     let x = Scale::from_zero(seconds, X_RANGE);
+    let y = rate_scale(&lines, highest_rate);
     Some(Chart {
         caption: "Events per second, over the seconds of each run".into(),
-        description: format!("{} runs, at most {} a second.", lines.len(), figure::format(rate)),
+        description: format!("{} runs, at most {} a second.", lines.len(), figure::format(highest_rate)),
         x: Axis { scale: x, ticks: labelled_ticks(x) },
         y: Axis { scale: y, ticks: labelled_ticks(y) },
         lines,
     })
+}
+
+/// A linear scale, or a logarithmic one if the slowest run would otherwise be a flat line near zero.
+fn rate_scale(lines: &[Line], highest_rate: f64) -> Scale {
+    let peaks = lines.iter().filter_map(|line| max_coordinates(std::slice::from_ref(line)));
+    let lowest_peak = peaks.map(|(_, peak)| peak).fold(highest_rate, f64::min);
+    if lowest_peak * LOG_SCALE_RATIO < highest_rate {
+        Scale::logarithmic(lowest_peak, highest_rate, Y_RANGE)
+    } else {
+        Scale::from_zero(highest_rate, Y_RANGE)
+    }
 }
 
 /// Drops the last second, which is incomplete because the run ended in it.

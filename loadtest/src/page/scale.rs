@@ -20,6 +20,8 @@ enum Kind {
 
 /// The approximate number of ticks on a linear axis.
 const TICK_COUNT: f64 = 5.0;
+/// Keeps a floating-point error from moving a value across a bound.
+const TOLERANCE: f64 = 1e-9;
 
 impl Scale {
     /// A linear scale from 0 to `max`, rounded up to a round number.
@@ -59,7 +61,8 @@ impl Scale {
         match self.kind {
             Kind::Linear => {
                 let step = round_step(self.high / TICK_COUNT);
-                (0..=(self.high / step + 1e-9) as usize).map(|at| at as f64 * step).collect()
+                let step_count = (self.high / step + TOLERANCE) as usize;
+                (0..=step_count).map(|index| index as f64 * step).collect()
             }
             Kind::Logarithmic => (self.low as i32..=self.high as i32).map(|exponent| 10f64.powi(exponent)).collect(),
         }
@@ -74,9 +77,8 @@ impl Scale {
 /// Rounds `step` up to the next of 1, 2, 5, 10, 20…
 fn round_step(step: f64) -> f64 {
     let magnitude = 10f64.powf(step.log10().floor());
-    // Tolerate floating-point error just above a bound.
-    let factors = [1.0, 2.0, 5.0].into_iter().find(|factor| step <= factor * magnitude * (1.0 + 1e-9));
-    factors.unwrap_or(10.0) * magnitude
+    let factor = [1.0, 2.0, 5.0].into_iter().find(|factor| step <= factor * magnitude * (1.0 + TOLERANCE));
+    factor.unwrap_or(10.0) * magnitude
 }
 
 #[cfg(test)]

@@ -26,19 +26,12 @@ pub fn environment_table(groups: &[RunGroup]) -> Table {
 /// system under test. `None` if no run measured CPU time.
 pub fn overview_table(groups: &[RunGroup]) -> Option<Table> {
     let labels = labels(groups);
-    let row = |group: &RunGroup| {
-        let spread = |label: &&str| {
-            group.series.iter().find(|series| series.label == *label)?.median_and_range(figure::SERVER_CPU_FIGURE)
-        };
-        let note = (!group.parameters.is_empty()).then(|| group.parameters.clone());
-        let header = Cell { text: group.scenario.to_owned(), note };
-        (header, labels.iter().map(|label| median_cell(spread(label))).collect())
-    };
-    let measured = groups
-        .iter()
-        .filter(|group| group.series.iter().any(|it| it.median_and_range(figure::SERVER_CPU_FIGURE).is_some()));
-    let rows: Vec<_> = measured.map(row).collect();
-    (!rows.is_empty()).then(|| Table {
+    let measured_groups = groups.iter().filter(|group| has_cpu_time(group));
+    let rows: Vec<_> = measured_groups.map(|group| overview_row(group, &labels)).collect();
+    if rows.is_empty() {
+        return None;
+    }
+    Some(Table {
         caption: "CPU seconds of the server per 100,000 events: median (least–greatest)".into(),
         columns: std::iter::once("scenario").chain(labels.iter().copied()).map(str::to_owned).collect(),
         rows,
@@ -46,12 +39,33 @@ pub fn overview_table(groups: &[RunGroup]) -> Option<Table> {
     })
 }
 
+fn has_cpu_time(group: &RunGroup) -> bool {
+    group.series.iter().any(|series| series.median_and_range(figure::SERVER_CPU_FIGURE).is_some())
+}
+
+/// One scenario's row of the overview: its header, and the CPU time of each of the `labels`.
+fn overview_row(group: &RunGroup, labels: &[&str]) -> (Cell, Vec<Cell>) {
+    let note = if group.parameters.is_empty() { None } else { Some(group.parameters.clone()) };
+    let header = Cell { text: group.scenario.to_owned(), note };
+    let mut cells = Vec::new();
+    for label in labels {
+        let series = group.series.iter().find(|series| series.label == *label);
+        let cpu_time = series.and_then(|series| series.median_and_range(figure::SERVER_CPU_FIGURE));
+        cells.push(median_cell(cpu_time));
+    }
+    (header, cells)
+}
+
+/// Whether the figure `name` belongs in the group's table of main figures.
+fn is_main_figure(group: &RunGroup, name: &str) -> bool {
+    let mut spreads = group.series.iter().filter_map(|series| series.median_and_range(name));
+    let is_nonzero = spreads.any(|spread| spread.max > 0.0);
+    figure::is_headline(name) || (figure::is_shown_if_nonzero(name) && is_nonzero)
+}
+
 /// A table of one scenario's main figures, with a row for each system under test.
 pub fn headline_figures_table(group: &RunGroup) -> Table {
-    let has_any =
-        |name: &str| group.series.iter().filter_map(|it| it.median_and_range(name)).any(|spread| spread.max > 0.0);
-    let is_shown = |name: &&str| figure::is_headline(name) || (figure::is_shown_if_nonzero(name) && has_any(name));
-    let figures: Vec<&str> = group.figure_names().into_iter().filter(is_shown).collect();
+    let figures: Vec<&str> = group.figure_names().into_iter().filter(|name| is_main_figure(group, name)).collect();
     let row = |series: &Series| {
         let runs = Cell::new(series.runs.len().to_string());
         let cells = figures.iter().map(|name| median_cell(series.median_and_range(name)));
@@ -114,10 +128,12 @@ fn time_range(mut times: Vec<String>) -> String {
     }
 }
 
+/// A cell with the median, and the range as a note if the runs differ. A dash stands for a missing figure.
 fn median_cell(spread: Option<MedianAndRange>) -> Cell {
     let Some(spread) = spread else { return Cell::new("–") };
     let [median, min, max] = [spread.median, spread.min, spread.max].map(figure::format);
-    let note = (spread.count > 1 && min != max).then(|| format!("({min}–{max})"));
+    let has_range = spread.count > 1 && min != max;
+    let note = if has_range { Some(format!("({min}–{max})")) } else { None };
     Cell { text: median, note }
 }
 
