@@ -24,13 +24,17 @@ pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 /// The outcome of reading from the stream.
 pub(super) type Input = Result<Item, vesta_client::Error>;
 
+/// A phone's stream, and the state that is needed to resume it.
 pub(super) struct Connection {
     pub(super) population: Arc<Population>,
     pub(super) phone_index: usize,
     stream: Stream,
     resumption_id: String,
+    /// The number of stanzas received from the server.
     received_count: u32,
+    /// The number of sent stanzas that the server has acknowledged.
     acked_count: u32,
+    /// The sent stanzas without an ack, oldest first. They are sent again after a resumption.
     unacked: VecDeque<String>,
 }
 
@@ -40,11 +44,14 @@ pub(super) async fn back_off(population: &Population, number: usize, attempt: u3
         return Err(error);
     }
     population.increment_counter("login_retries");
+    // The upper bound doubles with each attempt, from 40 ms to about 10 s.
     let longest = Duration::from_millis(20 << attempt.min(9));
-    sleep(longest.mul_f64(Random::new(attempt.into(), number as u64).next_fraction())).await;
+    let jitter = Random::new(attempt.into(), number as u64).next_fraction();
+    sleep(longest.mul_f64(jitter)).await;
     Ok(())
 }
 
+/// Sends a stream management request and returns its answer. Stanzas that arrive before the answer are skipped.
 async fn negotiate(stream: &mut Stream, request: &str) -> Result<Element, Error> {
     stream.send_raw(request.as_bytes()).await?;
     loop {
@@ -57,6 +64,7 @@ async fn negotiate(stream: &mut Stream, request: &str) -> Result<Element, Error>
 }
 
 impl Connection {
+    /// Logs in, and enables stream management with resumption.
     pub(super) async fn open(population: Arc<Population>, phone_index: usize) -> Result<Self, Error> {
         let (mut stream, _) =
             login::log_in(&population.target, &population.accounts[phone_index], population.mechanism, "phone").await?;
@@ -114,6 +122,7 @@ impl Connection {
         format!("<a xmlns='{STREAM_MANAGEMENT}' h='{}'/>", self.received_count)
     }
 
+    /// Forgets the stanzas that the `h` attribute of `ack` covers.
     fn drop_acked(&mut self, ack: &Element) {
         let handled = ack.attribute("h").and_then(|count| count.parse().ok()).unwrap_or(0);
         while self.acked_count < handled && self.unacked.pop_front().is_some() {
@@ -121,6 +130,7 @@ impl Connection {
         }
     }
 
+    /// Writes `text`. If that fails, resumes the stream, which sends the unacked stanzas again.
     async fn write(&mut self, text: &str) -> Result<(), Error> {
         match self.stream.send_raw(text.as_bytes()).await {
             Ok(()) => Ok(()),
@@ -128,6 +138,7 @@ impl Connection {
         }
     }
 
+    /// Reconnects with backoff, resumes the stream, and retransmits the unacked stanzas.
     async fn resume(&mut self) -> Result<(), Error> {
         let mut attempt = 0;
         let answer = loop {
@@ -143,7 +154,8 @@ impl Connection {
         }
         self.population.record_resumption(self.phone_index);
         self.drop_acked(&answer);
-        Ok(self.stream.send_raw(self.unacked.make_contiguous().concat().as_bytes()).await?)
+        let retransmission = self.unacked.make_contiguous().concat();
+        Ok(self.stream.send_raw(retransmission.as_bytes()).await?)
     }
 
     async fn request_resumption(&mut self) -> Result<Element, Error> {

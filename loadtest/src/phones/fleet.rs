@@ -21,6 +21,7 @@ const OUTBOX_CAPACITY: usize = 32;
 const CONCURRENT_LOGOUTS: usize = 20;
 
 struct OnlinePhone {
+    /// The batches of stanzas for the phone to send. Dropping this sender makes the phone log out.
     outbox: mpsc::Sender<Vec<String>>,
     task: AbortOnDropHandle<Result<(), Error>>,
 }
@@ -69,7 +70,8 @@ impl Fleet {
     pub async fn send_paced(&self, count: u32, interval: Duration, mut next: impl FnMut(u64) -> (usize, Vec<String>)) {
         let began = Instant::now();
         let began_us = stanzas::wall_clock_us();
-        for offset in (0..count).map(|index| interval * index) {
+        for index in 0..count {
+            let offset = interval * index;
             sleep_until(began + offset).await;
             let (number, stanzas) = next(began_us + offset.as_micros() as u64);
             let outbox = self.phones.borrow().get(&number).map(|phone| phone.outbox.clone());
@@ -82,6 +84,7 @@ impl Fleet {
         }
     }
 
+    /// Logs all phones out. Fails if a phone's task has failed.
     pub async fn log_out(self) -> Result<(), Error> {
         let phones = self.phones.into_inner();
         self.progress.begin_stage("logging out", phones.len() as u64);

@@ -11,12 +11,15 @@ use super::{Population, stanzas};
 use crate::error::Error;
 
 /// A phone with a bound session.
-pub struct Phone(Connection);
+pub struct Phone {
+    connection: Connection,
+}
 
 impl Phone {
     /// Binds a session, and sends no stanza.
     pub async fn connect(population: &Arc<Population>, number: usize) -> Result<Self, Error> {
-        Box::pin(Connection::open(population.clone(), number)).await.map(Self)
+        let connection = Box::pin(Connection::open(population.clone(), number)).await?;
+        Ok(Self { connection })
     }
 
     /// Logs in completely. Tries again if the server is overloaded or the session is lost.
@@ -45,7 +48,13 @@ impl Phone {
     }
 
     pub async fn send(&mut self, stanzas: Vec<String>) -> Result<(), Error> {
-        self.0.send(stanzas, false).await
+        let requests_ack = false;
+        self.connection.send(stanzas, requests_ack).await
+    }
+
+    async fn send_and_request_ack(&mut self, stanzas: Vec<String>) -> Result<(), Error> {
+        let requests_ack = true;
+        self.connection.send(stanzas, requests_ack).await
     }
 
     /// Sends IQ requests together, and waits for their answers. An error response is counted in the report's `refused`
@@ -79,32 +88,35 @@ impl Phone {
     pub(super) async fn stay_online(mut self, mut outbox: mpsc::Receiver<Vec<String>>) -> Result<(), Error> {
         loop {
             let outcome = tokio::select! {
-                input = self.0.read() => self.handle_input(input).await.map(drop),
+                input = self.connection.read() => self.handle_input(input).await.map(drop),
                 stanzas = outbox.recv() => match stanzas {
-                    Some(stanzas) => self.0.send(stanzas, true).await,
+                    Some(stanzas) => self.send_and_request_ack(stanzas).await,
                     None => return self.log_out().await,
                 },
             };
             if let Err(error) = outcome {
-                let population = self.0.population.clone();
-                let number = self.0.phone_index;
-                back_off(&population, number, 1, error).await?;
+                let population = self.connection.population.clone();
+                let number = self.connection.phone_index;
+                let attempt = 1;
+                back_off(&population, number, attempt, error).await?;
                 self = Self::log_in(&population, number).await?;
             }
         }
     }
 
     pub async fn log_out(self) -> Result<(), Error> {
-        self.0.close().await
+        self.connection.close().await
     }
 
     fn nick(&self) -> String {
-        format!("phone{}", self.0.phone_index)
+        format!("phone{}", self.connection.phone_index)
     }
 
+    /// Handles incoming stanzas until one satisfies `is_awaited`.
     async fn wait_for(&mut self, is_awaited: impl Fn(&Envelope) -> bool) -> Result<(), Error> {
         loop {
-            let input = timeout(ANSWER_TIMEOUT, self.0.read()).await.map_err(|_| Error::TimedOut("an answer"))?;
+            let input =
+                timeout(ANSWER_TIMEOUT, self.connection.read()).await.map_err(|_| Error::TimedOut("an answer"))?;
             if self.handle_input(input).await?.is_some_and(|stanza| is_awaited(&stanza)) {
                 return Ok(());
             }
@@ -113,8 +125,7 @@ impl Phone {
 
     /// Counts and answers an incoming stanza, and returns it.
     async fn handle_input(&mut self, input: Input) -> Result<Option<Envelope>, Error> {
-        let Some(stanza) = self.0.process_input(input).await? else { return Ok(None) };
-        let has_payload = |namespace| stanza.payload.as_ref().is_some_and(|it| &*it.namespace == namespace);
+        let Some(stanza) = self.connection.process_input(input).await? else { return Ok(None) };
         let counter = match stanza.kind {
             kind if kind.is_error() => {
                 static FIRST_ERROR_REPORT: Once = Once::new();
@@ -123,10 +134,7 @@ impl Phone {
             }
             StanzaType::Presence(_) => "presences",
             StanzaType::Iq(IqType::Get | IqType::Set) => {
-                let payload = if has_payload(ns::DISCO_INFO) { stanzas::own_disco_info() } else { String::new() };
-                let to = stanza.from.as_ref().map_or_else(String::new, |from| format!(" to='{from}'"));
-                let id = stanza.id.as_deref().unwrap_or_default();
-                self.send(vec![format!("<iq type='result' id='{id}'{to}>{payload}</iq>")]).await?;
+                self.answer_request(&stanza).await?;
                 "requests"
             }
             StanzaType::Message(_) if stanza.flags.has(Flags::BODY) => {
@@ -134,22 +142,35 @@ impl Phone {
                 "messages"
             }
             StanzaType::Message(_) if stanza.flags.has(Flags::MARKER) => "markers",
-            StanzaType::Message(_) if has_payload(ns::PUBSUB_EVENT) => "notifications",
+            StanzaType::Message(_) if has_payload(&stanza, ns::PUBSUB_EVENT) => "notifications",
             _ => "other",
         };
-        self.0.population.increment_counter(counter);
+        self.connection.population.increment_counter(counter);
         Ok(Some(stanza))
+    }
+
+    /// Answers a disco#info query with the phone's features, and any other request with an empty result.
+    async fn answer_request(&mut self, request: &Envelope) -> Result<(), Error> {
+        let payload = if has_payload(request, ns::DISCO_INFO) { stanzas::own_disco_info() } else { String::new() };
+        let to = match &request.from {
+            Some(from) => format!(" to='{from}'"),
+            None => String::new(),
+        };
+        let id = request.id.as_deref().unwrap_or_default();
+        self.send(vec![format!("<iq type='result' id='{id}'{to}>{payload}</iq>")]).await
     }
 
     /// Records a message's latency, and sends a receipt and a read marker if it asks for a receipt.
     async fn record_and_acknowledge_message(&mut self, message: &Envelope) -> Result<(), Error> {
+        // The sender uses the time at which the message was due as its id.
         let due_us = message.id.as_deref().and_then(|id| id.parse().ok());
         let (Some(from), Some(due_us)) = (&message.from, due_us) else { return Ok(()) };
-        let recorder = &self.0.population.recorder;
+        let population = &self.connection.population;
+        let recorder = &population.recorder;
         let latency_us = stanzas::wall_clock_us().saturating_sub(due_us);
         let now_us = recorder.now_us();
-        let was_interrupted =
-            message.to.iter().chain([from]).any(|jid| self.0.population.has_resumed_since(jid, due_us));
+        let has_recipient_resumed = message.to.as_ref().is_some_and(|to| population.has_resumed_since(to, due_us));
+        let was_interrupted = has_recipient_resumed || population.has_resumed_since(from, due_us);
         let name = if was_interrupted { "interrupted_message" } else { "message" };
         recorder.record_named(name, now_us, now_us.checked_sub(latency_us));
         if message.flags.has(Flags::RECEIPT) {
@@ -159,4 +180,8 @@ impl Phone {
         }
         Ok(())
     }
+}
+
+fn has_payload(stanza: &Envelope, namespace: &str) -> bool {
+    stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == namespace)
 }

@@ -50,18 +50,23 @@ impl PopulationArguments {
 
     /// The indexes of a phone's contacts: its nearest neighbours when all phones are arranged in a ring.
     pub fn contacts_of(&self, number: usize) -> impl Iterator<Item = usize> {
-        (1..=self.contacts / 2)
-            .flat_map(move |distance| [number + distance, number + self.users - distance].map(|it| it % self.users))
+        (1..=self.contacts / 2).flat_map(move |distance| {
+            let following = (number + distance) % self.users;
+            let preceding = (number + self.users - distance) % self.users;
+            [following, preceding]
+        })
     }
 
     /// A phone's rooms, each with whether this phone creates it.
     pub fn rooms_of(&self, number: usize, domain: &str) -> [(String, bool); ROOMS_PER_USER] {
+        // Each set divides the ring into rooms of consecutive phones. The sets are offset from each other, so that a
+        // phone's rooms have different occupants.
         std::array::from_fn(|set| {
-            let place = (number + set * ROOM_SIZE / ROOMS_PER_USER) % self.users;
-            (
-                format!("phones{set}-{}@{}.{domain}", place / ROOM_SIZE, self.room_service),
-                place.is_multiple_of(ROOM_SIZE),
-            )
+            let offset = set * ROOM_SIZE / ROOMS_PER_USER;
+            let place = (number + offset) % self.users;
+            let room = format!("phones{set}-{}@{}.{domain}", place / ROOM_SIZE, self.room_service);
+            let is_creator = place.is_multiple_of(ROOM_SIZE);
+            (room, is_creator)
         })
     }
 }
@@ -120,11 +125,8 @@ impl Population {
 
     /// Whether a phone of this process has resumed its session since that time.
     pub(super) fn has_resumed_since(&self, jid: &Jid, time_us: u64) -> bool {
-        self.resumed_at_us
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(jid.bare_str())
-            .is_some_and(|at| *at >= time_us)
+        let resumptions = self.resumed_at_us.lock().unwrap_or_else(PoisonError::into_inner);
+        resumptions.get(jid.bare_str()).is_some_and(|resumed_us| *resumed_us >= time_us)
     }
 
     /// Waits until stanzas have stopped arriving.

@@ -22,7 +22,10 @@ const PEP_NODES: [(&str, &str); 3] = [
 const BOOKMARKS_NODE: &str = "urn:xmpp:bookmarks:1";
 const CAPS_NODE: &str = "urn:vesta:loadtest";
 const BODY_BYTES: usize = 120;
+/// The `to` of an IQ request that addresses the phone's own account.
+const OWN_ACCOUNT: &str = "";
 
+/// The phone's features, sorted as the capabilities hash requires.
 fn features() -> Vec<String> {
     let mut features = Vec::from(PEP_NODES.map(|(node, _)| format!("{node}+notify")));
     features.extend([ns::DISCO_INFO, ns::RECEIPTS].map(String::from));
@@ -32,7 +35,8 @@ fn features() -> Vec<String> {
 
 /// The verification string of the phone's capabilities (XEP-0115 §5.1).
 static CAPS_HASH: LazyLock<String> = LazyLock::new(|| {
-    encode_base64(&Hash::Sha1.compute_digest(format!("client/phone//<{}<", features().join("<")).as_bytes()))
+    let identity_and_features = format!("client/phone//<{}<", features().join("<"));
+    encode_base64(&Hash::Sha1.compute_digest(identity_and_features.as_bytes()))
 });
 
 fn caps_xml() -> String {
@@ -74,16 +78,16 @@ pub fn post_login_requests(domain: &str) -> Vec<String> {
     vec![
         query_iq(domain, ns::DISCO_INFO),
         query_iq(domain, ns::DISCO_ITEMS),
-        query_iq("", ns::ROSTER),
-        iq("set", "", "carbons", &format!("<enable xmlns='{}'/>", ns::CARBONS)),
-        iq("get", "", "blocked", "<blocklist xmlns='urn:xmpp:blocking'/>"),
+        query_iq(OWN_ACCOUNT, ns::ROSTER),
+        iq("set", OWN_ACCOUNT, "carbons", &format!("<enable xmlns='{}'/>", ns::CARBONS)),
+        iq("get", OWN_ACCOUNT, "blocked", "<blocklist xmlns='urn:xmpp:blocking'/>"),
         iq(
             "get",
-            "",
+            OWN_ACCOUNT,
             "bookmarks",
             &format!("<pubsub xmlns='{}'><items node='{BOOKMARKS_NODE}'/></pubsub>", ns::PUBSUB),
         ),
-        last_archive_page_query(""),
+        last_archive_page_query(OWN_ACCOUNT),
     ]
 }
 
@@ -126,7 +130,12 @@ pub fn pep_items(room: &str) -> Vec<(&'static str, String)> {
 }
 
 pub fn publish_iq(node: &str, item: &str) -> String {
-    iq("set", "", node, &format!("<pubsub xmlns='{}'><publish node='{node}'>{item}</publish></pubsub>", ns::PUBSUB))
+    iq(
+        "set",
+        OWN_ACCOUNT,
+        node,
+        &format!("<pubsub xmlns='{}'><publish node='{node}'>{item}</publish></pubsub>", ns::PUBSUB),
+    )
 }
 
 /// Microseconds since 1970. Messages carry this time, because their recipient may be in another process.
