@@ -43,8 +43,10 @@ const FIGURES_SHOWN_IF_NONZERO: [&str; 10] = [
 
 /// Whether a figure belongs in a scenario's first table. The other figures are details.
 pub fn is_headline(name: &str) -> bool {
-    let is_other_rate = ["own_", "server_", "idle_"].iter().any(|other| name.starts_with(other));
-    HEADLINE_FIGURES.iter().any(|(known, _)| *known == name) || (name.ends_with("_per_second") && !is_other_rate)
+    let is_listed = HEADLINE_FIGURES.iter().any(|(known, _)| *known == name);
+    let is_resource_usage = ["own_", "server_", "idle_"].iter().any(|prefix| name.starts_with(prefix));
+    let is_throughput = name.ends_with("_per_second") && !is_resource_usage;
+    is_listed || is_throughput
 }
 
 /// Whether a figure also belongs in the first table when it is non-zero.
@@ -64,8 +66,10 @@ pub fn format_with_title(name: &str, value: &Value) -> String {
 
 /// The human-readable title of a figure.
 pub fn title(name: &str) -> String {
-    let known = HEADLINE_FIGURES.iter().find(|(known, _)| *known == name);
-    known.map_or_else(|| name.replace("100_000", "100,000").replace('_', " "), |(_, title)| (*title).to_owned())
+    match HEADLINE_FIGURES.iter().find(|(known, _)| *known == name) {
+        Some((_, title)) => (*title).to_owned(),
+        None => name.replace("100_000", "100,000").replace('_', " "),
+    }
 }
 
 /// Formats a value with three significant digits and thousands separators: `19,700`, `8.5`, `0.07`.
@@ -95,8 +99,12 @@ pub fn format_compact(value: f64) -> String {
     }
 }
 
-fn group_thousands(digits: &str) -> String {
-    let (sign, digits) = digits.strip_prefix('-').map_or(("", digits), |digits| ("-", digits));
+/// Inserts thousands separators into an integer.
+fn group_thousands(integer: &str) -> String {
+    let (sign, digits) = match integer.strip_prefix('-') {
+        Some(digits) => ("-", digits),
+        None => ("", integer),
+    };
     let mut out = sign.to_owned();
     for (at, digit) in digits.chars().enumerate() {
         if at > 0 && (digits.len() - at).is_multiple_of(3) {

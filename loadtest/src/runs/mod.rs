@@ -70,8 +70,15 @@ pub fn read_runs(paths: &[PathBuf]) -> Result<Vec<Run>, Error> {
 
 /// Parses one run per line, skipping blank lines.
 fn parse_runs(text: &str) -> Result<Vec<Run>, String> {
-    let lines = text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty());
-    lines.map(|(at, line)| Run::parse(line).map_err(|reason| format!("line {}: {reason}", at + 1))).collect()
+    let mut runs = Vec::new();
+    for (index, line) in text.lines().enumerate() {
+        if line.trim().is_empty() {
+            continue;
+        }
+        let run = Run::parse(line).map_err(|reason| format!("line {}: {reason}", index + 1))?;
+        runs.push(run);
+    }
+    Ok(runs)
 }
 
 impl Run {
@@ -119,17 +126,22 @@ impl Run {
 
     /// The scenario's parameters as text. Runs with the same scenario and parameters are comparable.
     pub fn parameters_text(&self) -> String {
-        let given = self.fields.iter().filter(|(name, value)| {
-            let is_text = value.is_string() || value.is_boolean();
-            !METADATA_FIELDS.contains(&name.as_str()) && (is_text || (value.is_number() && is_parameter(name)))
-        });
-        given.map(|(name, value)| figure::format_with_title(name, value)).collect::<Vec<_>>().join(", ")
+        let mut parameters = Vec::new();
+        for (name, value) in &self.fields {
+            let is_metadata = METADATA_FIELDS.contains(&name.as_str());
+            let is_input = value.is_string() || value.is_boolean() || (value.is_number() && is_parameter(name));
+            if is_input && !is_metadata {
+                parameters.push(figure::format_with_title(name, value));
+            }
+        }
+        parameters.join(", ")
     }
 
     /// A field that is a list of number pairs. Other elements are skipped.
     pub fn number_pairs(&self, name: &str) -> Vec<(f64, f64)> {
         let pair = |value: &Value| Some((value.get(0)?.as_f64()?, value.get(1)?.as_f64()?));
-        self.fields.get(name).and_then(Value::as_array).into_iter().flatten().filter_map(pair).collect()
+        let Some(Value::Array(elements)) = self.fields.get(name) else { return Vec::new() };
+        elements.iter().filter_map(pair).collect()
     }
 }
 

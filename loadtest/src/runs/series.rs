@@ -28,10 +28,13 @@ pub fn group_runs(runs: &[Run]) -> Vec<RunGroup<'_>> {
     for run in runs {
         let parameters = run.parameters_text();
         let existing = groups.iter().position(|it| it.scenario == run.scenario() && it.parameters == parameters);
-        let at = existing.unwrap_or_else(|| {
-            groups.push(RunGroup { scenario: run.scenario(), parameters, series: Vec::new() });
-            groups.len() - 1
-        });
+        let at = match existing {
+            Some(at) => at,
+            None => {
+                groups.push(RunGroup { scenario: run.scenario(), parameters, series: Vec::new() });
+                groups.len() - 1
+            }
+        };
         groups[at].add(run);
     }
     groups

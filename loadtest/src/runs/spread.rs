@@ -37,8 +37,12 @@ impl MedianAndRange {
     /// Whether the medians differ by more than the range of either side. `None` if a side has only one run, which gives
     /// no range.
     pub fn differs_from(&self, other: &MedianAndRange) -> Option<bool> {
-        let has_ranges = self.count.min(other.count) > 1;
-        has_ranges.then(|| (self.median - other.median).abs() > self.range_width().max(other.range_width()))
+        if self.count <= 1 || other.count <= 1 {
+            return None;
+        }
+        let difference = (self.median - other.median).abs();
+        let widest_range = self.range_width().max(other.range_width());
+        Some(difference > widest_range)
     }
 }
 
