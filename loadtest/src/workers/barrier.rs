@@ -91,7 +91,8 @@ impl RunResults {
     }
 
     fn reading_at(&self, barrier: Barrier) -> &UsageReading {
-        let reading = self.readings.iter().find(|(passed, _)| *passed == barrier);
-        &reading.expect("a scenario reads only barriers that it has passed").1
+        let found = self.readings.iter().find(|(passed, _)| *passed == barrier);
+        let (_, reading) = found.expect("a scenario reads only barriers that it has passed");
+        reading
     }
 }

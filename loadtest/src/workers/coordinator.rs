@@ -25,7 +25,8 @@ pub(super) fn run(count: usize, processes: &MonitoredProcesses) -> Result<RunRes
     loop {
         // A worker's exit always shows as the end of its output, so this cannot block forever.
         let (worker, output_line) = pool.lines.recv().map_err(|_| Error::WorkerFailed)?;
-        match state.handle_line(worker, output_line.ok_or(Error::WorkerFailed)?)? {
+        let message = output_line.ok_or(Error::WorkerFailed)?;
+        match state.handle_line(worker, message)? {
             Action::Wait => status_line.show(Snapshot::sum(&state.snapshots)),
             Action::Release(barrier) => {
                 state.results.readings.push((barrier, UsageReading::measure(barrier, processes)?));
@@ -107,10 +108,8 @@ impl WorkerPool {
         let mut pool = Self { workers: Vec::new(), lines };
         for index in 0..count {
             let mut child = spawn_worker(index, count)?;
-            let input = child.stdin.take();
-            let output = child.stdout.take();
-            let input = input.expect("stdio is piped");
-            let output = output.expect("stdio is piped");
+            let input = child.stdin.take().expect("stdio is piped");
+            let output = child.stdout.take().expect("stdio is piped");
             let sender = sender.clone();
             // The thread ends with the worker's output, or when the receiver is dropped.
             thread::spawn(move || forward_lines(index, output, &sender));
@@ -146,6 +145,7 @@ fn spawn_worker(index: usize, count: usize) -> Result<Child, Error> {
     command.spawn().map_err(Error::system("a worker process"))
 }
 
+/// Forwards a worker's messages up to its tally. Sends `None` if the output ends or is invalid before the tally.
 fn forward_lines(worker: usize, output: ChildStdout, sender: &mpsc::SyncSender<(usize, Option<WorkerMessage>)>) {
     let lines = BufReader::new(output).lines().map_while(Result::ok);
     for line in lines.map_while(|line| WorkerMessage::parse(&line)) {

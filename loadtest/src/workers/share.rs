@@ -31,13 +31,14 @@ impl FromStr for WorkShare {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let numbers = text
-            .split_once('/')
-            .and_then(|(index, share_count)| Some((index.parse().ok()?, share_count.parse().ok()?)));
-        match numbers {
-            Some((index, share_count)) if index < share_count => Ok(Self { index, share_count }),
-            _ => Err("expected INDEX/COUNT, with INDEX less than COUNT"),
+        const EXPECTED: &str = "expected INDEX/COUNT, with INDEX less than COUNT";
+        let (index, share_count) = text.split_once('/').ok_or(EXPECTED)?;
+        let index: usize = index.parse().map_err(|_| EXPECTED)?;
+        let share_count: usize = share_count.parse().map_err(|_| EXPECTED)?;
+        if index >= share_count {
+            return Err(EXPECTED);
         }
+        Ok(Self { index, share_count })
     }
 }
 

@@ -77,6 +77,7 @@ pub(super) fn run_coordinated(scenario: &impl Scenario, share: WorkShare) -> Res
     Ok(())
 }
 
+/// Runs the scenario on a new runtime, and calls `on_progress` every second until it ends.
 fn run_worker(
     scenario: &impl Scenario,
     worker: &mut Worker,
