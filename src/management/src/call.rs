@@ -17,7 +17,8 @@ use crate::{Database, Role};
 
 /// A handler's interface to the router that runs it, including the identity of the caller.
 ///
-/// Methods have defaults because they were added after a release. The default of each check refuses.
+/// Methods that were added after a release have defaults, so that older implementations still compile. A default that
+/// checks a permission refuses it.
 #[async_trait]
 pub trait Server: Send + Sync {
     /// The virtual hosts and their modules.
@@ -74,7 +75,8 @@ pub trait Server: Send + Sync {
         Ok(self.send_iq(to, is_set, payload).await?)
     }
 
-    /// Fails if a directory decides a group's members, or with `room`, that the room refers to the group.
+    /// Fails if a directory decides a group's members. If `room` is given, fails if a directory decides that the room
+    /// refers to the group.
     async fn require_unsynchronized(&self, host: &str, group: &str, room: Option<&BareJid>) -> coded::Result<()> {
         #[allow(deprecated)]
         Ok(self.check_not_synchronized(host, group, room).await?)
@@ -102,7 +104,8 @@ pub trait Server: Send + Sync {
 
     /// Those of the named groups that are in [`Server::synchronized_groups`].
     async fn synchronized_among(&self, host: &str, groups: BTreeSet<String>) -> Result<BTreeSet<String>> {
-        Ok(&self.synchronized_groups(host).await? & &groups)
+        let synchronized = self.synchronized_groups(host).await?;
+        Ok(synchronized.intersection(&groups).cloned().collect())
     }
 
     /// The full names of those accounts that have one and that the caller may see.
@@ -116,7 +119,7 @@ pub trait Server: Send + Sync {
     }
 
     /// The number of replicated records, such as occupants, of each entity of these services that has any. `None`
-    /// unless all shards tell.
+    /// unless all shards have answered.
     async fn record_counts(&self, _services: &[BareJid]) -> coded::Result<Option<BTreeMap<String, u64>>> {
         Ok(None)
     }

@@ -109,7 +109,8 @@ impl std::fmt::Display for Error {
 
 impl std::error::Error for Error {}
 
-/// The JSON of a plain error, with a field that earlier releases ignore and omit.
+/// The serialized form of an `Error`: the JSON of a plain error, plus `notice`. Earlier releases ignore that field when
+/// they read an error, and omit it when they write one.
 #[derive(Serialize, Deserialize)]
 struct Encoding {
     kind: ErrorKind,

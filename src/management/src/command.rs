@@ -52,7 +52,8 @@ pub enum BackEndAccess {
     Denied,
     /// Each call is audited as usual.
     Allowed,
-    /// Calls come at the rate of a chat, so the audit log omits an hour's repeats for the same addresses.
+    /// Calls are as frequent as chat messages. So after one call, the audit log omits further calls for the same
+    /// addresses for an hour.
     Chat,
 }
 
@@ -110,9 +111,20 @@ pub struct DeclaredCommand<C> {
     pub output_schema: Value,
     /// The function that executes the command.
     pub handler: Handler<C>,
-    /// The address of the original `handler`, and the same function with coded errors. An extension may replace
-    /// `handler`, which the address reveals.
-    coded: Option<(usize, CodedHandler<C>)>,
+    /// The same function as `handler`, with coded errors. `None` after `map_context`.
+    coded: Option<CodedTwin<C>>,
+}
+
+/// The form of a command's `handler` whose errors keep their codes. An extension may replace the public `handler`, and
+/// the twin must then no longer be used.
+struct CodedTwin<C> {
+    /// The memory address of the original `handler`. A different address shows that it has been replaced.
+    plain_address: usize,
+    handler: CodedHandler<C>,
+}
+
+fn address_of<C>(handler: &Handler<C>) -> usize {
+    std::ptr::from_ref(&**handler).addr()
 }
 
 /// A type's `JsonSchema` implementation, without the type.
@@ -133,7 +145,8 @@ impl ErasedSchema {
         schema.ensure_object().entry("title").or_insert((self.name)().into());
         // A recursive type cannot be inlined.
         if !generator.definitions().is_empty() {
-            schema.insert("$defs".into(), generator.take_definitions(true).into());
+            let apply_transforms = true;
+            schema.insert("$defs".into(), generator.take_definitions(apply_transforms).into());
         }
         schema.to_value()
     }
@@ -175,6 +188,7 @@ impl<C: Send + 'static> DeclaredCommand<C> {
         Self::from_erased(name, route, role, description, [ErasedSchema::of::<I>(), ErasedSchema::of::<O>()], handler)
     }
 
+    /// The part of `define` that does not depend on the handler's types.
     fn from_erased(
         name: &'static str,
         route: &'static str,
@@ -190,10 +204,11 @@ impl<C: Send + 'static> DeclaredCommand<C> {
         };
         let input_schema = input.generate(SchemaSettings::draft2020_12());
         let output_schema = output.generate(SchemaSettings::draft2020_12().for_serialize());
-        let plain = coded.clone();
+        // The plain handler wraps the coded one, and turns its notices and errors into English text.
+        let wrapped = coded.clone();
         let handler: Handler<C> =
-            Box::new(move |call, input| Box::pin(plain(call, input).map_ok(in_english).err_into()));
-        let coded = Some((std::ptr::from_ref(&*handler).addr(), coded));
+            Box::new(move |call, input| Box::pin(wrapped(call, input).map_ok(in_english).err_into()));
+        let coded = Some(CodedTwin { plain_address: address_of(&handler), handler: coded });
         let back_end = BackEndAccess::Denied;
         let group_description = None;
         Self {
@@ -240,7 +255,7 @@ impl<C: Send + 'static> DeclaredCommand<C> {
     /// Takes the handler out of the command. Its errors keep their codes, unless an extension has replaced `handler`.
     pub fn into_handler(self) -> CodedHandler<C> {
         match self.coded {
-            Some((address, coded)) if address == std::ptr::from_ref(&*self.handler).addr() => coded,
+            Some(twin) if twin.plain_address == address_of(&self.handler) => twin.handler,
             _ => Arc::new(move |call, input| Box::pin((self.handler)(call, input).err_into())),
         }
     }

@@ -98,9 +98,11 @@ pub struct FoundMember {
 /// accounts.
 #[async_trait]
 pub trait Database: Store {
-    /// The number of a domain's accounts. A database maintains it.
+    /// The number of a domain's accounts. The default lists them all, but a database keeps a count.
     async fn account_count(&self, domain: &str) -> Result<u64, StoreError> {
-        Ok(self.accounts(domain, None, u32::MAX).await?.len() as u64)
+        let after = None;
+        let limit = u32::MAX;
+        Ok(self.accounts(domain, after, limit).await?.len() as u64)
     }
 
     /// Up to `limit` accounts or service entities (such as rooms) of a domain that have a value under `key` and an
@@ -127,7 +129,8 @@ pub trait Database: Store {
     /// The accounts and service entities (such as rooms) whose value under `key` may contain the account's address. The
     /// account itself may be missing. Only the keys of built-in modules have an index.
     async fn owners_mentioning(&self, key: &str, _account: &BareJid) -> Result<Vec<BareJid>, StoreError> {
-        Ok(self.owners_with_value(key, key).await?.iter().filter_map(|(owner, _)| BareJid::parse(owner).ok()).collect())
+        let owners = self.owners_with_value(key, key).await?;
+        Ok(owners.iter().filter_map(|(owner, _)| BareJid::parse(owner).ok()).collect())
     }
 
     /// Like [`Database::items_after`], but may skip all except the account's items on others' pubsub nodes, and the
@@ -156,9 +159,14 @@ pub trait Database: Store {
         text: &str,
         ids: RangeInclusive<StoredId>,
     ) -> Result<MessageBatch, StoreError> {
-        let (mut found, end) = self.messages_containing(owner, text, StoredId(ids.start().0.saturating_sub(1))).await?;
+        let id_before_range = StoredId(ids.start().0.saturating_sub(1));
+        let (mut found, cursor) = self.messages_containing(owner, text, id_before_range).await?;
         found.retain(|it| ids.contains(&it.id));
-        Ok((found, end.filter(|end| end < ids.end()).map(|end| StoredId(end.0 + 1)..=*ids.end())))
+        let remaining_ids = match cursor {
+            Some(last_searched) if last_searched < *ids.end() => Some(StoredId(last_searched.0 + 1)..=*ids.end()),
+            _ => None,
+        };
+        Ok((found, remaining_ids))
     }
 
     /// The archives that may have messages which name `address` outside a conversation with it, or which one of

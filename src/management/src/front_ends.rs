@@ -28,6 +28,7 @@ pub fn problem_response(status: StatusCode, detail: &str) -> Response {
     problem_with(status, json!({ "detail": detail }))
 }
 
+/// Builds the response from `body`, a JSON object, after adding the standard fields of RFC 9457 to it.
 fn problem_with(status: StatusCode, mut body: Value) -> Response {
     body["type"] = "about:blank".into();
     body["title"] = status.canonical_reason().into();
@@ -75,8 +76,8 @@ impl From<AdministrationError> for coded::Error {
     fn from(error: AdministrationError) -> Self {
         match error {
             AdministrationError::Exists => failure!(Conflict, "account-exists", "{error}").at("account"),
-            AdministrationError::Invalid(it) if it.argument("condition") == Some("conflict") => {
-                ErrorKind::Conflict.because(it)
+            AdministrationError::Invalid(notice) if notice.argument("condition") == Some("conflict") => {
+                ErrorKind::Conflict.because(notice)
             }
             AdministrationError::Invalid(notice) => ErrorKind::Invalid.because(notice),
             AdministrationError::NotFound(notice) => ErrorKind::NotFound.because(notice),

@@ -10,7 +10,8 @@ use unicode_normalization::UnicodeNormalization;
 use crate::coded::Result;
 use crate::command::ErasedSchema;
 
-/// A larger total of a filtered list may be only an upper bound, except on the last page.
+/// The largest total of a filtered list that is always exact. A larger total may be only an upper bound, except on the
+/// last page.
 pub const EXACT_TOTAL_MAX: u64 = 1_000;
 const DEFAULT_PAGE_SIZE: u32 = 50;
 const PAGE_SIZE_MAX: u32 = 1_000;
@@ -106,7 +107,7 @@ impl Paging {
         let mut items = Vec::from_iter(items);
         let total = Some(items.len() as u64);
         items.retain(|item| key(item).as_str() >= self.start_key());
-        sort(&mut items, false, &|item| (0, key(item)));
+        sort_by_text(&mut items, &key);
         Page { total, ..self.build_page(items, key) }
     }
 }
@@ -151,8 +152,9 @@ impl Listing {
         if self.has_default_order() {
             return Ok(self.paging.sort_and_page(items, key));
         }
+        // The later sort is stable, so this one decides the order of items that are equal in the requested field.
         let mut items = Vec::from_iter(items);
-        sort(&mut items, false, &|item| (0, key(item)));
+        sort_by_text(&mut items, &key);
         self.paginate(self.sorted(items)?)
     }
 
@@ -170,9 +172,12 @@ impl Listing {
         }
     }
 
+    /// The requested page of a whole, sorted list. The cursor is a position.
     fn paginate<T>(&self, items: Vec<T>) -> Result<Page<T>> {
         let total = items.len() as u64;
-        self.paging.page_at_position(items.into_iter().skip(self.paging.position()? as usize).collect(), total)
+        let position = self.paging.position()? as usize;
+        let from_position = items.into_iter().skip(position).collect();
+        self.paging.page_at_position(from_position, total)
     }
 
     /// The field to sort by, which must be one of `T`'s.
@@ -195,13 +200,12 @@ impl Listing {
         }
     }
 
+    /// Sorts by the requested field. Without one, the items keep their order, or are reversed if that is requested.
     fn sorted<T: Serialize + JsonSchema>(&self, mut items: Vec<T>) -> Result<Vec<T>> {
-        match (self.sorted_field::<T>()?, self.descending) {
-            (Some(field), descending) => {
-                sort(&mut items, descending, &|item| sort_key(serde_json::to_value(item).unwrap_or_default(), field))
-            }
-            (None, true) => items.reverse(),
-            (None, false) => {}
+        if let Some(field) = self.sorted_field::<T>()? {
+            sort(&mut items, self.descending, &|item| sort_key(serde_json::to_value(item).unwrap_or_default(), field));
+        } else if self.descending {
+            items.reverse();
         }
         Ok(items)
     }
@@ -210,19 +214,37 @@ impl Listing {
 /// A number and a text. A numeric field leaves the text empty, and any other field leaves the number at 0.
 type SortKey = (u64, String);
 
+/// Gives the keys of both directions one type. All keys of one sort are the same variant.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum DirectedKey {
+    Ascending(SortKey),
+    Descending(Reverse<SortKey>),
+}
+
 /// A stable sort. The key is dynamic, so that the sort is compiled once for each type of item, and not for each order.
 fn sort<T>(items: &mut [T], descending: bool, key: &dyn Fn(&T) -> SortKey) {
-    // `Result` only gives the keys of both directions one type. All keys of one sort are the same variant.
-    items.sort_by_cached_key(|item| if descending { Err(Reverse(key(item))) } else { Ok(key(item)) });
+    items.sort_by_cached_key(|item| {
+        if descending { DirectedKey::Descending(Reverse(key(item))) } else { DirectedKey::Ascending(key(item)) }
+    });
+}
+
+/// A stable, ascending sort by a text.
+fn sort_by_text<T>(items: &mut [T], text_of: &dyn Fn(&T) -> String) {
+    let descending = false;
+    sort(items, descending, &|item| text_key(text_of(item)));
+}
+
+fn text_key(text: String) -> SortKey {
+    (0, text)
 }
 
 /// Numbers sort numerically, and strings without regard to case and accents. A missing value sorts first.
 fn sort_key(mut item: Value, field: &str) -> SortKey {
     match vesta_notice::in_english(item[field].take()) {
-        Value::Null => (0, String::new()),
+        Value::Null => SortKey::default(),
         Value::Number(number) => (number.as_u64().unwrap_or(0), String::new()),
-        Value::String(text) => (0, fold(&text)),
-        other => (0, other.to_string()),
+        Value::String(text) => text_key(fold(&text)),
+        other => text_key(other.to_string()),
     }
 }
 
@@ -253,6 +275,7 @@ pub fn fold(text: &str) -> String {
     let mut folded = String::with_capacity(text.len());
     for character in text.nfkd().flat_map(char::to_lowercase) {
         match character {
+            // NFKD has split the accents off as combining marks, which are dropped.
             '\u{300}'..='\u{36f}' => {}
             'ß' => folded.push_str("ss"),
             'æ' => folded.push_str("ae"),

@@ -37,6 +37,7 @@ pub async fn page_with_names<T: Person>(
     rows: Vec<T>,
 ) -> Result<Page<Named<T>>> {
     if listing.search.is_none() && listing.has_default_order() {
+        // Without a search or a sort order, names do not affect the page, so only its rows need their names.
         let Page { items, next, total } = listing.paging.sort_and_page(rows, T::key);
         return Ok(Page { items: with_names(call, items).await, next, total });
     }
@@ -51,8 +52,11 @@ pub async fn page_with_names<T: Person>(
 
 /// Looks up the name of each row's user.
 pub async fn with_names<T: Person>(call: &CommandContext, rows: Vec<T>) -> Vec<Named<T>> {
-    let accounts =
-        Vec::from_iter(rows.iter().map(|row| row.address().split('/').next().unwrap_or_default().to_owned()));
+    let accounts = Vec::from_iter(rows.iter().map(|row| without_resource(row.address()).to_owned()));
     let names = call.full_names(&accounts).await;
     rows.into_iter().zip(accounts).map(|(row, account)| Named { row, name: names.get(&account).cloned() }).collect()
+}
+
+fn without_resource(address: &str) -> &str {
+    address.split('/').next().unwrap_or_default()
 }

@@ -19,7 +19,16 @@ pub use crate::compat::{done_response, parse_document, saved_response};
 /// Milliseconds per day.
 pub const DAY_MS: u64 = 24 * 3600 * 1000;
 
+/// The length of a date such as 2030-01-31.
+const DATE_CHARS: usize = 10;
+
+/// Ten years, with their leap days.
+const PERIOD_SECONDS_MAX: u64 = 3653 * DAY_MS / 1000;
+
 /// Defines a newtype that is a string in JSON.
+///
+/// After the type come the schema's `format`, the description of a valid value for error messages, the function that
+/// parses the string, and the function that writes it.
 macro_rules! text_type {
     ($(#[$doc:meta])* $name:ident($inner:ty), $format:literal, $expected:literal, $parse:expr, $write:expr) => {
         $(#[$doc])*
@@ -71,6 +80,12 @@ fn parse_jid_with_localpart(text: &str) -> Option<BareJid> {
     BareJid::parse(text.trim()).ok().filter(|jid| jid.local().is_some())
 }
 
+/// Parses a time into milliseconds since 1970. `None` if it is invalid or earlier than 1970.
+fn parse_unix_ms(text: &str) -> Option<u64> {
+    let time = DateTime::parse(text)?;
+    u64::try_from(time.0).ok()
+}
+
 text_type!(
     /// A user's address.
     Account(BareJid), "account", "an account such as user@example.com", parse_jid_with_localpart, BareJid::to_string
@@ -103,18 +118,18 @@ text_type!(
 text_type!(
     /// An instant, in milliseconds since 1970.
     Time(u64), "date-time", "a time such as 2030-01-31T12:00:00Z",
-    |text| DateTime::parse(text)?.0.try_into().ok(), |time| DateTime::from_unix_ms(*time).to_string()
+    parse_unix_ms, |time| DateTime::from_unix_ms(*time).to_string()
 );
 text_type!(
     /// A day in UTC, counted from 1970.
     Day(u64), "date", "a date such as 2030-01-31",
-    |text| u64::try_from(DateTime::parse(&format!("{text}T00:00:00Z"))?.0).ok().map(|time| time / DAY_MS),
-    |day| Time(day * DAY_MS).to_string().chars().take(10).collect()
+    |text| parse_unix_ms(&format!("{text}T00:00:00Z")).map(|time| time / DAY_MS),
+    |day| Time(day * DAY_MS).to_string().chars().take(DATE_CHARS).collect()
 );
 text_type!(
     /// A duration of at most ten years.
     Period(Duration), "period", "a duration of at most 10 years, such as 30min, 12h or 90d",
-    |text| humantime::parse_duration(text).ok().filter(|period| period.as_secs() <= 3653 * DAY_MS / 1000),
+    |text| humantime::parse_duration(text).ok().filter(|period| period.as_secs() <= PERIOD_SECONDS_MAX),
     |period| humantime::format_duration(*period).to_string()
 );
 
@@ -178,8 +193,8 @@ impl<T> Saved<T> {
 
 /// A schema transform. `vesta ctl` prints an output's other fields only with `--json`.
 pub fn print_only_first_field(schema: &mut Schema) {
-    let fields = schema.get_mut("properties").and_then(serde_json::Value::as_object_mut);
-    for field in fields.into_iter().flat_map(|fields| fields.values_mut().skip(1)).filter(|field| field.is_object()) {
+    let Some(fields) = schema.get_mut("properties").and_then(serde_json::Value::as_object_mut) else { return };
+    for field in fields.values_mut().skip(1).filter(|field| field.is_object()) {
         field["x-column"] = false.into();
     }
 }
@@ -187,8 +202,8 @@ pub fn print_only_first_field(schema: &mut Schema) {
 /// A schema transform that marks an input's fields as unchanged if omitted. Omitting one then differs from `""`, `[]`
 /// and `false`.
 pub fn mark_fields_unchanged_if_omitted(schema: &mut Schema) {
-    let fields = schema.get_mut("properties").and_then(serde_json::Value::as_object_mut);
-    for field in fields.into_iter().flat_map(|fields| fields.values_mut()).filter(|field| field.is_object()) {
+    let Some(fields) = schema.get_mut("properties").and_then(serde_json::Value::as_object_mut) else { return };
+    for field in fields.values_mut().filter(|field| field.is_object()) {
         field["x-kept-if-missing"] = true.into();
     }
 }
@@ -196,6 +211,9 @@ pub fn mark_fields_unchanged_if_omitted(schema: &mut Schema) {
 /// Parses XML that may begin with a byte order mark and a declaration.
 pub fn parse_xml(text: &str) -> Result<vesta_xmpp::Element> {
     let text = text.trim_start_matches('\u{feff}').trim();
-    let text = text.strip_prefix("<?xml").and_then(|rest| rest.split_once("?>")).map_or(text, |(_, rest)| rest.trim());
+    let text = match text.strip_prefix("<?xml").and_then(|rest| rest.split_once("?>")) {
+        Some((_declaration, document)) => document.trim(),
+        None => text,
+    };
     vesta_xmpp::Element::parse(text.as_bytes()).map_err(|cause| invalid!("xml-invalid", "invalid XML: {cause}", cause))
 }
