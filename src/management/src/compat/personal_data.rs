@@ -53,6 +53,7 @@ pub trait PersonalData: Send + Sync {
     }
 }
 
+/// Adapts an `AccountData` to `PersonalData`, by dropping the codes of its errors.
 struct WithPlainErrors<T>(T);
 
 #[async_trait]
