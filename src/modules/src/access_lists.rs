@@ -72,14 +72,20 @@ impl AddressPolicy for AccessLists {
     fn admits(&self, host: &str, jid: &Jid) -> bool {
         let Config { blocked, allowed, .. } = &self.0;
         let listed = |list: &[String]| list.iter().any(|entry| entry_matches(entry, jid));
-        !listed(blocked) && (allowed.is_empty() || listed(allowed) || entry_matches(host, jid))
+        if listed(blocked) {
+            return false;
+        }
+        // The allow list restricts only addresses outside the host's own domain and its subdomains.
+        allowed.is_empty() || listed(allowed) || entry_matches(host, jid)
     }
 }
 
 impl AccessLists {
+    /// Refuses a stanza if the lists exclude its sender, its recipient, or the user on whose behalf a room relays it.
     fn check_stanza(&self, context: &Context<'_>, stanza: &Envelope) -> Flow {
         if mediated_sender(stanza).is_some_and(|it| !self.admits(&context.host.domain, &it)) {
-            // A room would take an error as a sign that the user has left.
+            // The stanza is dropped silently, because the room would take an error as a sign that the recipient has
+            // left.
             return Flow::Handled;
         }
         if stanza.from.iter().chain(&stanza.to).all(|it| self.admits(&context.host.domain, it)) {

@@ -67,7 +67,7 @@ impl<const MAX: u32> TryFrom<u32> for Count<MAX> {
     type Error = String;
 
     fn try_from(count: u32) -> Result<Self, String> {
-        (1..=MAX).contains(&count).then_some(Self(count)).ok_or_else(|| format!("{count} is not between 1 and {MAX}"))
+        if (1..=MAX).contains(&count) { Ok(Self(count)) } else { Err(format!("{count} is not between 1 and {MAX}")) }
     }
 }
 
@@ -77,6 +77,7 @@ impl<const MAX: u32> From<Count<MAX>> for u32 {
     }
 }
 
+/// The module, which finds the configured overrides that apply to an account.
 pub(crate) struct Overrides {
     pub(crate) entries: Vec<Override>,
     pub(crate) groups: Arc<GroupCache>,
@@ -99,6 +100,7 @@ impl Module for Overrides {
 }
 
 impl Overrides {
+    /// Whether the entry covers the account: as one for all accounts of the host, by name, or through a group.
     async fn applies(&self, context: &Context<'_>, entry: &Override, account: &BareJid) -> Result<bool, StoreError> {
         let is_for_all = entry.accounts.is_none() && entry.groups.is_none();
         let is_of_this_host = account.domain() == context.host.domain;

@@ -66,7 +66,7 @@ impl Hook<SessionAvailable> for Announcements {
     }
 
     async fn on(&self, context: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
-        if let Err(error) = self.send_motd_if_unseen(context, event).await {
+        if let Err(error) = self.send_unseen_texts(context, event).await {
             tracing::warn!(%error, "cannot send the message of the day; will retry at the user's next login");
         }
         Flow::Continue
@@ -74,7 +74,9 @@ impl Hook<SessionAvailable> for Announcements {
 }
 
 impl Announcements {
-    async fn send_motd_if_unseen(&self, context: &mut Context<'_>, event: &SessionAvailable) -> Result<(), StoreError> {
+    /// Sends the message of the day unless the account has received this text. A new account first gets the welcome
+    /// message.
+    async fn send_unseen_texts(&self, context: &mut Context<'_>, event: &SessionAvailable) -> Result<(), StoreError> {
         let last_hash = context.read_value(LAST_MOTD_KEY).await?;
         let current = hash_name(&self.0.motd);
         if last_hash.as_deref() == Some(current.as_bytes()) {

@@ -29,7 +29,16 @@ pub(crate) type Filter<'a> = &'a (dyn Fn(&CatalogRow) -> bool + Sync);
 /// The catalogs of one key.
 pub(crate) struct Catalog {
     pub(crate) key: &'static str,
+    /// Computes the entry for a stored value that has changed.
     pub(crate) describe: fn(&StaleValue) -> CatalogEntry,
+}
+
+/// The part of a result that comes from stale entries, whose values have changed since the catalog's last update.
+struct StaleRows {
+    /// The rows that match the query.
+    rows: Vec<CatalogRow>,
+    /// The names of all stale entries. Their stored rows are outdated.
+    names: BTreeSet<String>,
 }
 
 /// Sorts without regard to case and accents.
@@ -37,6 +46,7 @@ pub(crate) fn text_key(text: &str) -> String {
     String::from_iter(fold(text).chars().take(SORT_KEY_CHARS_MAX)) + SEPARATOR
 }
 
+/// A sort key of fixed width, so that its text order is the order of the numbers.
 pub(crate) fn number_key(number: u64) -> String {
     format!("{number:016x}")
 }
@@ -48,7 +58,8 @@ pub(crate) fn successor(position: &str) -> String {
 
 /// Whether a position is at or after the query's bound, or in a descending query, before it.
 pub(crate) fn is_within_bound(query: &CatalogQuery, position: &str) -> bool {
-    query.bound.as_deref().is_none_or(|bound| (position < bound) == query.descending)
+    let Some(bound) = query.bound.as_deref() else { return true };
+    if query.descending { position < bound } else { position >= bound }
 }
 
 /// Sorts rows from several sources, and applies the query's limit.
@@ -117,13 +128,40 @@ impl Catalog {
         query: &CatalogQuery,
         filter: Filter<'_>,
     ) -> Result<Vec<CatalogRow>, StoreError> {
-        let mut rows = Vec::new();
-        let mut stale_names = BTreeSet::new();
-        let mut after = None;
         // The stale entries come first, so that a concurrent update cannot hide one from both reads.
+        let StaleRows { mut rows, names: stale_names } = self.read_stale(store, service, query, filter).await?;
+        // The stored rows follow, without the stale ones. Up to `query.limit` of them may sort before the rows so far.
+        let wanted = query.limit.saturating_add(rows.len());
+        let mut next = query.clone();
+        let batch_size = if query.words.is_empty() { ROW_BATCH_SIZE_MAX } else { FIRST_SEARCH_BATCH_SIZE };
+        next.limit = query.limit.saturating_add(stale_names.len()).min(batch_size);
+        while rows.len() < wanted {
+            let batch = store.catalog_rows(service.domain(), self.key, &next).await?;
+            // Only a full batch can be followed by another.
+            let last = batch.get(next.limit - 1).map(|row| row.position.clone());
+            rows.extend(batch.into_iter().filter(|row| !stale_names.contains(&row.name) && filter(row)));
+            let Some(last) = last else { break };
+            next.bound = Some(if query.descending { last } else { successor(&last) });
+            next.limit = (next.limit * 2).min(ROW_BATCH_SIZE_MAX);
+        }
+        merge(&mut rows, query);
+        Ok(rows)
+    }
+
+    /// Computes the current rows of a service's stale entries, without storing them.
+    async fn read_stale(
+        &self,
+        store: &dyn Store,
+        service: &BareJid,
+        query: &CatalogQuery,
+        filter: Filter<'_>,
+    ) -> Result<StaleRows, StoreError> {
+        let mut rows = Vec::new();
+        let mut names = BTreeSet::new();
+        let mut after = None;
         loop {
             for (_, entry) in self.next_stale(store, service.domain(), &mut after).await? {
-                stale_names.insert(entry.name.clone());
+                names.insert(entry.name.clone());
                 if let Some(row) = entry.into_row(query.order)
                     && is_within_bound(query, &row.position)
                     && filter(&row)
@@ -135,24 +173,9 @@ impl Catalog {
                 merge(&mut rows, query);
             }
             if after.is_none() {
-                break;
+                return Ok(StaleRows { rows, names });
             }
         }
-        // The stored rows follow, without the stale ones. Up to `query.limit` of them may sort before the rows so far.
-        let wanted = query.limit.saturating_add(rows.len());
-        let mut next = query.clone();
-        let batch_size = if query.words.is_empty() { ROW_BATCH_SIZE_MAX } else { FIRST_SEARCH_BATCH_SIZE };
-        next.limit = query.limit.saturating_add(stale_names.len()).min(batch_size);
-        while rows.len() < wanted {
-            let batch = store.catalog_rows(service.domain(), self.key, &next).await?;
-            let last = batch.get(next.limit - 1).map(|row| row.position.clone());
-            rows.extend(batch.into_iter().filter(|row| !stale_names.contains(&row.name) && filter(row)));
-            let Some(last) = last else { break };
-            next.bound = Some(if query.descending { last } else { successor(&last) });
-            next.limit = (next.limit * 2).min(ROW_BATCH_SIZE_MAX);
-        }
-        merge(&mut rows, query);
-        Ok(rows)
     }
 
     /// Like [`Catalog::read`], across services.
@@ -171,6 +194,7 @@ impl Catalog {
         Ok(rows)
     }
 
+    /// The number of entries in the catalogs of these services.
     pub(crate) async fn size(&self, store: &dyn Store, services: &[BareJid]) -> Result<u64, StoreError> {
         let mut size = 0;
         for service in services {
@@ -194,16 +218,19 @@ impl Catalog {
         let rows = self.read_merged(store, services, &query, filter.unwrap_or(&|_| true)).await?;
         let size = self.size(store, services).await?;
         let is_last = rows.len() < limit;
+        let is_only_page = is_last && query.bound.is_none();
         let total = match filter {
             None => size,
-            Some(_) if is_last && query.bound.is_none() => rows.len() as u64,
+            Some(_) if is_only_page => rows.len() as u64,
             Some(filter) => {
                 let mut counting = counting_query(&query, size);
+                // The last page always has the exact total.
                 if is_last {
                     counting.limit = usize::MAX;
                 }
                 let found = self.read_merged(store, services, &counting, filter).await?.len();
-                if found < counting.limit { found as u64 } else { size }
+                let has_counted_all = found < counting.limit;
+                if has_counted_all { found as u64 } else { size }
             }
         };
         let cursor =

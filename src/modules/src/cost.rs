@@ -56,8 +56,10 @@ fn expensive_shapes() -> impl Strategy<Value = StanzaShape> {
     let namespace = || (prop::sample::select(vec!["n", "\"", "é"]), prop::sample::select(vec![1, 60, 2_000]));
     let markers = ["", "<origin-id xmlns='urn:xmpp:sid:0' id='1'/>", "<x xmlns='vcard-temp:x:update'/>"];
     (runs, namespace(), namespace(), any::<bool>(), prop::sample::select(markers.to_vec())).prop_map(
-        |(runs, a, b, is_wrapped, marker)| {
-            let [a, b] = [a, b].map(|(character, length)| character.repeat(length));
+        |(runs, (a_character, a_length), (b_character, b_length), is_wrapped, marker)| {
+            // These are the namespaces of the prefixes `a` and `b` in the units.
+            let a = a_character.repeat(a_length);
+            let b = b_character.repeat(b_length);
             let children: String = runs.into_iter().map(|(unit, count)| unit.repeat(count)).collect();
             let children = if is_wrapped { format!("<w xmlns='w{b}'>{children}</w>") } else { children };
             let attributes = format!("xmlns:a='a{a}' xmlns:b='b{b}' xmlns:u='{}'", ns::MUC_USER);
@@ -66,6 +68,8 @@ fn expensive_shapes() -> impl Strategy<Value = StanzaShape> {
     )
 }
 
+/// One stanza for each path: to an online, an offline and a remote user, to a room and an occupant, as presence in a
+/// room, and as a pubsub item.
 fn stanzas_with_shape(StanzaShape { attributes, children }: &StanzaShape) -> [String; 7] {
     let message = |to: &str, kind: &str| {
         format!("<message to='{to}' type='{kind}' {attributes}><body>.</body>{children}</message>")
@@ -113,8 +117,8 @@ fn check_cost(world: &World, actors: &[Actor<'_>], size: u64, label: &str, step:
         cost.bytes_max
     );
     let received = actors.iter().flat_map(|actor| std::iter::from_fn(|| actor.take_received()));
-    let written =
-        Vec::from_iter(received.chain(std::iter::from_fn(|| world.take_sent_to_remote())).map(|it| to_xml(&it)));
+    let sent_to_remote = std::iter::from_fn(|| world.take_sent_to_remote());
+    let written = Vec::from_iter(received.chain(sent_to_remote).map(|it| to_xml(&it)));
     for stanza in &written {
         assert!(
             stanza.len() as u64 <= OUTPUT_SIZE_LIMIT.for_input(size),
@@ -133,16 +137,18 @@ proptest! {
         let world = world("");
         let stanzas = stanzas_with_shape(&shape);
         let actors = set_up(&world);
+        let [romeo, juliet] = &actors;
         let size = (shape.attributes.len() + shape.children.len()) as u64;
         for stanza in &stanzas {
-            let written = check_cost(&world, &actors, size, &stanza[..50], || actors[0].sends(stanza));
+            let written = check_cost(&world, &actors, size, &stanza[..50], || romeo.sends(stanza));
+            // The message to the nurse is only stored, because she is offline.
             prop_assert!(written > 0 || stanza.contains("nurse@"), "{}", &stanza[..50]);
         }
         // Stanzas that are read back from the store must meet the same limits.
         let items = format!("<pubsub xmlns='{}'><items node='n'/></pubsub>", ns::PUBSUB);
         let archive = format!("<query xmlns='{}'/>", ns::ARCHIVE);
         for (to, kind, query) in [(JULIET, "set", &archive), (ROOM, "set", &archive), ("pubsub.example.com", "get", &items)] {
-            let written = check_cost(&world, &actors, size, to, || actors[1].sends(&format!("<iq type='{kind}' id='q' to='{to}'>{query}</iq>")));
+            let written = check_cost(&world, &actors, size, to, || juliet.sends(&format!("<iq type='{kind}' id='q' to='{to}'>{query}</iq>")));
             prop_assert!(written > 0, "{to}");
         }
         let nurse = world.connect("nurse@example.com/n");

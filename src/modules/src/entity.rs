@@ -108,12 +108,15 @@ pub(crate) fn parse_boolean(text: &str) -> Option<bool> {
 pub(crate) fn take_child(stanza: &mut Envelope, namespace: &str, name: &str) -> Option<Element> {
     let child = stanza.to_element().ok()?.take_child(namespace, name)?;
     let flags = stanza.flags;
-    let mut is_first = true;
-    stanza
-        .remove_children(|child_namespace, child_name| {
-            (child_namespace, child_name) == (namespace, name) && std::mem::take(&mut is_first)
-        })
-        .ok()?;
+    let mut has_removed = false;
+    let is_first_match = |child_namespace: &str, child_name: &str| {
+        if has_removed || child_namespace != namespace || child_name != name {
+            return false;
+        }
+        has_removed = true;
+        true
+    };
+    stanza.remove_children(is_first_match).ok()?;
     stanza.flags = flags;
     Some(child)
 }

@@ -34,7 +34,8 @@ pub(crate) async fn erase_from_values(
             && let Some(value) = call.database().data(&owner, key).await?
             && let Some(request) = eraser(&parse_stored_xml(&value)?, &erasure.account)
         {
-            erasure.record(&owner, call.request(&owner, request).await)?;
+            let outcome = call.request(&owner, request).await;
+            erasure.record(&owner, outcome)?;
         }
     }
     Ok(())

@@ -20,16 +20,13 @@ pub(crate) struct Setting {
     values: Vec<String>,
 }
 
+/// Lists a form's fields as settings, whose names lack `prefix`. A password's value is shown only if `with_password`.
 pub(crate) fn settings_from_form(form: &Form, prefix: &str, with_password: bool) -> Page<Setting> {
     let setting = |field: &Field| {
         let name = field.name.as_deref().filter(|name| *name != "FORM_TYPE")?;
-        let choices: Vec<_> = field.options.iter().map(|option| option.value.as_str()).collect();
-        let hint = match field.kind {
-            Some(FieldKind::Boolean) => " (0 or 1)".into(),
-            _ if choices.is_empty() => String::new(),
-            _ => format!(" ({})", choices.join(", ")),
-        };
-        let values = if name.ends_with("secret") && !with_password { Vec::new() } else { field.values.clone() };
+        let hint = value_hint(field);
+        let is_hidden = name.ends_with("secret") && !with_password;
+        let values = if is_hidden { Vec::new() } else { field.values.clone() };
         Some(Setting {
             name: name.strip_prefix(prefix).unwrap_or(name).into(),
             value: values.join("\n"),
@@ -38,6 +35,15 @@ pub(crate) fn settings_from_form(form: &Form, prefix: &str, with_password: bool)
         })
     };
     form.fields.iter().filter_map(setting).collect()
+}
+
+/// The values that a field accepts, as a suffix for its label. Empty if the field offers no choices.
+fn value_hint(field: &Field) -> String {
+    if matches!(field.kind, Some(FieldKind::Boolean)) {
+        return " (0 or 1)".into();
+    }
+    let choices: Vec<_> = field.options.iter().map(|option| option.value.as_str()).collect();
+    if choices.is_empty() { String::new() } else { format!(" ({})", choices.join(", ")) }
 }
 
 /// Builds a submitted form from `NAME=VALUE` lines. A repeated name gives several values.
@@ -56,9 +62,11 @@ pub(crate) fn parse_setting_lines(form_type: &str, prefix: &str, lines: &[String
         let full_name = if has_own_prefix { name.to_owned() } else { [prefix, name].concat() };
         fields.entry(full_name).or_default().push(value);
     }
-    Ok(fields
-        .into_iter()
-        .fold(Form::of_type(FormKind::Submit, form_type), |form, (name, values)| form.with(Field::new(&name, values))))
+    let mut form = Form::of_type(FormKind::Submit, form_type);
+    for (name, values) in fields {
+        form = form.with(Field::new(&name, values));
+    }
+    Ok(form)
 }
 
 /// Formats one setting as `NAME=VALUE` lines, one per line of `value`.

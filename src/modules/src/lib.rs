@@ -143,6 +143,7 @@ pub fn declare(declarations: &mut vesta_management::Declarations) {
     }
 }
 
+/// Stands in for the disabled modules, and registers each of them as disabled.
 struct DisabledModules(Vec<Arc<dyn Module>>);
 
 impl Module for DisabledModules {
@@ -175,6 +176,8 @@ modules! {
     |config, started_at| {
         const UPDATE_BADGES: xep0430_inbox::TotalObserver = |context| Box::pin(xep0357_push::unread_total_changed(context));
         let last_activity = xep0012_last_activity::LastActivity::new(&config.last_activity, started_at);
+
+        // PEP comes first, with the conversions and overlays that other modules add to it.
         let caps = Arc::new(xep0115_caps::Capabilities::default());
         let mut conversions = xep0163_pep::Conversions::default();
         let extensions: [(bool, fn(&mut _)); 6] = [
@@ -186,7 +189,11 @@ modules! {
             (true, xep0292_vcard4::add_conversions),
             (true, xep0492_notification_settings::add_conversions),
         ];
-        extensions.into_iter().filter(|(enabled, _)| *enabled).for_each(|(_, extend)| extend(&mut conversions));
+        for (is_enabled, add_conversions) in extensions {
+            if is_enabled {
+                add_conversions(&mut conversions);
+            }
+        }
         let groups = Arc::new(groups::Groups::new(&config.groups));
         let bookmark_source = (config.groups.enabled && config.bookmarks.enabled).then(|| groups.cache.clone());
         conversions.overlays.extend(bookmark_source.clone().map(|it| Arc::new(xep0402_bookmarks::SharedOverlay(it)) as _));
@@ -198,11 +205,15 @@ modules! {
         });
         conversions.overlays.extend(vcard_link.clone().map(|it| it as _));
         let pep = xep0163_pep::Pep::new(&config.pep, config.caps.enabled.then(|| caps.clone()), conversions);
+
+        // These modules keep their data in PEP.
         let with_pep = |switch: &Switch| switch.enabled && config.pep.enabled;
         let avatars = Arc::new(xep0398_avatars::Avatars(pep.clone()));
         let bookmarks = Arc::new(xep0402_bookmarks::Bookmarks { pep: pep.clone(), groups: bookmark_source });
         let vcard4 = Arc::new(xep0292_vcard4::VCard4 { pep: pep.clone(), link: vcard_link });
         let has_displayed = config.displayed.enabled && config.pep.enabled;
+
+        // These modules extend vCards and private storage.
         let vcard_extensions = [
             with_pep(&config.vcard4).then(|| vcard4.clone() as _),
             with_pep(&config.avatars).then(|| avatars.clone() as _),
@@ -213,9 +224,12 @@ modules! {
             xep0054_vcard::VCards::new(&config.vcard).with_extensions(vcard_extensions.into_iter().flatten().collect());
         let private = xep0049_private::PrivateStorage::new(&config.private)
             .with_provider(with_pep(&config.bookmarks).then(|| bookmarks.clone() as _));
+
+        // Blocking passes the reports in its requests on to the module for spam reports.
         let reports = Arc::new(xep0377_spam_reports::SpamReports(config.spam_reports.clone()));
         let blocking =
             xep0191_blocking::Blocking(config.blocking.clone(), config.spam_reports.enabled.then(|| reports.clone()));
+
         let inbox = xep0430_inbox::Inbox {
             config: config.inbox.clone(),
             pep: has_displayed.then(|| pep.clone()),
@@ -227,6 +241,8 @@ modules! {
             .with_extension(&xep0045_muc::mucsub::user_archive::SubscribedRooms);
         let account_limits =
             account_limits::Overrides { entries: config.account_limits.overrides.clone(), groups: groups.cache.clone() };
+
+        // Rooms use the groups, the block lists and the inbox.
         let mut rooms = xep0045_muc::MucService::new(&config.muc, &config.archive)
             .with_groups(groups.cache.clone())
             .with_subscriptions(config.mucsub);

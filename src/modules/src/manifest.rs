@@ -73,7 +73,10 @@ impl Manifest {
     }
 }
 
-/// Takes entries of the form `key: Config, MANIFEST, is_enabled => instance;`.
+/// Defines `Config`, `MANIFESTS` and `all_with_enabled_flag` from one list of the modules.
+///
+/// The input starts with `|config, started_at| { … }`, whose statements build the parts that the entries share. Each
+/// entry has the form `key: Config, MANIFEST, is_enabled => instance;`.
 macro_rules! modules {
     (
         |$config:ident, $started_at:ident| { $($shared:tt)* }

@@ -77,6 +77,25 @@ struct Usage {
     contacted: BTreeMap<String, u64>,
 }
 
+impl Usage {
+    /// The number of strangers whom the account has first contacted in the 24 hours before `now`.
+    fn strangers_in_last_day(&self, now: u64) -> usize {
+        self.contacted.values().filter(|time| **time != NOT_A_STRANGER && **time + DAY_MS > now).count()
+    }
+
+    /// The value to store under `CONTACTED_KEY`.
+    fn to_stored_text(&self) -> String {
+        let strangers = self.contacted.iter().filter(|(_, time)| **time != NOT_A_STRANGER);
+        String::from_iter(strangers.map(|(hash, time)| format!("{hash} {time}\n")))
+    }
+}
+
+/// Parses a stored line into the hash of a stranger's address and the time of the first contact.
+fn parse_contact(line: &str) -> Option<(String, u64)> {
+    let (hash, time) = line.split_once(' ')?;
+    Some((hash.to_owned(), time.parse().ok()?))
+}
+
 /// When an account was created. `None` if it has a role.
 async fn created_at(context: &Context<'_>, account: &BareJid) -> Result<Option<u64>, StoreError> {
     let has_role = context.store().access(account).await?.is_some_and(|it| it.has_role);
@@ -94,6 +113,7 @@ impl NewAccounts {
         created_at.is_some_and(|it| context.now().0 < it + u64::from(self.0.age_days) * DAY_MS)
     }
 
+    /// Reads the account's usage. Deletes the stored list of strangers once the account is no longer new.
     async fn load(&self, context: &mut Context<'_>) -> Result<Usage, StoreError> {
         let created_at = if context.is_privileged() { None } else { created_at(context, &context.account.jid).await? };
         let mut stored = context.read_value(CONTACTED_KEY).await?.unwrap_or_default();
@@ -101,16 +121,15 @@ impl NewAccounts {
             context.write(vec![Change::DataRemove { key: CONTACTED_KEY.into() }]).await?;
             stored.clear();
         }
-        let parse =
-            |line: &str| line.split_once(' ').and_then(|(hash, time)| Some((hash.to_owned(), time.parse().ok()?)));
-        Ok(Usage { created_at, contacted: String::from_utf8_lossy(&stored).lines().filter_map(parse).collect() })
+        let contacted = String::from_utf8_lossy(&stored).lines().filter_map(parse_contact).collect();
+        Ok(Usage { created_at, contacted })
     }
 
     /// Whether a stanza is within the limit. If so, its strangers are counted.
     async fn admit(&self, context: &mut Context<'_>, usage: &mut Usage, stanza: &Envelope) -> Result<bool, StoreError> {
         let now = context.now().0;
         let mut strangers = BTreeMap::new();
-        let used = usage.contacted.values().filter(|time| **time != NOT_A_STRANGER && **time + DAY_MS > now).count();
+        let used = usage.strangers_in_last_day(now);
         for peer in addressed_people(context, stanza) {
             let hash = hash_name(peer.as_str());
             if usage.contacted.contains_key(&hash) || context.contacts().await?.has_consented(&peer) {
@@ -128,19 +147,16 @@ impl NewAccounts {
         }
         if !strangers.is_empty() {
             usage.contacted.append(&mut strangers);
-            let lines = usage
-                .contacted
-                .iter()
-                .filter(|(_, time)| **time != NOT_A_STRANGER)
-                .map(|(hash, time)| format!("{hash} {time}\n"));
-            let value = String::from_iter(lines).into();
+            let value = usage.to_stored_text().into();
             context.write(vec![Change::DataPut { key: CONTACTED_KEY.into(), value }]).await?;
         }
         Ok(true)
     }
 
+    /// Refuses a stanza with which a new account would exceed its limit.
     async fn check(&self, context: &mut Context<'_>, stanza: &Envelope) -> Result<Flow, StoreError> {
-        // A command has no session. An outage of the database must not stop conversations.
+        // A stanza without a session comes from a command, and is exempt. So are all stanzas while the store is away,
+        // because an outage of the database must not stop conversations.
         if context.session.is_none()
             || stanza.kind.is_error()
             || stanza.flags.is_chat_state_alone()
@@ -152,7 +168,8 @@ impl NewAccounts {
             Some(usage) => usage,
             None => self.load(context).await?,
         };
-        let is_admitted = !self.is_new(context, usage.created_at) || self.admit(context, &mut usage, stanza).await?;
+        let is_limited = self.is_new(context, usage.created_at);
+        let is_admitted = if is_limited { self.admit(context, &mut usage, stanza).await? } else { true };
         context.account.cache(usage);
         if is_admitted {
             return Ok(Flow::Continue);
@@ -171,16 +188,23 @@ fn addressed_people(context: &Context<'_>, stanza: &Envelope) -> Vec<Jid> {
     let message = if stanza.flags.has(Flags::MUC_USER) { stanza.to_element().ok() } else { None };
     let invitations = message.iter().filter_map(|it| it.child(ns::MUC_USER, "x")).flat_map(Element::children);
     let invited = invitations.filter(|it| it.name() == "invite").flat_map(|it| jid_attribute(it, "to"));
-    let recipient = match (context.domain_kind(to.domain()), to.is_full()) {
-        (Some(DomainKind::Service), false) => None,
-        // A server refuses a groupchat message to a user's bare JID.
-        (_, false) if stanza.kind == StanzaType::Message(MessageType::Groupchat) => None,
-        (Some(DomainKind::Service), true) => Some(to.clone()),
-        // This may be an occupant of a remote room that the account has joined. Each occupant counts by itself.
-        (kind, true) if kind != Some(DomainKind::Host) && has_directed_presence(context, to) => Some(to.clone()),
-        _ => Some(to.to_bare().into()),
-    };
+    let recipient = counted_recipient(context, stanza, to);
     invited.map(|it| it.to_bare().into()).chain(recipient).collect()
+}
+
+/// The address under which a stanza's recipient counts: an occupant's full JID, or a user's bare JID. `None` if the
+/// recipient is a room or another service entity.
+fn counted_recipient(context: &Context<'_>, stanza: &Envelope, to: &Jid) -> Option<Jid> {
+    let kind = context.domain_kind(to.domain());
+    let is_at_service = kind == Some(DomainKind::Service);
+    if !to.is_full() {
+        // A server refuses a groupchat message to a user's bare JID, so such a message can only reach a room.
+        let is_groupchat = stanza.kind == StanzaType::Message(MessageType::Groupchat);
+        return if is_at_service || is_groupchat { None } else { Some(to.to_bare().into()) };
+    }
+    // An address that has the account's directed presence may be in a remote room that the account has joined.
+    let may_be_occupant = is_at_service || (kind != Some(DomainKind::Host) && has_directed_presence(context, to));
+    if may_be_occupant { Some(to.clone()) } else { Some(to.to_bare().into()) }
 }
 
 #[async_trait]

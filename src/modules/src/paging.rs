@@ -42,6 +42,14 @@ fn count_fitting<'a>(items: impl Iterator<Item = (&'a str, u64)>) -> usize {
     count
 }
 
+/// The most items that the page for `request` may have.
+fn items_max(request: Option<&Request>) -> usize {
+    match request.and_then(|it| it.max) {
+        Some(requested) => PAGE_ITEMS_MAX.min(requested as usize),
+        None => PAGE_ITEMS_MAX,
+    }
+}
+
 /// Selects the page that `query` requests. `describe` returns an item's id and the escaped size of its other content.
 /// The `<set/>` is returned if the request had one, or if the page is not the whole list.
 pub(crate) fn select_page<T>(
@@ -50,47 +58,67 @@ pub(crate) fn select_page<T>(
     describe: impl Fn(&T) -> (&str, u64),
 ) -> Result<(Range<usize>, Option<Element>), StanzaError> {
     let request = query.child(ns::RSM, "set").map(Request::parse).transpose()?;
-    let max = request.as_ref().and_then(|it| it.max).map_or(PAGE_ITEMS_MAX, |max| PAGE_ITEMS_MAX.min(max as usize));
-    let find = |id: &str| all.iter().position(|item| describe(item).0 == id).ok_or(Condition::ItemNotFound);
-    let from = |start: usize| start..start + count_fitting(all[start..].iter().take(max).map(&describe));
-    let until = |end: usize| end - count_fitting(all[..end].iter().rev().take(max).map(&describe))..end;
+    let max = items_max(request.as_ref());
+    let index_of = |id: &str| all.iter().position(|item| describe(item).0 == id).ok_or(Condition::ItemNotFound);
+    let page_from = |start: usize| {
+        let length = count_fitting(all[start..].iter().take(max).map(&describe));
+        start..start + length
+    };
+    let page_until = |end: usize| {
+        let length = count_fitting(all[..end].iter().rev().take(max).map(&describe));
+        end - length..end
+    };
     let range = match request.as_ref().map(|it| &it.position) {
-        None | Some(Position::First) => from(0),
-        Some(Position::After(id)) => from(find(id)? + 1),
-        Some(Position::Index(index)) => from(all.len().min(*index as usize)),
-        Some(Position::Before(id)) => until(find(id)?),
-        Some(Position::Last) => until(all.len()),
+        None | Some(Position::First) => page_from(0),
+        Some(Position::After(id)) => page_from(index_of(id)? + 1),
+        Some(Position::Index(index)) => page_from(all.len().min(*index as usize)),
+        Some(Position::Before(id)) => page_until(index_of(id)?),
+        Some(Position::Last) => page_until(all.len()),
     };
     let items = &all[range.clone()];
-    let id = |item| describe(item).0.to_owned();
-    let first_index = items.first().map(|_| range.start as u32);
-    let set =
-        Page { first: items.first().map(id), first_index, last: items.last().map(id), count: Some(all.len() as u32) };
-    Ok((range, (request.is_some() || items.len() < all.len()).then(|| set.to_element())))
+    let id_of = |item| describe(item).0.to_owned();
+    let set = Page {
+        first: items.first().map(id_of),
+        first_index: if items.is_empty() { None } else { Some(range.start as u32) },
+        last: items.last().map(id_of),
+        count: Some(all.len() as u32),
+    };
+    let needs_set = request.is_some() || items.len() < all.len();
+    Ok((range, needs_set.then(|| set.to_element())))
 }
 
 /// A client's request for a page of a catalog, in an order by name.
 pub(crate) struct CatalogPaging {
     /// Selects the rows that [`CatalogPaging::select`] needs.
     pub(crate) query: CatalogQuery,
+    /// The number of rows before the page, if the client asks for a page by its index.
     skipped: usize,
+    /// The most items in the page.
     max: usize,
+    /// Whether the request has a `<set/>`.
     has_set: bool,
 }
 
 impl CatalogPaging {
+    /// Reads the `<set/>` in `payload`. `order` is the number of the catalog's order to page through.
     pub(crate) fn parse(payload: &Element, order: usize) -> Result<Self, StanzaError> {
         let request = payload.child(ns::RSM, "set").map(Request::parse).transpose()?;
-        let max = request.as_ref().and_then(|it| it.max).map_or(PAGE_ITEMS_MAX, |max| PAGE_ITEMS_MAX.min(max as usize));
-        let (bound, descending, skipped) = match request.as_ref().map(|it| &it.position) {
-            None | Some(Position::First) => (None, false, 0),
-            Some(Position::After(id)) => (Some(successor(id)), false, 0),
-            Some(Position::Index(index)) => (None, false, *index as usize),
-            Some(Position::Before(id)) => (Some(id.clone()), true, 0),
-            Some(Position::Last) => (None, true, 0),
+        let max = items_max(request.as_ref());
+        let position = request.as_ref().map(|it| &it.position);
+        let bound = match position {
+            Some(Position::After(id)) => Some(successor(id)),
+            Some(Position::Before(id)) => Some(id.clone()),
+            None | Some(Position::First | Position::Index(_) | Position::Last) => None,
         };
-        // XEP-0059 §2.7: a request for no items asks for the count.
-        let limit = skipped.saturating_add(1 + if max == 0 { PAGE_ITEMS_MAX } else { max });
+        let descending = matches!(position, Some(Position::Before(_) | Position::Last));
+        let skipped = match position {
+            Some(Position::Index(index)) => *index as usize,
+            _ => 0,
+        };
+        // XEP-0059 §2.7: a request for no items asks for the count, so rows are read all the same.
+        let rows_wanted = if max == 0 { PAGE_ITEMS_MAX } else { max };
+        // One more row shows whether the list continues after the page.
+        let limit = skipped.saturating_add(rows_wanted + 1);
         let query = CatalogQuery { order, descending, bound, limit, ..CatalogQuery::default() };
         Ok(Self { query, skipped, max, has_set: request.is_some() })
     }
@@ -117,24 +145,32 @@ impl CatalogPaging {
         } else {
             is_unbounded.then_some(self.skipped)
         };
-        let (count, counted) = if is_unbounded && is_complete {
+        let has_read_whole_list = is_unbounded && is_complete;
+        // Otherwise a second query reads the list from its start. If that query reaches its limit, there is no count.
+        let (count, counted_rows) = if has_read_whole_list {
             (Some(found), Vec::new())
         } else {
             let counting = counting_query(&self.query, size);
             let limit = counting.limit;
-            let counted = read(counting).await?;
-            ((counted.len() < limit).then_some(counted.len()), counted)
+            let counted_rows = read(counting).await?;
+            let count = if counted_rows.len() < limit { Some(counted_rows.len()) } else { None };
+            (count, counted_rows)
         };
-        let index = |first: &CatalogRow| {
-            known_index.or(count.map(|_| counted.partition_point(|row| row.position < first.position)))
+        let first_index = match (rows.first(), known_index) {
+            (Some(_), Some(index)) => Some(index),
+            (Some(first), None) if count.is_some() => {
+                Some(counted_rows.partition_point(|row| row.position < first.position))
+            }
+            _ => None,
         };
         let set = Page {
             first: rows.first().map(|row| row.name.clone()),
-            first_index: rows.first().and_then(index).map(|it| it as u32),
+            first_index: first_index.map(|it| it as u32),
             last: rows.last().map(|row| row.name.clone()),
             count: count.map(|it| it as u32),
         };
-        Ok((rows, (self.has_set || length < found).then(|| set.to_element())))
+        let needs_set = self.has_set || length < found;
+        Ok((rows, needs_set.then(|| set.to_element())))
     }
 }
 

@@ -12,6 +12,7 @@ use vesta_xmpp::{Element, Envelope, StanzaError};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Refusal {
     pub(crate) error: StanzaError,
+    /// The application-specific condition.
     pub(crate) detail: Option<Box<Element>>,
     /// The error's text with its code, for an administrator.
     notice: Option<Notice>,
@@ -26,18 +27,21 @@ impl Refusal {
         Self { error: self.error.with_text(text), ..self }
     }
 
+    /// A refusal whose text is the English wording of `notice`.
     pub(crate) fn because(condition: Condition, notice: Notice) -> Self {
         Self { error: StanzaError::new(condition).with_text(notice.english()), detail: None, notice: Some(notice) }
     }
 
-    /// The notice for a command that applies a service's rules itself.
+    /// The refusal as a notice with the stanza error's wording. It serves admin commands that check a service's rules
+    /// themselves instead of sending a request.
     pub(crate) fn into_notice(self) -> Notice {
         self.notice.unwrap_or_default().reworded(|_| self.error.to_string())
     }
 
     /// The error for an administrator's request.
     pub(crate) fn explain(self, context: &Context<'_>) -> StanzaError {
-        StanzaError { text: self.notice.map(|it| context.explain(it)).or(self.error.text), ..self.error }
+        let explanation = self.notice.map(|notice| context.explain(notice));
+        StanzaError { text: explanation.or(self.error.text), ..self.error }
     }
 }
 

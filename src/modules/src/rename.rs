@@ -23,11 +23,14 @@ fn rewrite_element(rename: &Rename, old: &Element, name: &str) -> Element {
     if let Some(address) = old.attribute(name).and_then(|it| rename.apply(it)) {
         new.set(name, address.as_str());
     }
-    old.nodes().iter().fold(new, |new, node| match node {
-        Node::Element(child) => new.with_child(rewrite_element(rename, child, name)),
-        Node::Text(text) => {
-            let address = if old.name() == name { rename.apply(text) } else { None };
-            new.with_text(address.map_or_else(|| text.clone(), |it| it.to_string()))
-        }
-    })
+    for node in old.nodes() {
+        new = match node {
+            Node::Element(child) => new.with_child(rewrite_element(rename, child, name)),
+            Node::Text(text) => {
+                let address = if old.name() == name { rename.apply(text) } else { None };
+                new.with_text(address.map_or_else(|| text.clone(), |it| it.to_string()))
+            }
+        };
+    }
+    new
 }

@@ -20,32 +20,37 @@ pub struct Sender {
     pub sender_removed: bool,
 }
 
-/// Looks up each id once.
+/// Resolves account ids to senders, and caches the results so that each id is looked up once.
 #[derive(Default)]
 pub struct Senders(BTreeMap<AccountId, Sender>);
 
 impl Senders {
-    /// The account with this id.
+    /// The account with this id. Without an id, the sender is unknown.
     pub async fn name(&mut self, store: &dyn Store, id: Option<AccountId>) -> Result<Sender, StoreError> {
         let Some(id) = id else { return Ok(Sender::default()) };
         if let Some(known) = self.0.get(&id) {
             return Ok(known.clone());
         }
-        // An id may be the sender's address itself.
-        let address = if id.as_str().contains(['@', '.']) { BareJid::parse(id.as_str()).ok() } else { None };
-        let found = match (store.id_owner(&id).await?, address) {
-            (Some(owner), _) => Sender { sender: Some(owner.name.to_string()), sender_removed: owner.is_removed },
-            (None, Some(name)) => Sender {
-                sender: Some(name.to_string()),
-                sender_removed: store.name_owner(&name).await?.is_some_and(|it| it.id != id),
-            },
-            (None, None) => Sender { sender: None, sender_removed: true },
-        };
+        let found = look_up(store, &id).await?;
         Ok(self.0.entry(id).or_insert(found).clone())
     }
 }
 
-/// Whether a message from this address has its author from a local room. Any other sender may have forged it.
+/// Reads from the store which account has or had this id.
+async fn look_up(store: &dyn Store, id: &AccountId) -> Result<Sender, StoreError> {
+    if let Some(owner) = store.id_owner(id).await? {
+        return Ok(Sender { sender: Some(owner.name.to_string()), sender_removed: owner.is_removed });
+    }
+    // The store does not know the id, but an id may be the sender's address itself.
+    let looks_like_address = id.as_str().contains(['@', '.']);
+    let address = if looks_like_address { BareJid::parse(id.as_str()).ok() } else { None };
+    let Some(address) = address else { return Ok(Sender { sender: None, sender_removed: true }) };
+    let has_new_owner = store.name_owner(&address).await?.is_some_and(|owner| owner.id != *id);
+    Ok(Sender { sender: Some(address.to_string()), sender_removed: has_new_owner })
+}
+
+/// Whether `from` is an occupant of a local room. Only then can the author that a message names be trusted, because any
+/// other sender may have forged it.
 pub fn is_local_occupant(routes: &RouteTable, from: &str) -> bool {
     Jid::parse(from).is_ok_and(|it| it.is_full() && routes.kind(it.domain()) == Some(DomainKind::Service))
 }

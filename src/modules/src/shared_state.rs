@@ -58,23 +58,30 @@ impl Service for SharedState {
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
         context.wait_for_fence().await?;
         let current = read_xml(context.store(), &context.account.jid, VALUE_KEY).await?;
-        match Request::decode(true, request).ok_or(Condition::BadRequest)? {
-            Request::Get {} => return Ok(current),
-            Request::Put { text } if text.is_empty() => context.remove_entity().await?,
-            Request::Put { text } => store_value(context, Value { text }).await?,
-            Request::Acquire { holder, seconds } => {
-                let now = context.now().0 / 1000;
-                let is_available = current
-                    .as_ref()
-                    .and_then(Lease::decode)
-                    .is_none_or(|lease| lease.until <= now || lease.holder == holder);
-                if is_available {
-                    store_value(context, Lease { holder, until: now.saturating_add(seconds) }).await?;
-                    return Ok(Some(Granted {}.encode()));
+        let is_iq_set = true;
+        match Request::decode(is_iq_set, request).ok_or(Condition::BadRequest)? {
+            Request::Get {} => Ok(current),
+            Request::Put { text } => {
+                // An empty text deletes the value.
+                if text.is_empty() {
+                    context.remove_entity().await?;
+                } else {
+                    store_value(context, Value { text }).await?;
                 }
+                Ok(None)
+            }
+            Request::Acquire { holder, seconds } => {
+                let now_seconds = context.now().0 / 1000;
+                let current_lease = current.as_ref().and_then(Lease::decode);
+                let is_held_by_other = current_lease.is_some_and(|it| it.until > now_seconds && it.holder != holder);
+                if is_held_by_other {
+                    // A response without `Granted` refuses the lease.
+                    return Ok(None);
+                }
+                store_value(context, Lease { holder, until: now_seconds.saturating_add(seconds) }).await?;
+                Ok(Some(Granted {}.encode()))
             }
         }
-        Ok(None)
     }
 
     async fn account_removed(&self, _: &Context<'_>, _: &str) -> Result<(), AccountError> {
@@ -82,6 +89,7 @@ impl Service for SharedState {
     }
 }
 
+/// Stores a value or a lease at the addressed entity, and creates the entity if needed.
 async fn store_value(context: &mut Context<'_>, value: impl Encoded) -> Result<(), StoreError> {
     context.create_entity().await?;
     context.write(vec![Change::DataPut { key: VALUE_KEY.into(), value: value.encode().to_bytes("") }]).await

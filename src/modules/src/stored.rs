@@ -50,34 +50,57 @@ pub fn put_pep_nodes(
 ) -> (Vec<Change>, Vec<String>) {
     let mut conversions = Conversions::default();
     crate::xep0402_bookmarks::add_conversions(&mut conversions);
-    let items = |name: &str| nodes.iter().find(|node| node.name == name).map_or(&[][..], |node| &node.items);
-    let in_pep = items(LEGACY_NODE).last().and_then(|item| item.payload.clone());
-    let in_pep = in_pep.map(|storage| Element::new(ns::PRIVATE, "query").with_child(storage));
-    // Without XEP-0402 bookmarks, those in the legacy node, or else those in the private XML, are converted.
-    let source = if items(NATIVE_NODE).is_empty() { in_pep.as_ref().or(private) } else { None };
-    let has_legacy = in_pep.is_some();
-    let created = nodes.iter().map(|node| node.created_at).max().unwrap_or_default();
-    let publications = conversions.imports.iter().flat_map(|import| source.map(import.convert).unwrap_or_default());
-    for publication in publications.filter(|it| it.node != LEGACY_NODE || !has_legacy) {
-        if nodes.iter().all(|node| node.name != publication.node) {
-            nodes.push(NodeSnapshot::new(publication.node, account.clone(), created));
-        }
-        let item = Item {
-            id: publication.id,
-            payload: Some(publication.payload),
-            publisher: account.to_string(),
-            published_at: created,
-        };
-        for node in nodes.iter_mut().filter(|node| node.name == publication.node) {
-            node.items.push(item.clone());
-        }
-    }
+    add_converted_bookmarks(account, &mut nodes, private, &conversions);
     let Conversions { presets, .. } = conversions;
     nodes::store_changes_for_nodes(
         &ServiceProfile { limits: Limits::default(), is_pep: true, administrators: Vec::new(), presets },
         account,
         nodes,
     )
+}
+
+/// Converts the bookmarks in the legacy node, or else those in the private XML, and adds the results to `nodes`. An
+/// account that has XEP-0402 bookmarks is left as it is.
+fn add_converted_bookmarks(
+    account: &BareJid,
+    nodes: &mut Vec<NodeSnapshot>,
+    private: Option<&Element>,
+    conversions: &Conversions,
+) {
+    if !items_of(nodes, NATIVE_NODE).is_empty() {
+        return;
+    }
+    // The conversions read private XML, so the legacy node's `<storage/>` gets the same wrapper.
+    let legacy_storage = items_of(nodes, LEGACY_NODE).last().and_then(|item| item.payload.clone());
+    let legacy_query = legacy_storage.map(|storage| Element::new(ns::PRIVATE, "query").with_child(storage));
+    let Some(source) = legacy_query.as_ref().or(private) else { return };
+    let has_legacy_bookmarks = legacy_query.is_some();
+    let created_at = nodes.iter().map(|node| node.created_at).max().unwrap_or_default();
+    for publication in conversions.imports.iter().flat_map(|import| (import.convert)(source)) {
+        if publication.node == LEGACY_NODE && has_legacy_bookmarks {
+            continue;
+        }
+        if nodes.iter().all(|node| node.name != publication.node) {
+            nodes.push(NodeSnapshot::new(publication.node, account.clone(), created_at));
+        }
+        let item = Item {
+            id: publication.id,
+            payload: Some(publication.payload),
+            publisher: account.to_string(),
+            published_at: created_at,
+        };
+        for node in nodes.iter_mut().filter(|node| node.name == publication.node) {
+            node.items.push(item.clone());
+        }
+    }
+}
+
+/// The items of the node with this name. Empty if there is no such node.
+fn items_of<'a>(nodes: &'a [NodeSnapshot], name: &str) -> &'a [Item] {
+    match nodes.iter().find(|node| node.name == name) {
+        Some(node) => &node.items,
+        None => &[],
+    }
 }
 
 /// Returns the changes that store a pubsub service's node under the address `entity`, and whether the node had an

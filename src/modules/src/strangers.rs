@@ -26,6 +26,7 @@ pub(crate) const MANIFEST: Manifest =
 
 /// How many of the newest messages are searched for one that is no invitation.
 const MESSAGES_EXAMINED: u32 = 4;
+/// The same number, if the message must also be from a given author.
 const MESSAGES_EXAMINED_FOR_AUTHOR: u32 = 50;
 
 /// Key `strangers`.
@@ -78,15 +79,32 @@ pub(crate) async fn has_conversation(
         backwards: true,
     };
     let messages = context.store().log_page(&context.account.jid, &query).await?;
-    let counts = |it: Envelope| {
-        mediated_sender(&it).is_none() && author.is_none_or(|author| it.sender_bare_jid() == Some(author.to_bare()))
-    };
-    let is_conversation = |it: &&StoredMessage| Envelope::read_standalone(&it.stanza).is_ok_and(counts);
-    let Some(newest) = messages.iter().rfind(is_conversation) else { return Ok(false) };
+    let newest = messages.iter().rfind(|stored| counts_as_conversation(stored, author));
+    let Some(newest) = newest else { return Ok(false) };
     // The conversation may have been with an earlier owner of the name.
     let is_local = context.routes.is_host(peer.domain());
     let owner = if is_local { context.store().name_owner(&peer.to_bare()).await? } else { None };
     Ok(owner.is_none_or(|it| it.since <= newest.id.arrival_time()))
+}
+
+/// Whether a stored message is neither a room's invitation nor a decline, and is from `author` if one is given.
+fn counts_as_conversation(stored: &StoredMessage, author: Option<&Jid>) -> bool {
+    let Ok(message) = Envelope::read_standalone(&stored.stanza) else { return false };
+    mediated_sender(&message).is_none()
+        && author.is_none_or(|author| message.sender_bare_jid() == Some(author.to_bare()))
+}
+
+/// Reduces an invitation or decline to the addresses and the room's password, so that it carries no text of its sender.
+/// `user` is the message's `muc#user` element.
+fn strip_text(stanza: &mut Envelope, mut user: User) {
+    for mediated in user.invitations.iter_mut().chain(&mut user.decline) {
+        mediated.reason = None;
+        mediated.goes_on = None;
+    }
+    let stripped =
+        User { invitations: user.invitations, decline: user.decline, password: user.password, ..User::default() };
+    stanza.content = stripped.to_element().to_bytes(ns::CLIENT);
+    stanza.flags.0 &= !(Flags::BODY | Flags::SUBJECT).0;
 }
 
 /// Whether one of the account's sessions has sent presence to this user or room.
@@ -95,6 +113,7 @@ pub(crate) fn has_directed_presence(context: &Context<'_>, peer: &Jid) -> bool {
 }
 
 impl StrangerFilter {
+    /// Whether `sender` is no stranger to the account.
     async fn is_known_sender(&self, context: &mut Context<'_>, sender: &Jid) -> Result<bool, StoreError> {
         let is_own_server =
             sender.as_str() == context.host.domain || context.domain_kind(sender.domain()) == Some(DomainKind::Service);
@@ -111,7 +130,8 @@ impl StrangerFilter {
         has_conversation(context, &sender.to_bare().into(), None).await
     }
 
-    /// Whether a message passes. An invitation or decline may lose its text.
+    /// Returns whether a message passes. A room's invitation or decline is judged by the sender that it names, and its
+    /// text is removed from `stanza` unless that sender is known and the room can vouch for the name.
     async fn admit(
         &self,
         context: &mut Context<'_>,
@@ -136,21 +156,15 @@ impl StrangerFilter {
         if is_known && is_vouched {
             return Ok(true);
         }
-        let Some(mut user) = stanza.to_element().ok().as_ref().and_then(User::from_stanza) else { return Ok(false) };
+        let Some(user) = stanza.to_element().ok().as_ref().and_then(User::from_stanza) else { return Ok(false) };
         // A known sender whom nobody vouches for, and a stranger's decline through a local room, pass without any text.
-        let passes = is_known || (is_local_room && user.invitations.is_empty());
-        for it in user.invitations.iter_mut().chain(&mut user.decline) {
-            it.reason = None;
-            it.goes_on = None;
-        }
-        let user =
-            User { invitations: user.invitations, decline: user.decline, password: user.password, ..User::default() };
-        let stanza = Arc::make_mut(stanza);
-        stanza.content = user.to_element().to_bytes(ns::CLIENT);
-        stanza.flags.0 &= !(Flags::BODY | Flags::SUBJECT).0;
+        let is_local_decline = is_local_room && user.invitations.is_empty();
+        let passes = is_known || is_local_decline;
+        strip_text(Arc::make_mut(stanza), user);
         Ok(passes)
     }
 
+    /// Applies the policy to a message. Errors and messages without a sender always pass.
     async fn check_sender(&self, context: &mut Context<'_>, stanza: &mut Arc<Envelope>) -> Flow {
         if stanza.kind.is_error() {
             return Flow::Continue;
@@ -160,6 +174,7 @@ impl StrangerFilter {
         };
         match self.admit(context, &sender, stanza).await {
             Ok(true) => Flow::Continue,
+            // A stranger's chat states and the messages that a room relays are dropped without an error.
             Ok(false) if stanza.flags.is_chat_state_alone() || stanza.flags.has(Flags::MUC_USER) => Flow::Handled,
             Ok(false) => {
                 context.count_event("strangers", "refused", 1);

@@ -31,9 +31,10 @@ pub(crate) fn take_received_xml(actor: &Actor<'_>) -> Vec<String> {
 
 /// Whether `text` contains each word of `pattern`, and none of those that start with `!`.
 fn matches_pattern(text: &str, pattern: &str) -> bool {
-    pattern
-        .split(' ')
-        .all(|word| word.strip_prefix('!').map_or_else(|| text.contains(word), |word| !text.contains(word)))
+    pattern.split(' ').all(|word| match word.strip_prefix('!') {
+        Some(forbidden) => !text.contains(forbidden),
+        None => text.contains(word),
+    })
 }
 
 /// Asserts that the actor has received one stanza per pattern, and returns the last.

@@ -136,6 +136,7 @@ impl Hook<SessionUnavailable> for LastActivity {
 /// Whether a privacy list hides this presence from strangers and from every subscriber. If the roster cannot be read,
 /// the presence counts as hidden.
 async fn was_invisible(context: &mut Context<'_>, presence: &Envelope) -> bool {
+    // This made-up address is in no roster, so it stands for any stranger.
     let is_visible_to_strangers =
         vesta_xmpp::Jid::from_prepared("stranger.invalid").is_ok_and(|it| context.may_send(presence, &it));
     if is_visible_to_strangers {

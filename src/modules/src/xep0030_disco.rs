@@ -134,6 +134,7 @@ async fn visible_disco<'a>(
     })
 }
 
+/// The payload of a disco#info response.
 pub(crate) fn info_element(disco: &Disco) -> Element {
     let identity = |it: &vesta_engine::hooks::Identity| disco::Identity {
         name: it.name.clone(),
@@ -149,12 +150,16 @@ pub(crate) fn info_element(disco: &Disco) -> Element {
 
 /// The result of looking up the node that a request names.
 enum NodeLookup {
+    /// The request names no node.
     None,
     /// No module has the node, or the requester may not see it.
     Unknown,
+    /// The payload of the response.
     Found(Element),
 }
 
+/// Asks the modules for the node that the request names. The first answer counts, except for the list of ad-hoc
+/// commands, for which all answers are merged.
 async fn find_node(context: &mut Context<'_>, request: &IqRequest<'_>) -> Result<NodeLookup, StanzaError> {
     let query = request.payload()?;
     if query.attribute("node").is_none_or(str::is_empty) {
@@ -164,11 +169,13 @@ async fn find_node(context: &mut Context<'_>, request: &IqRequest<'_>) -> Result
     let is_shared = query.namespace() == ns::DISCO_ITEMS && query.attribute("node") == Some(ns::COMMANDS);
     let mut found: Option<Element> = None;
     for nodes in &context.hooks.nodes {
-        match nodes.node(context, request, &query).await? {
-            Some(answer) if !is_shared => return Ok(NodeLookup::Found(answer)),
-            Some(answer) => found = Some(answer.with_children(found.iter().flat_map(Element::children).cloned())),
-            None => {}
+        let Some(answer) = nodes.node(context, request, &query).await? else { continue };
+        if !is_shared {
+            return Ok(NodeLookup::Found(answer));
         }
+        let earlier_items = found.iter().flat_map(Element::children).cloned();
+        let merged = answer.with_children(earlier_items);
+        found = Some(merged);
     }
     Ok(found.map_or(NodeLookup::Unknown, NodeLookup::Found))
 }

@@ -63,8 +63,10 @@ pub struct PrivateStorage {
 /// Another module that provides the content of one private element, such as bookmarks.
 #[async_trait]
 pub(crate) trait ElementProvider: Send + Sync {
+    /// Whether `element` has the name of the element that this module provides.
     fn handles_element(&self, element: &Element) -> bool;
 
+    /// Returns the provided element of the context's account.
     async fn get(&self, context: &mut Context<'_>) -> Result<Element, StanzaError>;
 
     /// Returns a client's element without the parts that `get` adds and that must not be stored.
@@ -91,17 +93,20 @@ impl PrivateStorage {
             .filter(|provider| private.elements.iter().any(|element| provider.handles_element(element)))
     }
 
+    /// Answers with the requested elements. An element that is not stored is returned empty.
     async fn get(&self, context: &mut Context<'_>, requested: PrivateXmlQuery) -> IqAnswer {
         if requested.elements.len() > self.config.elements_max {
             let text = format!("A request may contain at most {} elements.", self.config.elements_max);
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         // §2.3: one namespace at a time.
-        if requested.elements.windows(2).any(|pair| pair[0].namespace() != pair[1].namespace()) {
+        let mixes_namespaces = requested.elements.windows(2).any(|pair| pair[0].namespace() != pair[1].namespace());
+        if mixes_namespaces {
             return Err(Condition::BadRequest.into());
         }
         let mut stored = load_private_xml(context).await?;
         if let Some(provider) = self.provider_for(&requested) {
+            // The provider's element goes first, so that the search below prefers it to the stored copy.
             stored.elements.insert(0, provider.get(context).await?);
         }
         let mut elements: Vec<Element> = Vec::new();
@@ -115,6 +120,8 @@ impl PrivateStorage {
         Ok(Some(PrivateXmlQuery { elements }.to_element()))
     }
 
+    /// Stores the submitted elements in place of those with the same names. If one of them belongs to a provider, the
+    /// provider saves it too, but only after the quota has been checked.
     async fn set(&self, context: &mut Context<'_>, mut submitted: PrivateXmlQuery) -> IqAnswer {
         if submitted.elements.len() > self.config.elements_max {
             return Err(too_large_error());
@@ -126,21 +133,16 @@ impl PrivateStorage {
             && let Some(element) = submitted.elements.iter_mut().rfind(|element| provider.handles_element(element))
         {
             let part = provider.part_to_store(context, element).await?;
-            provided = Some((provider, std::mem::replace(element, part.clone()), part));
+            // The private storage gets only that part, while the provider also needs the element as it was submitted.
+            let as_submitted = std::mem::replace(element, part.clone());
+            provided = Some((provider, as_submitted, part));
         }
-        for element in submitted.elements {
-            stored.elements.retain(|other| !has_same_name(other, &element));
-            // An empty element reads the same as a missing one, so it is not stored.
-            if element.nodes().is_empty() && element.attributes().next().is_none() {
-                continue;
-            }
-            stored.elements.push(element);
-        }
+        replace_elements(&mut stored, submitted.elements);
         // An element that another module provides is stored here too, so that it counts towards the quota and survives
         // if that module is disabled.
         let change = self.to_store_change(&stored)?;
-        if let Some((provider, element, part)) = provided {
-            provider.set(context, &element, part).await?;
+        if let Some((provider, as_submitted, part)) = provided {
+            provider.set(context, &as_submitted, part).await?;
         }
         context.write(vec![change]).await?;
         Ok(None)
@@ -156,6 +158,18 @@ impl PrivateStorage {
             return Err(too_large_error());
         }
         Ok(Change::DataPut { key: STORAGE_KEY.into(), value })
+    }
+}
+
+/// Puts each of `elements` in the place of the stored element with the same name.
+fn replace_elements(stored: &mut PrivateXmlQuery, elements: Vec<Element>) {
+    for element in elements {
+        stored.elements.retain(|other| !has_same_name(other, &element));
+        // An empty element reads the same as a missing one, so it is not stored.
+        let is_empty = element.nodes().is_empty() && element.attributes().next().is_none();
+        if !is_empty {
+            stored.elements.push(element);
+        }
     }
 }
 

@@ -51,11 +51,13 @@ const CHANGE_SIGNAL: &str = "search";
 const VALUE_CHARS_MAX: usize = 128;
 /// The number of accounts that are read and checked together.
 const BATCH_ACCOUNTS: u32 = 128;
-/// The index does not know in which field a text is. A search checks at most this many batches of its candidates beyond
-/// its results.
+/// The store's index does not know in which field a text is, so it also returns accounts that do not match. A search
+/// checks at most this many batches more than its results would fill.
 const EXTRA_BATCHES_MAX: usize = 80;
 /// The number of leading `SEARCH_FIELDS` that a search without a data form has.
 const PLAIN_FIELD_COUNT: usize = 4;
+/// The allowance for the XML around the values of one result.
+const RESULT_OVERHEAD_BYTES: u64 = 256;
 /// A larger cache is emptied.
 const CACHED_ACCOUNTS_MAX: usize = 100_000;
 /// The searchable fields: name, label, and path in a vCard. The last field is offered only in the data form.
@@ -94,11 +96,31 @@ pub struct UserSearch {
     pub(crate) publishes_all: bool,
 }
 
+/// An account's values for `SEARCH_FIELDS`, in the same order.
 type SearchableValues = [String; 5];
 
 /// The searchable vCard fields of the accounts that searches have checked.
 #[derive(Default)]
-struct UserDirectory(HashMap<BareJid, SearchableValues>);
+struct UserDirectory {
+    values_by_account: HashMap<BareJid, SearchableValues>,
+}
+
+/// What a user searches for. All terms are in lower case, and an empty term matches every text.
+struct Criteria {
+    /// The term of the field `search`, which may occur in any of several fields.
+    any_field_term: String,
+    /// The term for each of `SEARCH_FIELDS`.
+    terms: [String; 5],
+    /// The value of each of `OPENFIRE_FIELDS`, if the search has sent it.
+    switches: [Option<bool>; 3],
+}
+
+/// The accounts that a search has found.
+struct Matches {
+    found: Vec<(BareJid, SearchableValues)>,
+    /// Whether the search has stopped before the last candidate.
+    has_more_candidates: bool,
+}
 
 impl Module for UserSearch {
     fn name(&self) -> &'static str {
@@ -125,6 +147,7 @@ fn searchable_values(card: &Element) -> SearchableValues {
     SEARCH_FIELDS.map(|(.., path)| text(path).unwrap_or_default().trim().chars().take(VALUE_CHARS_MAX).collect())
 }
 
+/// Sends the new values of the context's account to the search service, which updates its cache.
 fn signal_change(context: &Context<'_>, values: &SearchableValues) {
     let body =
         Element::new("", "values").with_children(values.iter().map(|value| Element::new("", "value").with_text(value)));
@@ -152,7 +175,9 @@ impl Hook<Signal> for UserSearch {
         {
             let mut texts = body.children().map(Element::text);
             directory.make_room();
-            directory.0.insert(signal.from.clone(), SEARCH_FIELDS.map(|_| texts.next().unwrap_or_default()));
+            directory
+                .values_by_account
+                .insert(signal.from.clone(), SEARCH_FIELDS.map(|_| texts.next().unwrap_or_default()));
             context.account.cache(directory);
         }
         Flow::Continue
@@ -174,9 +199,10 @@ impl Hook<Rename> for UserSearch {
 }
 
 impl UserDirectory {
+    /// Empties the cache if it is full.
     fn make_room(&mut self) {
-        if self.0.len() >= CACHED_ACCOUNTS_MAX {
-            self.0.clear();
+        if self.values_by_account.len() >= CACHED_ACCOUNTS_MAX {
+            self.values_by_account.clear();
         }
     }
 
@@ -188,10 +214,10 @@ impl UserDirectory {
         accounts: &[BareJid],
     ) -> Result<(), StoreError> {
         self.make_room();
-        let missing = Vec::from_iter(accounts.iter().filter(|account| !self.0.contains_key(*account)));
+        let missing = Vec::from_iter(accounts.iter().filter(|account| !self.values_by_account.contains_key(*account)));
         let reads = Vec::from_iter(missing.iter().map(|it| search.load_values(context, it)));
         let values = try_join_all(reads).await?;
-        self.0.extend(missing.into_iter().cloned().zip(values));
+        self.values_by_account.extend(missing.into_iter().cloned().zip(values));
         Ok(())
     }
 }
@@ -204,13 +230,20 @@ fn openfire_values(account: &BareJid, [first, last, _, email, full_name]: &Searc
 
 /// Whether `text` has the parts between the wildcards of a lower-case `term`, in their order.
 fn contains(text: &str, term: &str) -> bool {
-    term.split('*').try_fold(text.to_lowercase().as_str(), |rest, part| Some(rest.split_once(part)?.1)).is_some()
+    let text = text.to_lowercase();
+    let mut rest = text.as_str();
+    for part in term.split('*') {
+        let Some((_, after_part)) = rest.split_once(part) else { return false };
+        rest = after_part;
+    }
+    true
 }
 
 fn text_fields() -> impl Iterator<Item = Field> {
     SEARCH_FIELDS.into_iter().map(|(name, label, _)| field(name, FieldKind::TextSingle, label, None))
 }
 
+/// The answer to a request for the search fields, which offers them both as plain fields and as a data form.
 fn empty_query() -> Element {
     let form = Form::of_type(FormKind::Form, NAMESPACE).with(field("search", FieldKind::TextSingle, "Search", None));
     let form =
@@ -222,7 +255,70 @@ fn empty_query() -> Element {
         .with_child(text_fields().fold(form, Form::with).to_element())
 }
 
+impl Criteria {
+    /// Reads the criteria from the data form of a search, or else from the plain fields of its query.
+    fn parse(query: &Element, form: Option<&Form>) -> Self {
+        let term = |name: &str| {
+            let text = match form {
+                Some(form) => form.value(name).map(str::to_owned),
+                None => query.child(NAMESPACE, name).map(Element::text),
+            };
+            text.unwrap_or_default().trim().to_lowercase()
+        };
+        Self {
+            any_field_term: term("search"),
+            terms: SEARCH_FIELDS.map(|(name, ..)| term(name)),
+            switches: OPENFIRE_FIELDS.map(|name| parse_boolean(&term(name))),
+        }
+    }
+
+    /// Whether the user has filled in no field. Wildcards alone count only in the field `search`.
+    fn is_empty(&self) -> bool {
+        self.any_field_term.is_empty() && self.terms.iter().all(|term| term.trim_matches('*').is_empty())
+    }
+
+    /// Whether Openfire's switches choose where `any_field_term` may occur.
+    fn has_switches(&self) -> bool {
+        !self.any_field_term.is_empty() && self.switches.iter().any(Option::is_some)
+    }
+
+    /// All terms as words without wildcards, by which the store's index selects the candidates.
+    fn text_for_index(&self) -> String {
+        let Self { any_field_term, terms, .. } = self;
+        format!("{any_field_term} {}", terms.join(" ")).replace('*', " ")
+    }
+
+    fn matches(&self, account: &BareJid, values: &SearchableValues) -> bool {
+        self.matches_each_field(account, values) && self.matches_any_field_term(account, values)
+    }
+
+    /// Whether each of `SEARCH_FIELDS` contains its own term. The user name counts as a nickname.
+    fn matches_each_field(&self, account: &BareJid, values: &SearchableValues) -> bool {
+        let local = account.local().unwrap_or_default();
+        SEARCH_FIELDS.into_iter().enumerate().all(|(index, (name, ..))| {
+            let term = &self.terms[index];
+            contains(&values[index], term) || (name == "nick" && contains(local, term))
+        })
+    }
+
+    /// Whether `any_field_term` occurs in a text that is switched on. Without switches, all texts are searched.
+    fn matches_any_field_term(&self, account: &BareJid, values: &SearchableValues) -> bool {
+        let [user, name, _] = openfire_values(account, values);
+        let [first, last, nick, email, _] = values;
+        let local = account.local().unwrap_or_default();
+        let texts_by_switch: [&[&str]; 3] = [&[local, &user], &[&name, first, last, nick], &[email]];
+        for (texts, switch) in texts_by_switch.into_iter().zip(self.switches) {
+            let is_searched = !self.has_switches() || switch == Some(true);
+            if is_searched && texts.iter().any(|text| contains(text, &self.any_field_term)) {
+                return true;
+            }
+        }
+        false
+    }
+}
+
 impl UserSearch {
+    /// Reads the searchable values that everybody may see from an account's stored vCard.
     async fn load_values(&self, context: &Context<'_>, account: &BareJid) -> Result<SearchableValues, StoreError> {
         let mut card =
             context.store().data(account, xep0054_vcard::STORAGE_KEY).await?.and_then(|it| parse_stored_xml(&it).ok());
@@ -234,82 +330,64 @@ impl UserSearch {
         Ok(card.as_ref().map(searchable_values).unwrap_or_default())
     }
 
+    /// Answers a search with one page of its results.
     async fn search(&self, context: &mut Context<'_>, query: &Element) -> Result<Element, Refusal> {
         let form = query.child(ns::DATA_FORMS, "x").map(Form::parse).transpose()?;
-        let term = |name: &str| {
-            let text = form.as_ref().map_or_else(
-                || query.child(NAMESPACE, name).map(Element::text),
-                |form| form.value(name).map(str::to_owned),
-            );
-            text.unwrap_or_default().trim().to_lowercase()
-        };
-        let any_field_term = term("search");
-        let terms = SEARCH_FIELDS.map(|(name, ..)| term(name));
-        if any_field_term.is_empty() && terms.iter().all(|it| it.trim_matches('*').is_empty()) {
+        let criteria = Criteria::parse(query, form.as_ref());
+        if criteria.is_empty() {
             return Err(Refusal::from(Condition::BadRequest).with_text("Fill in at least one field."));
         }
-        let switches = OPENFIRE_FIELDS.map(|name| parse_boolean(&term(name)));
-        let has_switches = !any_field_term.is_empty() && switches.iter().any(Option::is_some);
-        let matches = |account: &BareJid, values: &SearchableValues| {
-            let [user, name, _] = openfire_values(account, values);
-            let [first, last, nick, email, _] = values;
-            let local = account.local().unwrap_or_default();
-            // The user name counts as a nickname.
-            let in_field = |index: usize| {
-                contains(&values[index], &terms[index])
-                    || (SEARCH_FIELDS[index].0 == "nick" && contains(local, &terms[index]))
-            };
-            // The texts that each of `OPENFIRE_FIELDS` switches on. Without switches, all of them are searched.
-            let places: [&[&str]; 3] = [&[local, &user], &[&name, first, last, nick], &[email]];
-            let chosen = places.into_iter().zip(switches).filter(|(_, switch)| !has_switches || *switch == Some(true));
-            (0..SEARCH_FIELDS.len()).all(in_field)
-                && chosen.flat_map(|(texts, _)| texts).any(|it| contains(it, &any_field_term))
-        };
-        let mut directory = context.account.take_cached::<UserDirectory>().unwrap_or_default();
-        let text = format!("{any_field_term} {}", terms.join(" ")).replace('*', " ");
-        let mut found = Vec::new();
-        let mut after = None;
-        for _ in 0..EXTRA_BATCHES_MAX + self.config.results_max / BATCH_ACCOUNTS as usize {
-            let page =
-                context.store().search_accounts(&context.host.domain, &text, after.as_ref(), BATCH_ACCOUNTS).await?;
-            directory.load(self, context, &page).await?;
-            // Only a full page has a successor.
-            after = page.get(BATCH_ACCOUNTS as usize - 1).cloned();
-            let rows = page.into_iter().filter_map(|account| Some((directory.0.get(&account)?, account)));
-            found.extend(
-                rows.filter(|(values, account)| !probe_name::matches(account) && matches(account, values))
-                    .map(|(values, account)| (account, values.clone())),
-            );
-            if after.is_none() || found.len() >= self.config.results_max {
-                break;
-            }
-        }
-        context.account.cache(directory);
-        context.account.keep_cached();
-        // The search has used up its batches without a result, although candidates remain.
-        if found.is_empty() && after.is_some() {
+        let Matches { mut found, has_more_candidates } = self.find_matches(context, &criteria).await?;
+        if found.is_empty() && has_more_candidates {
             return Err(
                 Refusal::from(Condition::ResourceConstraint).with_text("The search is too general. Use a longer text.")
             );
         }
         found.truncate(self.config.results_max);
         let (range, set) = paging::select_page(query, &found, |(account, values)| {
-            (account.as_str(), 256 + paging::escaped_size(values.iter().map(String::as_str)))
+            (account.as_str(), RESULT_OVERHEAD_BYTES + paging::escaped_size(values.iter().map(String::as_str)))
         })?;
-        let found = &found[range];
-        let query = Element::new(NAMESPACE, "query");
-        let query = match form {
-            None => query.with_children(found.iter().map(result_item)),
-            Some(_) if has_switches => {
-                query.with_child(result_form(found, OPENFIRE_FIELDS.map(|it| (it, it)), openfire_values))
-            }
-            Some(_) => {
-                query.with_child(result_form(found, SEARCH_FIELDS.map(|(name, label, _)| (name, label)), |_, it| {
-                    it.clone()
-                }))
-            }
+        let page = &found[range];
+        let answer = Element::new(NAMESPACE, "query");
+        let answer = if form.is_none() {
+            answer.with_children(page.iter().map(result_item))
+        } else if criteria.has_switches() {
+            let columns = OPENFIRE_FIELDS.map(|name| (name, name));
+            answer.with_child(result_form(page, columns, openfire_values))
+        } else {
+            let columns = SEARCH_FIELDS.map(|(name, label, _)| (name, label));
+            answer.with_child(result_form(page, columns, |_, values| values.clone()))
         };
-        Ok(query.with_children(set))
+        Ok(answer.with_children(set))
+    }
+
+    /// Checks the candidates from the store's index in batches, until there are enough results or the search has used
+    /// up its batches.
+    async fn find_matches(&self, context: &mut Context<'_>, criteria: &Criteria) -> Result<Matches, StoreError> {
+        let mut directory = context.account.take_cached::<UserDirectory>().unwrap_or_default();
+        let text = criteria.text_for_index();
+        let batches_max = EXTRA_BATCHES_MAX + self.config.results_max / BATCH_ACCOUNTS as usize;
+        let mut found = Vec::new();
+        let mut after = None;
+        for _ in 0..batches_max {
+            let batch =
+                context.store().search_accounts(&context.host.domain, &text, after.as_ref(), BATCH_ACCOUNTS).await?;
+            directory.load(self, context, &batch).await?;
+            // Only a full batch has a successor.
+            after = batch.get(BATCH_ACCOUNTS as usize - 1).cloned();
+            for account in batch {
+                let Some(values) = directory.values_by_account.get(&account) else { continue };
+                if !probe_name::matches(&account) && criteria.matches(&account, values) {
+                    found.push((account, values.clone()));
+                }
+            }
+            if after.is_none() || found.len() >= self.config.results_max {
+                break;
+            }
+        }
+        context.account.cache(directory);
+        context.account.keep_cached();
+        Ok(Matches { found, has_more_candidates: after.is_some() })
     }
 
     async fn answer_iq(&self, context: &mut Context<'_>, stanza: &Envelope) -> Result<Element, Refusal> {
@@ -333,6 +411,7 @@ impl UserSearch {
     }
 }
 
+/// One result of a search without a data form.
 fn result_item((account, values): &(BareJid, SearchableValues)) -> Element {
     let fields = SEARCH_FIELDS[..PLAIN_FIELD_COUNT]
         .iter()
@@ -341,7 +420,8 @@ fn result_item((account, values): &(BareJid, SearchableValues)) -> Element {
     Element::new(NAMESPACE, "item").with("jid", account.as_str()).with_children(fields)
 }
 
-/// `columns` has each column's name and label. Spark takes the first column's label for its name.
+/// The results of a search with a data form. `columns` has each column's name and label, and `cells` returns an
+/// account's value for each column. Spark reads the first column's label as that column's name.
 fn result_form<const N: usize>(
     found: &[(BareJid, SearchableValues)],
     columns: [(&str, &str); N],

@@ -74,6 +74,8 @@ impl Proxy {
         self.pairings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Answers a client. The service's domain answers discovery and the request for the proxy's address. An activation
+    /// arrives at the internal JID whose localpart is the stream's address.
     fn answer_iq(&self, context: &Context<'_>, stanza: &Envelope) -> IqAnswer {
         if !matches!(stanza.kind, StanzaType::Iq(_)) {
             return Err(Condition::ServiceUnavailable.into());
@@ -82,20 +84,10 @@ impl Proxy {
         let is_local =
             stanza.from.as_ref().is_some_and(|from| context.domain_kind(from.domain()) == Some(DomainKind::Host));
         match (query.namespace(), context.account.jid.local()) {
-            (ns::DISCO_INFO, None) => {
-                let identity = Identity::new("proxy", "bytestreams").with_name("File transfer proxy");
-                let features = [ns::DISCO_INFO, NAMESPACE];
-                Ok(Some(
-                    Info {
-                        identities: vec![identity],
-                        features: features.map(str::to_owned).into(),
-                        ..Info::default()
-                    }
-                    .to_element(),
-                ))
-            }
+            (ns::DISCO_INFO, None) => Ok(Some(disco_info())),
             (ns::DISCO_ITEMS, None) => Ok(Some(Items::default().to_element())),
             (NAMESPACE, _) if !is_local => Err(Condition::Forbidden.into()),
+            // A valid activation is routed to its stream's JID, so one that arrives at the domain is malformed.
             (NAMESPACE, None) if query.children().next().is_some() => Err(Condition::BadRequest.into()),
             (NAMESPACE, None) => {
                 let host = Element::new(NAMESPACE, "streamhost")
@@ -106,19 +98,29 @@ impl Proxy {
             // The stream's address is a hash that includes the requester's JID, so only the requester can activate the
             // stream.
             (NAMESPACE, Some(stream)) if self.locate(stanza).as_deref() == Some(stream) => {
-                match self.pairings().get_mut(stream) {
-                    Some(Pairing { has_second_party: true, is_active, .. }) => {
-                        *is_active = true;
-                        context.count_event("proxy", "activated", 1);
-                        Ok(None)
-                    }
-                    Some(_) => Err(StanzaError::new(Condition::NotAllowed).with_text("Only one party is connected.")),
-                    None => Err(Condition::ItemNotFound.into()),
-                }
+                self.activate(context, stream)
             }
             _ => Err(Condition::ServiceUnavailable.into()),
         }
     }
+
+    /// Activates a stream whose two parties are connected.
+    fn activate(&self, context: &Context<'_>, stream: &str) -> IqAnswer {
+        let mut pairings = self.pairings();
+        let Some(pairing) = pairings.get_mut(stream) else { return Err(Condition::ItemNotFound.into()) };
+        if !pairing.has_second_party {
+            return Err(StanzaError::new(Condition::NotAllowed).with_text("Only one party is connected."));
+        }
+        pairing.is_active = true;
+        context.count_event("proxy", "activated", 1);
+        Ok(None)
+    }
+}
+
+fn disco_info() -> Element {
+    let identity = Identity::new("proxy", "bytestreams").with_name("File transfer proxy");
+    let features = vec![ns::DISCO_INFO.to_owned(), NAMESPACE.to_owned()];
+    Info { identities: vec![identity], features, ..Info::default() }.to_element()
 }
 
 impl Module for Proxy {
@@ -168,15 +170,20 @@ impl Service for Proxy {
         Err(Condition::ServiceUnavailable.into())
     }
 
+    /// Handles a manager's report of a new connection, or its poll for the stream's activation.
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
         let stream = context.account.jid.local().ok_or(Condition::BadRequest)?;
-        let now = context.now().0;
+        let now_ms = context.now().0;
         let mut pairings = self.pairings();
-        if pairings.len() >= PAIRINGS_MAX || pairings.get(stream).is_some_and(|it| it.expires_at_ms <= now) {
-            pairings.retain(|_, it| it.expires_at_ms > now);
+        // Expired pairings are removed only when they are in the way.
+        let has_expired = pairings.get(stream).is_some_and(|it| it.expires_at_ms <= now_ms);
+        if has_expired || pairings.len() >= PAIRINGS_MAX {
+            pairings.retain(|_, it| it.expires_at_ms > now_ms);
         }
         let is_full = pairings.len() >= PAIRINGS_MAX;
-        match (Request::decode(true, request).ok_or(Condition::NotAllowed)?, pairings.get_mut(stream)) {
+        let is_set = true;
+        let request = Request::decode(is_set, request).ok_or(Condition::NotAllowed)?;
+        match (request, pairings.get_mut(stream)) {
             (Request::Connect { .. }, None) if is_full => Err(Condition::ResourceConstraint.into()),
             (Request::Connect { manager, socket }, None) => {
                 pairings.insert(
@@ -185,7 +192,7 @@ impl Service for Proxy {
                         first_party: Connect { manager, socket },
                         has_second_party: false,
                         is_active: false,
-                        expires_at_ms: now + PAIRING_TIMEOUT_MS,
+                        expires_at_ms: now_ms + PAIRING_TIMEOUT_MS,
                     },
                 );
                 Ok(None)

@@ -126,19 +126,22 @@ impl RegistrationHandler for NewAccountHandler {
 }
 
 impl NewAccountHandler {
+    /// §3.1: answers a `get` with the required fields. For a `set`, creates the account, or queues the registration for
+    /// an administrator if `needs_approval`.
     pub(crate) async fn register(
         &self,
         context: &mut Context<'_>,
         request: &IqRequest<'_>,
         needs_approval: bool,
     ) -> IqAnswer {
+        let Self(config) = self;
         if !request.is_set() {
             let note = if needs_approval {
                 " Without an invitation, you can log in once an administrator has approved your account."
             } else {
                 ""
             };
-            let instructions = Some([&self.0.instructions, note].concat());
+            let instructions = Some([&config.instructions, note].concat());
             return Ok(Some(Register { instructions, ..empty_fields() }.to_element()));
         }
         let submitted = Register::parse(&request.payload()?)?;
@@ -170,11 +173,13 @@ impl IqHandler for OwnAccountHandler {
             return Ok(Some(Register { registered: true, username, ..empty_fields() }.to_element()));
         }
         let submitted = Register::parse(&request.payload()?)?;
+        let Self(config) = self;
         if submitted.remove {
-            if self.0.enabled && self.0.account_deletion && !has_rights(context).await? {
+            let allows_removal = config.enabled && config.account_deletion;
+            if allows_removal && !has_rights(context).await? {
                 return remove_own_account(context).await;
             }
-        } else if self.0.password_change {
+        } else if config.password_change {
             return change_password(context, submitted).await;
         }
         Err(StanzaError::new(Condition::NotAllowed)

@@ -109,6 +109,7 @@ impl Respond<AskClients, Error> for SoftwareVersion {
         let mut sessions = context.sessions();
         sessions.retain(|it| it.slots.get(CLIENT_SLOT).is_none() && context.activity(it) == Activity::Active);
         for session in &sessions {
+            // The empty value marks the session as asked.
             context.set_slot(session, CLIENT_SLOT, Some(Default::default())).await.map_err(failed)?;
             let query = Element::new(ns::VERSION, "query");
             let handler = Arc::new(StoreAnswer(session.key));
@@ -120,6 +121,16 @@ impl Respond<AskClients, Error> for SoftwareVersion {
     }
 }
 
+/// The name and version in a client's answer, on one line and shortened to fit into a slot.
+fn describe_software(query: &Element) -> String {
+    let name = query.child(ns::VERSION, "name").map(Element::text).unwrap_or_default();
+    let version = query.child(ns::VERSION, "version").map(Element::text).unwrap_or_default();
+    let words: Vec<&str> = name.split_whitespace().chain(version.split_whitespace()).collect();
+    let mut text = words.join(" ");
+    text.truncate(text.floor_char_boundary(Slot::BYTES_MAX));
+    text
+}
+
 /// Stores a client's answer in the slot of this session.
 struct StoreAnswer(SessionKey);
 
@@ -129,10 +140,7 @@ impl Hook<IqResponse> for StoreAnswer {
         if let Some(query) = response.stanza.as_deref().and_then(crate::entity::payload_of)
             && let Some(session) = context.sessions().into_iter().find(|it| it.key == self.0)
         {
-            let parts =
-                ["name", "version"].map(|name| query.child(ns::VERSION, name).map(Element::text).unwrap_or_default());
-            let mut text = Vec::from_iter(parts.iter().flat_map(|it| it.split_whitespace())).join(" ");
-            text.truncate(text.floor_char_boundary(Slot::BYTES_MAX));
+            let text = describe_software(&query);
             if let Err(error) = context.set_slot(&session, CLIENT_SLOT, Some(text.into())).await {
                 tracing::debug!(%error, "cannot store a client's version");
             }

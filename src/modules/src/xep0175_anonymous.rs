@@ -63,9 +63,9 @@ pub(crate) fn declare(declarations: &mut Declarations) {
 /// Removes guest accounts that were left behind because the guest never bound a resource, or because the server was
 /// killed.
 ///
-/// Only the routers know who is online, so a run checks one page, and continues while it removes guests. It starts at a
-/// random name of the form that guests have. That gives each guest the same chance, and needs no cursor that a restart
-/// could lose.
+/// Only the routers know who is online, so the database cannot select these accounts. A run therefore checks one page
+/// of accounts, and goes on to the next page only if it has removed a guest. The first page starts at a random name of
+/// the form that guests have. That gives each guest the same chance, and needs no cursor that a restart could lose.
 async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> coded::Result<()> {
     let created_before = call.now().0.saturating_sub(SWEEP_INTERVAL.as_millis() as u64);
     let mut cursor = BareJid::parse(&format!("{}@{host}", call.random_id()?)).ok();
@@ -75,7 +75,11 @@ async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> coded::
             Vec::from_iter(page.iter().filter(|it| it.created_at.0 < created_before).map(|it| it.account.clone()));
         let online = call.online_among(&old).await?;
         for account in old {
-            if !online.contains(account.as_str()) && remove_if_abandoned(&call, &account).await? {
+            if online.contains(account.as_str()) {
+                continue;
+            }
+            let is_removed = remove_if_abandoned(&call, &account).await?;
+            if is_removed {
                 // This page had an abandoned guest, so the run continues with the next page.
                 cursor = page.last().map(|it| it.account.clone());
             }
@@ -84,7 +88,8 @@ async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> coded::
     Ok(())
 }
 
-/// The accounts that follow `after` in its domain, where the first follows the last.
+/// Reads up to `size` accounts that follow `after` in its domain.
+/// At the domain's end, the page wraps around to its start.
 async fn wrapping_page(store: &dyn Store, after: &BareJid, size: u32) -> Result<Vec<AccountRecord>, StoreError> {
     let mut page = store.accounts(after.domain(), Some(after), size).await?;
     let first = store.accounts(after.domain(), None, size - page.len() as u32).await?;
@@ -140,6 +145,7 @@ pub(crate) fn check_guest_may_send_to(
     if is_remote && context.is_guest(requester) { Err(federation_error()) } else { Ok(()) }
 }
 
+/// The filter rules that keep a guest from exchanging stanzas with other servers.
 #[derive(Debug)]
 struct LocalOnlyRules(Arc<RouteTable>);
 
@@ -158,7 +164,8 @@ impl Rules for LocalOnlyRules {
     }
 
     fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision {
-        if self.0.kind(peer.domain()) != Some(DomainKind::Remote) {
+        let Self(routes) = self;
+        if routes.kind(peer.domain()) != Some(DomainKind::Remote) {
             return FilterDecision::Pass;
         }
         match stanza.error(&federation_error()) {

@@ -152,6 +152,7 @@ impl Rules for BlockList {
     }
 
     fn filtered_addresses(&self) -> Option<Vec<&str>> {
+        // A list that blocks everyone cannot name the addresses that it filters, so the result is then `None`.
         self.addresses().map(|it| (it != Self::EVERYONE).then_some(it)).collect()
     }
 
@@ -166,22 +167,36 @@ impl Rules for BlockList {
 
 /// Decides whether a stanza passes, is refused with an error, or is dropped because no error may be returned.
 fn decide(direction: Direction, peer: &Jid, stanza: &Envelope, is_blocked: impl Fn(&Jid) -> bool) -> FilterDecision {
-    let error = match (direction, stanza.kind) {
-        (Direction::Inbound, _) if mediated_sender(stanza).is_some_and(|it| is_blocked(&it)) => None,
-        _ if !is_blocked(peer) => return FilterDecision::Pass,
-        (Direction::Outbound, _) => blocked_error(stanza),
-        // The room's subject completes the join sequence, so it passes even if a blocked occupant has set it.
-        (_, StanzaType::Message(MessageType::Groupchat))
-            if stanza.flags.has(Flags::JOIN_RESPONSE) && !stanza.flags.has(Flags::BODY) =>
-        {
-            return FilterDecision::Pass;
+    let is_relayed_from_blocked =
+        direction == Direction::Inbound && mediated_sender(stanza).is_some_and(|sender| is_blocked(&sender));
+    if is_relayed_from_blocked {
+        return FilterDecision::Drop;
+    }
+    if !is_blocked(peer) {
+        return FilterDecision::Pass;
+    }
+    if direction == Direction::Outbound {
+        return refuse_or_drop(blocked_error(stanza));
+    }
+    match stanza.kind {
+        StanzaType::Message(MessageType::Groupchat) => {
+            // The room's subject completes the join sequence, so it passes even if a blocked occupant has set it.
+            let is_subject = stanza.flags.has(Flags::JOIN_RESPONSE) && !stanza.flags.has(Flags::BODY);
+            if is_subject { FilterDecision::Pass } else { FilterDecision::Drop }
         }
-        (_, StanzaType::Message(MessageType::Groupchat) | StanzaType::Presence(_)) => None,
+        StanzaType::Presence(_) => FilterDecision::Drop,
         // Dropped, because a room treats an error as a sign that the occupant has left.
-        (_, StanzaType::Message(_)) if stanza.flags.has(Flags::MUC_USER) => None,
-        _ => stanza.error(&Condition::ServiceUnavailable.into()),
-    };
-    error.map_or(FilterDecision::Drop, |error| FilterDecision::Refuse(Box::new(error)))
+        StanzaType::Message(_) if stanza.flags.has(Flags::MUC_USER) => FilterDecision::Drop,
+        _ => refuse_or_drop(stanza.error(&Condition::ServiceUnavailable.into())),
+    }
+}
+
+/// Refuses a stanza with `error`. Drops it if there is none, because the stanza may not be answered.
+fn refuse_or_drop(error: Option<Envelope>) -> FilterDecision {
+    match error {
+        Some(error) => FilterDecision::Refuse(Box::new(error)),
+        None => FilterDecision::Drop,
+    }
 }
 // ANCHOR_END: filter
 
@@ -212,9 +227,8 @@ impl IqHandler for Blocking {
         push_change(context, payload.name(), &items);
         let newly_blocked = if blocks { items } else { BTreeSet::new() };
         apply_change(context, &newly_blocked).await?;
-        if let Some(reports) = self.1.as_ref()
-            && blocks
-        {
+        let Self(_, spam_reports) = self;
+        if blocks && let Some(reports) = spam_reports {
             reports.store_reports(context, &payload).await?;
         }
         Ok(None)
@@ -240,7 +254,7 @@ impl Blocking {
         blocks: bool,
         items: &BTreeSet<String>,
     ) -> Result<(), StanzaError> {
-        let mut name = None;
+        let mut default_list_name = None;
         if let Some(before) = PrivacyLists::load(context).await? {
             let mut lists = PrivacyLists::clone(&before);
             if blocks {
@@ -249,7 +263,8 @@ impl Blocking {
                 lists.unblock(items)
             }
             privacy::requests::save(context, &before, &lists, self.0.items_max).await?;
-            name = lists.default.or(before.default.clone());
+            // If unblocking has removed the default list, the push carries its former name.
+            default_list_name = lists.default.or(before.default.clone());
         } else {
             // A request to unblock that names no address clears the list.
             let mut changed = if items.is_empty() { BlockList::default() } else { list.clone() };
@@ -260,16 +275,20 @@ impl Blocking {
             }
             self.save(context, list, changed).await?;
         }
-        privacy::requests::push_default_list(context, name.as_deref());
+        privacy::requests::push_default_list(context, default_list_name.as_deref());
         Ok(())
     }
 
+    /// Checks the limits, and replaces the stored and the cached block list.
     async fn save(&self, context: &mut Context<'_>, before: &BlockList, list: BlockList) -> Result<(), StanzaError> {
         let count = list.addresses().count();
         let bytes: usize = list.addresses().map(|jid| jid.len() + 1).sum();
+        let Self(config, _) = self;
+        let has_grown = count > before.addresses().count();
+        let exceeds_limit = count > config.items_max || bytes > LIST_BYTES_MAX;
         // A list that exceeds the limit, because the limit was lowered, can still be shortened.
-        if count > before.addresses().count() && (count > self.0.items_max || bytes > LIST_BYTES_MAX) {
-            let text = format!("The block list is limited to {} addresses and 256 KiB.", self.0.items_max);
+        if has_grown && exceeds_limit {
+            let text = format!("The block list is limited to {} addresses and 256 KiB.", config.items_max);
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         let changes = list.changes_from(before);
@@ -284,6 +303,7 @@ impl Blocking {
     }
 }
 
+/// §3.3, §3.4: sends a `<block/>` or `<unblock/>` to the sessions that have requested the block list.
 fn push_change(context: &Context<'_>, verb: &str, items: &BTreeSet<String>) {
     let sessions = context.sessions().into_iter().filter(|session| session.slots.get(LIST_REQUESTED_SLOT).is_some());
     let push = Envelope::iq(IqType::Set, &context.random_id(), Some(&element_with_jid_items(verb, items)));
@@ -295,7 +315,8 @@ fn push_change(context: &Context<'_>, verb: &str, items: &BTreeSet<String>) {
 impl Hook<Rename> for Blocking {
     /// Tells the account's clients of the change that `rename_in_stored_list` makes in the same event.
     async fn on(&self, context: &mut Context<'_>, rename: &mut Rename) -> Flow {
-        // Looking for a block list would read the keys of all members of a group or room.
+        // Only accounts have block lists. For a group or a room, looking for one would read the keys of all
+        // its members.
         if !context.routes.is_host(context.account.jid.domain()) {
             return Flow::Continue;
         }

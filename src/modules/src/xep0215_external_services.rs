@@ -98,33 +98,7 @@ impl TryFrom<String> for ServiceUri {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        let parse = || {
-            let (kind, rest) = text.trim().split_once(':')?;
-            let kind = Some(kind.to_ascii_lowercase())
-                .filter(|kind| ["stun", "stuns", "turn", "turns"].contains(&kind.as_str()))?;
-            let uses_tls = kind.ends_with('s');
-            let (address, transport) =
-                rest.split_once("?transport=").unwrap_or((rest, if uses_tls { "tcp" } else { "udp" }));
-            let (host, port) = match address.rsplit_once(':') {
-                Some((host, port)) if !address.ends_with(']') => (host, port.parse().ok().filter(|port| *port > 0)?),
-                _ => (address, if uses_tls { TLS_PORT } else { PLAIN_PORT }),
-            };
-            let ipv6 = host
-                .strip_prefix('[')
-                .and_then(|host| host.strip_suffix(']'))
-                .filter(|host| host.parse::<std::net::Ipv6Addr>().is_ok());
-            let is_name =
-                !host.is_empty() && host.chars().all(|letter| letter.is_alphanumeric() || "-._".contains(letter));
-            let host = ipv6.or(is_name.then_some(host))?.to_owned();
-            ["udp", "tcp"].contains(&transport).then(|| Self {
-                text: text.clone(),
-                kind,
-                host,
-                port,
-                transport: transport.to_owned(),
-            })
-        };
-        parse().ok_or_else(|| {
+        Self::parse(&text).ok_or_else(|| {
             format!("{text:?} is not a STUN or TURN URI: write it as \"turn:turn.example.com:3478?transport=udp\"")
         })
     }
@@ -136,7 +110,47 @@ impl From<ServiceUri> for String {
     }
 }
 
+/// Splits `host[:port]`. Returns `None` if the port is invalid.
+fn split_port(address: &str, default_port: u16) -> Option<(&str, u16)> {
+    // The colons inside the brackets of an IPv6 address do not introduce a port.
+    if address.ends_with(']') {
+        return Some((address, default_port));
+    }
+    let Some((host, port)) = address.rsplit_once(':') else { return Some((address, default_port)) };
+    let port: u16 = port.parse().ok()?;
+    if port == 0 { None } else { Some((host, port)) }
+}
+
+/// Validates a host name or an IP address. Returns an IPv6 address without its brackets.
+fn parse_host(host: &str) -> Option<&str> {
+    if let Some(address) = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'))
+        && address.parse::<std::net::Ipv6Addr>().is_ok()
+    {
+        return Some(address);
+    }
+    let is_name = !host.is_empty() && host.chars().all(|letter| letter.is_alphanumeric() || "-._".contains(letter));
+    is_name.then_some(host)
+}
+
 impl ServiceUri {
+    /// Parses `scheme:host[:port][?transport=udp|tcp]`.
+    fn parse(text: &str) -> Option<Self> {
+        let (scheme, rest) = text.trim().split_once(':')?;
+        let kind = scheme.to_ascii_lowercase();
+        let (default_transport, default_port) = match kind.as_str() {
+            "stun" | "turn" => ("udp", PLAIN_PORT),
+            "stuns" | "turns" => ("tcp", TLS_PORT),
+            _ => return None,
+        };
+        let (address, transport) = rest.split_once("?transport=").unwrap_or((rest, default_transport));
+        if !matches!(transport, "udp" | "tcp") {
+            return None;
+        }
+        let (host, port) = split_port(address, default_port)?;
+        let host = parse_host(host)?.to_owned();
+        Some(Self { text: text.to_owned(), kind, host, port, transport: transport.to_owned() })
+    }
+
     fn needs_credentials(&self) -> bool {
         self.kind.starts_with("turn")
     }
@@ -164,6 +178,7 @@ impl Module for ExternalServices {
 }
 
 impl ExternalServices {
+    /// Builds a `<service/>`. For a TURN server, it includes temporary credentials for the context's account.
     fn service_element(&self, context: &Context<'_>, uri: &ServiceUri) -> Element {
         let service = Element::new(NAMESPACE, "service")
             .with("type", &uri.kind)
@@ -176,12 +191,13 @@ impl ExternalServices {
         let sign = |text: &str| {
             encode_base64(&scram::server_signature(Hash::Sha1, &Secret::from(self.0.secret.as_str()), text.as_bytes()))
         };
-        let expires = context.now().0 / 1_000 + u64::from(self.0.credentials_seconds);
+        let expires_at_seconds = context.now().0 / 1_000 + u64::from(self.0.credentials_seconds);
         // TURN sends the user name in plaintext, so a pseudonym is used instead of the JID. The pseudonym is stable,
         // for the TURN server's per-user quotas.
-        let username = format!("{expires}:{}", hash_name(&sign(context.account.jid.as_str())));
-        let service =
-            service.with("restricted", "true").with("expires", DateTime::from_unix_ms(expires * 1_000).to_string());
+        let username = format!("{expires_at_seconds}:{}", hash_name(&sign(context.account.jid.as_str())));
+        let service = service
+            .with("restricted", "true")
+            .with("expires", DateTime::from_unix_ms(expires_at_seconds * 1_000).to_string());
         service.with("password", sign(&username)).with("username", username)
     }
 }

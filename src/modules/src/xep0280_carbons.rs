@@ -8,13 +8,16 @@
 //! If a message is stored offline (XEP-0160), resources with negative priority still get a copy (§7). Resources that
 //! have not sent initial presence get the message itself when they do.
 //!
-//! - `chat`; `normal` with a body or a related payload: receipts, chat states, markers, encrypted content and the like:
-//!   yes
-//! - `error` that answers one of the account's last 64 such messages, or echoes one: yes
-//! - `groupchat`, `headline`: no: a room sends to all of its occupants itself
-//! - a private message from a room occupant: no, for the same reason; but one sent to an occupant is copied
-//! - an invitation to a room: yes
-//! - with `<private/>`, or the hint `no-copy` (XEP-0334): no
+//! | message | copied |
+//! |---|---|
+//! | `chat` | yes |
+//! | `normal` with a body, a receipt, a chat state, a marker, encrypted content or the like | yes |
+//! | `error` that answers one of the account's last 64 such messages, or echoes one | yes |
+//! | `groupchat`, `headline` | no; a room itself sends to all of its occupants |
+//! | a private message from a room occupant | no, for the same reason |
+//! | a private message to a room occupant | yes |
+//! | an invitation to a room | yes |
+//! | with `<private/>`, or the hint `no-copy` (XEP-0334) | no |
 //!
 //! An error in reply to a copy is addressed to the account's bare JID, so RFC 6121 §8.5.2 drops it (§10.3).
 
@@ -92,7 +95,9 @@ impl IqHandler for EnableDisableHandler {
 
     async fn answer(&self, context: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
         let Some(session) = context.session else { return Err(Condition::NotAllowed.into()) };
-        context.set_slot(session, ENABLED_SLOT, (self.0 == ToggleRequest::Enable).then(Default::default)).await?;
+        let is_enabled = self.0 == ToggleRequest::Enable;
+        // The slot holds an empty value while carbons are enabled, and no value otherwise.
+        context.set_slot(session, ENABLED_SLOT, is_enabled.then(Default::default)).await?;
         Ok(None)
     }
 }
@@ -128,10 +133,11 @@ impl Hook<MessageDelivered> for Carbons {
 #[async_trait]
 impl Hook<MessageSent> for Carbons {
     async fn on(&self, context: &mut Context<'_>, event: &mut MessageSent) -> Flow {
-        // Copies are needed only if the account has a session other than the sender, which is `context.session` if that
-        // is set.
-        if context.session_count() > usize::from(context.session.is_some()) {
-            send_copies(context, &event.stanza, Direction::Sent, |_| false);
+        // Copies are needed only if the account has a session other than the sender.
+        let sending_sessions = usize::from(context.session.is_some());
+        if context.session_count() > sending_sessions {
+            let has_original = |_: &Session| false;
+            send_copies(context, &event.stanza, Direction::Sent, has_original);
         }
         Flow::Continue
     }
@@ -154,6 +160,7 @@ fn error_correlation_key(context: &Context<'_>, stanza: &Envelope, direction: Di
     Some(context.digest((peer(stanza, direction)?.bare_str(), stanza.id.as_ref()?)))
 }
 
+/// Remembers an eligible message, so that an error in reply to it is copied too.
 fn remember_eligible(context: &mut Context<'_>, stanza: &Envelope, direction: Direction) {
     if !stanza.kind.is_error()
         && is_eligible(stanza, direction)
@@ -206,8 +213,17 @@ fn send_copies(
     if targets.peek().is_none() {
         return;
     }
-    let forwarded = Forwarded { delay: None, stanza: Envelope::clone(stanza) };
-    let mut content = Vec::with_capacity(stanza.estimated_size() + 256);
+    let copy = build_copy(context, stanza, direction);
+    let targets: Vec<_> = targets.map(|session| session.key).collect();
+    context.deliver_to_each(&targets, copy);
+}
+
+/// Wraps a message in `<sent/>` or `<received/>`. The copy has no `to`, which is filled in for each session.
+fn build_copy(context: &Context<'_>, stanza: &Envelope, direction: Direction) -> Envelope {
+    const WRAPPER_BYTES: usize = 256;
+
+    let forwarded = Forwarded { delay: None, stanza: stanza.clone() };
+    let mut content = Vec::with_capacity(stanza.estimated_size() + WRAPPER_BYTES);
     Carbon { direction, forwarded }.write(&mut content);
     let mut copy = Envelope::new(stanza.kind).with_from(context.account.jid.clone());
     copy.payload = Some(Name::new(ns::CARBONS, direction.name()));
@@ -223,9 +239,7 @@ fn send_copies(
     copy.set_stored_id(stanza.stored_id());
     copy.set_dedup_key(stanza.dedup_key());
     copy.content = content.into();
-    let targets: Vec<_> = targets.map(|session| session.key).collect();
-    // The copy has no `to`, which is filled in for each session.
-    context.deliver_to_each(&targets, copy);
+    copy
 }
 
 /// Whether a message is eligible for carbon copies (§6). The table at the top of this file lists the rules.

@@ -87,9 +87,11 @@ impl Delegation {
         let from = request.from.as_ref()?;
         let component = self.components.iter().find(|it| it.delegations.iter().any(|it| **it == **namespace))?;
         let is_for_session = request.to.as_ref().is_some_and(Jid::is_full);
-        (!is_for_session && from.domain() != component.address.domain()).then_some(&component.address)
+        let is_from_component = from.domain() == component.address.domain();
+        if is_for_session || is_from_component { None } else { Some(&component.address) }
     }
 
+    /// Signs the encoded fields of a request for one component. The key is loaded on first use.
     async fn sign(&self, context: &Context<'_>, component: &Jid, fields: &str) -> Result<String, StanzaError> {
         let key = match self.signing_key.get() {
             Some(key) => key,
@@ -101,8 +103,11 @@ impl Delegation {
         Ok(encode_base64(&scram::server_signature(Hash::Sha256, key, format!("{component} {fields}").as_bytes())))
     }
 
+    /// Wraps a request and sends it to the component. The wrapper's id is `delegated:SIGNATURE:FROM:TO:ID`, where the
+    /// last three fields are the request's, percent-encoded.
     async fn forward(&self, context: &Context<'_>, request: &Envelope, component: &Jid) -> Result<(), StanzaError> {
-        let [from, to] = [&request.from, &request.to].map(|jid| jid.as_ref().map_or("", Jid::as_str));
+        let from = request.from.as_ref().map_or("", Jid::as_str);
+        let to = request.to.as_ref().map_or("", Jid::as_str);
         let fields = [from, to, request.id.as_deref().unwrap_or_default()];
         let fields = fields.map(|field| utf8_percent_encode(field, NON_ALPHANUMERIC).to_string()).join(":");
         let id = format!("{ID_PREFIX}{}:{fields}", self.sign(context, component, &fields).await?);
@@ -112,9 +117,9 @@ impl Delegation {
         Ok(())
     }
 
-    /// Extracts the response for the requester from a component's wrapper IQ. `None` if the signature in the wrapper's
-    /// id is invalid.
-    async fn unwrap_response(&self, context: &Context<'_>, wrapper: &Envelope) -> Option<Envelope> {
+    /// Rebuilds the addresses and the id of the original request from a wrapper's id. `None` if the id is malformed or
+    /// its signature is invalid.
+    async fn verified_request(&self, context: &Context<'_>, wrapper: &Envelope) -> Option<Envelope> {
         let (signature, fields) = wrapper.id.as_deref()?.strip_prefix(ID_PREFIX)?.split_once(':')?;
         let expected = self.sign(context, wrapper.from.as_ref()?, fields).await.ok()?;
         let mut fields = fields.split(':').map(|field| percent_decode_str(field).decode_utf8_lossy());
@@ -124,7 +129,13 @@ impl Delegation {
         if !Secret::from(expected.as_str()).matches(signature.as_bytes()) {
             return None;
         }
-        let request = Envelope { to, ..Envelope::iq(IqType::Get, &id, None).with_from(from) };
+        Some(Envelope { to, ..Envelope::iq(IqType::Get, &id, None).with_from(from) })
+    }
+
+    /// Extracts the response for the requester from a component's wrapper IQ. If the wrapper holds no matching answer,
+    /// the response is `service-unavailable`. `None` if the wrapper's id is not one that this server has signed.
+    async fn unwrap_response(&self, context: &Context<'_>, wrapper: &Envelope) -> Option<Envelope> {
+        let request = self.verified_request(context, wrapper).await?;
         let payload = wrapper.payload_element().ok().flatten().filter(|it| it.is(NAMESPACE, "delegation"));
         let inner = payload.and_then(|it| inner_stanza(it.child(ns::FORWARD, "forwarded")?));
         let is_answer = |inner: &Envelope| {
@@ -143,6 +154,7 @@ impl Interceptor for Delegation {
     fn applies(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
         match stanza.kind {
             StanzaType::Iq(IqType::Get | IqType::Set) => self.delegate_for(stanza).is_some(),
+            // A component addresses its response to the host, with the id of the wrapper.
             StanzaType::Iq(_) => {
                 context.account.jid.local().is_none() && stanza.id.as_ref().is_some_and(|id| id.starts_with(ID_PREFIX))
             }
@@ -153,7 +165,11 @@ impl Interceptor for Delegation {
     async fn take(&self, context: &mut Context<'_>, stanza: &Envelope) -> bool {
         let response = match self.delegate_for(stanza) {
             Some(component) if stanza.kind.may_be_answered() => {
-                self.forward(context, stanza, component).await.err().and_then(|error| stanza.error(&error))
+                match self.forward(context, stanza, component).await {
+                    // The requester gets its response when the component answers.
+                    Ok(()) => None,
+                    Err(error) => stanza.error(&error),
+                }
             }
             _ => self.unwrap_response(context, stanza).await,
         };

@@ -145,25 +145,51 @@ impl PrivilegedEntities {
 fn send_message(context: &Context<'_>, privileges: &Privileges, wrapper: &Element) -> Result<(), StanzaError> {
     let inner = wrapper.child(ns::FORWARD, "forwarded").and_then(inner_stanza);
     let mut message = inner.filter(|it| matches!(it.kind, StanzaType::Message(_))).ok_or(Condition::BadRequest)?;
-    let from = message
-        .from
-        .clone()
-        .filter(|from| privileges.message && from.domain() == context.host.domain && !from.is_full());
-    let from = from
-        .ok_or_else(|| forbidden("This needs the message privilege, and a bare address of this host as the sender."))?;
+    let may_send_as = |from: &Jid| privileges.message && from.domain() == context.host.domain && !from.is_full();
+    let Some(from) = message.from.clone().filter(may_send_as) else {
+        return Err(forbidden("This needs the message privilege, and a bare address of this host as the sender."));
+    };
     if from.is_domain() {
         let to = message.to.take().ok_or(Condition::BadRequest)?;
         context.send(DeliveryClass::Durable, message, &[to]);
     } else {
         let mut bytes = Vec::new();
         message.write_standalone(&mut bytes);
-        context.signal(PRIVILEGED_MESSAGE_SIGNAL, "", bytes.into(), &[from]);
+        let topic = "";
+        context.signal(PRIVILEGED_MESSAGE_SIGNAL, topic, bytes.into(), &[from]);
     }
     Ok(())
 }
 
-/// Applies a component's roster set, or sends its other request on behalf of the account. [`ResponseForwarder`] returns
-/// that one's response.
+/// The IQ that a component wants to send on behalf of an account.
+struct PrivilegedIq {
+    /// The component's privilege for the payload's namespace.
+    access: Access,
+    to: Jid,
+    payload: Element,
+    /// The id of the wrapped IQ. `None` for a roster request, which is not wrapped.
+    inner_id: Option<Box<str>>,
+}
+
+impl PrivilegedIq {
+    /// Reads a component's `request` to `account`, whose child is `payload`.
+    fn parse(privileges: &Privileges, request: &Envelope, account: Jid, payload: Element) -> Result<Self, StanzaError> {
+        if payload.namespace() == ns::ROSTER {
+            return Ok(Self { access: privileges.roster, to: account, payload, inner_id: None });
+        }
+        let is_consistent =
+            |inner: &Envelope| inner.kind == request.kind && inner.from.as_ref().is_none_or(|from| *from == account);
+        let Some(inner) = inner_stanza(&payload).filter(is_consistent) else {
+            return Err(forbidden("The inner IQ must have the outer one's type, and the account as its sender."));
+        };
+        let payload = inner.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
+        let access = privileges.iq.get(payload.namespace()).copied().unwrap_or_default();
+        Ok(Self { access, to: inner.to.unwrap_or(account), payload, inner_id: Some(inner.id.unwrap_or_default()) })
+    }
+}
+
+/// Carries out a component's request on behalf of the account. A roster set is applied and answered here. Any other
+/// request is sent on, and [`ResponseForwarder`] returns its response to the component.
 async fn send_request(
     context: &mut Context<'_>,
     privileges: &Privileges,
@@ -172,25 +198,15 @@ async fn send_request(
 ) -> Result<(), StanzaError> {
     let StanzaType::Iq(kind) = request.kind else { return Ok(()) };
     let account = Jid::from(context.account.jid.clone());
-    // A roster request is sent directly, and so has no inner id. Any other request wraps an inner IQ.
-    let (access, to, payload, inner_id) = if payload.namespace() == ns::ROSTER {
-        (privileges.roster, account, payload, None)
-    } else {
-        let inner = inner_stanza(&payload)
-            .filter(|it| it.kind == request.kind && it.from.as_ref().is_none_or(|from| *from == account));
-        let inner = inner
-            .ok_or_else(|| forbidden("The inner IQ must have the outer one's type, and the account as its sender."))?;
-        let payload = inner.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
-        let access = privileges.iq.get(payload.namespace()).copied().unwrap_or_default();
-        (access, inner.to.unwrap_or(account), payload, Some(inner.id.unwrap_or_default()))
-    };
+    let PrivilegedIq { access, to, payload, inner_id } = PrivilegedIq::parse(privileges, request, account, payload)?;
     if !access.allows_iq_type(kind) {
         return Err(forbidden("The component does not have this privilege."));
     }
     if !context.account_exists().await? {
         return Err(Condition::ItemNotFound.into());
     }
-    if let (IqType::Set, None, Some(component)) = (kind, &inner_id, &request.from) {
+    let is_roster_set = kind == IqType::Set && inner_id.is_none();
+    if is_roster_set && let Some(component) = &request.from {
         context.apply_gateway_roster_set(component.domain(), request, &payload).await?;
         context.respond(request.result(None));
         return Ok(());
@@ -217,6 +233,7 @@ fn without_echoed_request(response: &Envelope) -> Envelope {
     response
 }
 
+/// Returns the response to a privileged IQ to the component that has requested it.
 struct ResponseForwarder {
     request: Envelope,
     /// The id of the inner IQ, if the component has sent a wrapped IQ.

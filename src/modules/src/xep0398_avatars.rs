@@ -47,6 +47,7 @@ const OPEN_ACCESS_PRESET: Preset = &[("access_model", "open")];
 /// The module that converts between PEP avatars and vCard avatars.
 pub struct Avatars(pub(crate) Arc<Pep>);
 
+/// Gives PEP the data node's default options, and the rule that imports a stored vCard's photo as the avatar.
 pub(crate) fn add_conversions(conversions: &mut Conversions) {
     conversions.presets.push((DATA_NODE, &[("send_last_published_item", "on_sub")]));
     conversions.imports.push(LegacyImport { storage_key: xep0054_vcard::STORAGE_KEY, convert: avatar_publications });
@@ -110,13 +111,14 @@ async fn load_photo(
         return Ok(None);
     }
     let metadata = nodes.newest_items(context, METADATA_NODE, 1).await?.pop().and_then(|item| item.payload);
+    // An `<info/>` with a URL describes an image on the web, which the data node does not have.
     let info = metadata
         .iter()
         .flat_map(Element::children)
         .find(|info| info.is(METADATA_NODE, "info") && info.attribute("url").is_none());
-    let Some((id, kind)) = info.and_then(|info| info.attribute("id").zip(info.attribute("type"))) else {
-        return Ok(None);
-    };
+    let Some(info) = info else { return Ok(None) };
+    let Some(id) = info.attribute("id") else { return Ok(None) };
+    let Some(kind) = info.attribute("type") else { return Ok(None) };
     let data = nodes.load_item(context, DATA_NODE, id).await?.and_then(|item| item.payload);
     let field = |name, text: String| Element::new(ns::VCARD, name).with_text(text);
     Ok(data.map(|data| {
@@ -143,6 +145,7 @@ impl VCardExtension for Avatars {
         Ok(self.0.publish(context, nodes, publications).await?)
     }
 
+    /// Removes the card's photo if it is the same image as the PEP avatar.
     async fn strip_derived_parts(&self, context: &mut Context<'_>, card: &mut Element) -> Result<(), StanzaError> {
         let mut nodes = self.0.open_transaction(context).await?;
         let owner = context.account.jid.clone().into();
@@ -155,6 +158,7 @@ impl VCardExtension for Avatars {
         Ok(())
     }
 
+    /// Replaces the card's photo with the PEP avatar, or removes it if `reader` has no access to the avatar.
     async fn before_send(
         &self,
         context: &mut Context<'_>,
@@ -165,7 +169,10 @@ impl VCardExtension for Avatars {
         if nodes.options(METADATA_NODE).is_some() {
             let photo = load_photo(context, &mut nodes, reader).await?;
             // A photo that is only a URL is not converted to an avatar, so it stays in the vCard.
-            if let Some(card) = card.as_mut().filter(|card| photo.is_some() || !avatar_publications(card).is_empty()) {
+            let has_embedded_photo = |card: &Element| !avatar_publications(card).is_empty();
+            if let Some(card) = card.as_mut()
+                && (photo.is_some() || has_embedded_photo(card))
+            {
                 card.retain_children(|child| !child.is(ns::VCARD, "PHOTO"));
             }
             if let Some(photo) = photo {

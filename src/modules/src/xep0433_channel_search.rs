@@ -71,6 +71,7 @@ fn error_detail(name: &str) -> Element {
     Element::new("urn:xmpp:channel-search:0:error", name)
 }
 
+/// The response to a request without a form: the search form, with its default values.
 fn empty_form() -> Element {
     let choice = |name, kind, label, value: &str| Field {
         options: vec![FieldOption { label: None, value: value.into() }],
@@ -101,25 +102,28 @@ fn parse_search_terms(form: &Form) -> Result<Vec<String>, Refusal> {
     }
     let wants_all = form.value("all").and_then(parse_boolean) == Some(true);
     let has_query_field = form.field("q").is_some();
-    match (wants_all, has_query_field, terms.len()) {
-        (true, _, 0) | (false, _, 1..=TERMS_MAX) => Ok(terms),
-        (true, ..) => bad_request(
+    let has_valid_terms = (1..=TERMS_MAX).contains(&terms.len());
+    if wants_all && !terms.is_empty() {
+        let fields = ["all", "q"].map(|name| error_detail("var").with_text(name));
+        bad_request(
             ErrorType::Modify,
-            error_detail("conflicting-fields")
-                .with_children(["all", "q"].map(|name| error_detail("var").with_text(name))),
+            error_detail("conflicting-fields").with_children(fields),
             "Search by keyword (q) or list all channels (all), but not both.",
-        ),
-        (false, true, _) => {
-            bad_request(ErrorType::Modify, error_detail("invalid-search-terms"), "Search for 1 to 16 words.")
-        }
-        (false, false, _) => bad_request(
+        )
+    } else if wants_all || has_valid_terms {
+        Ok(terms)
+    } else if has_query_field {
+        bad_request(ErrorType::Modify, error_detail("invalid-search-terms"), "Search for 1 to 16 words.")
+    } else {
+        bad_request(
             ErrorType::Cancel,
             error_detail("no-search-conditions"),
             "Enter search terms (q) or request all channels (all).",
-        ),
+        )
     }
 }
 
+/// An estimate of the bytes that a room takes in the result.
 fn item_size(row: &CatalogRow) -> u64 {
     const ITEM_OVERHEAD_BYTES: u64 = 128;
     let room = RoomSummary::of(row);
@@ -147,6 +151,7 @@ fn result_item(row: &CatalogRow) -> Element {
         .with_children(texts.chain(is_open.then(|| Element::new(NAMESPACE, "is-open"))))
 }
 
+/// Answers a search with one page of the public rooms that contain all terms in the selected fields.
 async fn search(context: &Context<'_>, request: &IqRequest<'_>) -> Result<Element, Refusal> {
     let search = request.payload()?;
     let Some(form) = search.child(ns::DATA_FORMS, "x").map(Form::parse).transpose()? else { return Ok(empty_form()) };
@@ -154,8 +159,10 @@ async fn search(context: &Context<'_>, request: &IqRequest<'_>) -> Result<Elemen
     let wants_rooms = form
         .field("types")
         .is_none_or(|types| types.values.is_empty() || types.values.iter().any(|it| it == MUC_SERVICE_TYPE));
-    let [in_name, in_description, in_address] =
-        ["sinname", "sindescription", "sinaddr"].map(|field| form.value(field).and_then(parse_boolean) != Some(false));
+    let is_selected = |name: &str| form.value(name).and_then(parse_boolean) != Some(false);
+    let in_name = is_selected("sinname");
+    let in_description = is_selected("sindescription");
+    let in_address = is_selected("sinaddr");
     let generation = context.raft_generation();
     let matches = |row: &CatalogRow| {
         let room = RoomSummary::of(row);

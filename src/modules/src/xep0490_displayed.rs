@@ -52,6 +52,7 @@ pub struct DisplayedSync {
     pub(crate) config: Config,
 }
 
+/// Gives PEP the node's default options: only its owner reads it, and it keeps as many items as PEP allows.
 pub(crate) fn add_conversions(conversions: &mut Conversions) {
     conversions
         .presets

@@ -47,20 +47,22 @@ impl Module for ClientAccess {
     }
 }
 
+/// Describes a device as a `<client/>` of the list.
 fn client_element(context: &Context<'_>, device: &Device) -> Element {
     let element = |name| Element::new(ns::CLIENT_ACCESS, name);
     let times = [("first-seen", device.first_seen), ("last-seen", device.last_seen)];
-    let auth_methods = [
-        Some(if matches!(device.provider.as_str(), "oidc" | "jwt") { "grant" } else { "password" }),
-        device.has_token(context.now()).then_some("fast"),
-    ];
+    let login_method = if matches!(device.provider.as_str(), "oidc" | "jwt") { "grant" } else { "password" };
+    let mut auth = element("auth").with_child(element(login_method));
+    if device.has_token(context.now()) {
+        auth = auth.with_child(element("fast"));
+    }
     let is_connected = context.sessions().iter().any(|session| SessionLogin::from_session(session).device == device.id);
     element("client")
         .with("id", &device.id)
         .with("type", "session")
         .with("connected", is_connected.to_string())
         .with_children(times.map(|(name, time)| element(name).with_text(DateTime::from_unix_ms(time.0).to_string())))
-        .with_child(element("auth").with_children(auth_methods.into_iter().flatten().map(element)))
+        .with_child(auth)
         .with_child(element("permission").with("status", "unrestricted"))
         .with_child(element("user-agent").with_children([
             element("software").with_text(&device.software),
@@ -78,10 +80,9 @@ impl IqHandler for ClientAccess {
                     .with_children(devices.iter().map(|it| client_element(context, it))),
             ));
         }
-        if context.revoke_device(request.payload()?.attribute("id").ok_or(Condition::BadRequest)?).await? {
-            Ok(None)
-        } else {
-            Err(Condition::ItemNotFound.into())
-        }
+        let payload = request.payload()?;
+        let id = payload.attribute("id").ok_or(Condition::BadRequest)?;
+        let was_known = context.revoke_device(id).await?;
+        if was_known { Ok(None) } else { Err(Condition::ItemNotFound.into()) }
     }
 }
