@@ -59,16 +59,20 @@ impl Place for InConversation {
     }
 }
 
+/// The archive of a room, or the part of an account's archive that holds one conversation.
 pub(super) struct Archive<'a> {
     call: &'a CommandContext,
     pub(super) host: String,
     pub(super) owner: BareJid,
+    /// The other party of the conversation. `None` if the owner is a room.
     pub(super) peer: Option<BareJid>,
     senders: Senders,
+    /// The room's subscribers by occupant id. They are read when first needed.
     subscribers: Option<BTreeMap<String, BareJid>>,
 }
 
 impl<'a> Archive<'a> {
+    /// Checks that the owner exists and that the peer, if there is one, is a user.
     pub(super) async fn open(call: &'a CommandContext, (owner, peer): (BareJid, Option<BareJid>)) -> Result<Self> {
         let host = enabled_host(call, &owner)?;
         match &peer {
@@ -81,8 +85,13 @@ impl<'a> Archive<'a> {
                 .at("jid"));
             }
             Some(_) => call.require_account(&owner).await?,
-            None if call.database().account_exists(&owner).await? => check_room(call, &owner)?,
-            None => return Err(no_room(owner)),
+            None => {
+                // The database has a room as an account.
+                if !call.database().account_exists(&owner).await? {
+                    return Err(no_room(owner));
+                }
+                check_room(call, &owner)?;
+            }
         }
         Ok(Self { call, host, owner, peer, senders: Senders::default(), subscribers: None })
     }
@@ -93,6 +102,7 @@ impl<'a> Archive<'a> {
         StoredQuery { view: View::Archived, peer, after: None, before: None, ids: None, limit, backwards: true }
     }
 
+    /// Reads the messages with these ids.
     pub(super) async fn load(&self, ids: Vec<StoredId>) -> Result<Vec<StoredMessage>> {
         if ids.is_empty() {
             return Ok(Vec::new());
@@ -102,8 +112,9 @@ impl<'a> Archive<'a> {
     }
 
     /// The stanza ids of these entries, which come newest first, up to the first one that has expired.
-    pub(super) async fn stanza_ids(&self, format: Vec<u64>) -> Result<Vec<String>> {
-        let (stanza_ids, _) = self.call.send_json(&self.owner, ConvertIds { format, parse: String::new() }).await?;
+    pub(super) async fn stanza_ids(&self, stored_ids: Vec<u64>) -> Result<Vec<String>> {
+        let request = ConvertIds { format: stored_ids, parse: String::new() };
+        let (stanza_ids, _) = self.call.send_json(&self.owner, request).await?;
         Ok(stanza_ids)
     }
 
@@ -123,16 +134,20 @@ impl<'a> Archive<'a> {
     /// Finds a message by the id that sending has returned, which contains `time`. The oldest match counts, because a
     /// client can reuse the id.
     async fn find_sent(&self, id: &str, time: u64) -> Result<Option<StoredId>> {
-        let start = time.checked_sub(CLOCK_SKEW_MS).filter(|it| *it <= self.call.now().0).unwrap_or(0);
+        // An id of release 0.1.2 has random digits in place of the time. So if the time is implausible, the search
+        // starts at the beginning of the archive.
+        let start = time.checked_sub(CLOCK_SKEW_MS).filter(|start| *start <= self.call.now().0).unwrap_or(0);
+        let has_id = |stored: &StoredMessage| {
+            Element::parse(&stored.stanza).is_ok_and(|message| message.attribute("id") == Some(id))
+        };
         let mut after = StoredId::first_at_or_after(Timestamp(start));
         for _ in 0..SEARCH_BATCHES_MAX {
             let (candidates, next) = self.call.database().messages_containing(&self.owner, id, after).await?;
-            let found =
-                candidates.iter().find(|it| Element::parse(&it.stanza).is_ok_and(|it| it.attribute("id") == Some(id)));
-            match (found, next) {
-                (None, Some(next)) => after = next,
-                _ => return Ok(found.map(|it| it.id)),
+            if let Some(found) = candidates.iter().find(|candidate| has_id(candidate)) {
+                return Ok(Some(found.id));
             }
+            let Some(next) = next else { break };
+            after = next;
         }
         Ok(None)
     }
@@ -142,28 +157,31 @@ impl<'a> Archive<'a> {
         if self.peer.is_some() {
             return None;
         }
-        Some(message.attribute("from")?.split_once('/')?.1)
+        let (_room, nick) = message.attribute("from")?.split_once('/')?;
+        Some(nick)
     }
 
     /// The real sender. Earlier releases have stored it only in rooms that show real addresses.
     pub(super) async fn sender(&mut self, message: &Element) -> Result<Sender> {
         let store = self.call.database();
         let (from, occupant_id) = retraction::author(message);
-        let real_address =
-            message.child(ns::MUC_USER, "x").and_then(|it| it.child(ns::MUC_USER, "item")?.attribute("jid"));
-        let sender = match (self.nick(message), audit::author(message), real_address) {
-            (None, ..) => Some(from.to_owned()),
-            (_, Some(author), _) => return Ok(self.senders.name(store, Some(author)).await?),
-            (.., Some(address)) => Some(address.to_owned()),
-            // Only the occupant id is left, which may be that of a subscriber.
-            _ => {
-                if self.subscribers.is_none() {
-                    self.subscribers = Some(subscribers_by_occupant_id(store, &self.owner).await?);
-                }
-                self.subscribers.as_ref().and_then(|it| Some(it.get(occupant_id)?.to_string()))
-            }
-        };
-        Ok(Sender { sender, sender_removed: false })
+        let is_from_occupant = self.nick(message).is_some();
+        if !is_from_occupant {
+            return Ok(Sender { sender: Some(from.to_owned()), sender_removed: false });
+        }
+        if let Some(author) = audit::author(message) {
+            return Ok(self.senders.name(store, Some(author)).await?);
+        }
+        let item = message.child(ns::MUC_USER, "x").and_then(|it| it.child(ns::MUC_USER, "item"));
+        if let Some(real_address) = item.and_then(|it| it.attribute("jid")) {
+            return Ok(Sender { sender: Some(real_address.to_owned()), sender_removed: false });
+        }
+        // Only the occupant id is left, which may be that of a subscriber.
+        if self.subscribers.is_none() {
+            self.subscribers = Some(subscribers_by_occupant_id(store, &self.owner).await?);
+        }
+        let subscriber = self.subscribers.as_ref().and_then(|subscribers| subscribers.get(occupant_id));
+        Ok(Sender { sender: subscriber.map(BareJid::to_string), sender_removed: false })
     }
 }
 
@@ -187,13 +205,13 @@ impl Respond<ConvertIds, Error> for IdConverter {
     async fn respond(&self, context: &mut Context<'_>, request: ConvertIds) -> Result<(Vec<String>, Option<u64>)> {
         context.load_former_names().await?;
         let days = context.read_value(RETENTION_DAYS_KEY).await?.and_then(|it| parse_retention_days(&it));
-        let cutoff = StoredId::first_at_or_after(retention_cutoff(days.unwrap_or(0), context.now()));
-        let cutoff = cutoff.max(context.archive_cutoff(&context.host.domain));
+        let owner_cutoff = StoredId::first_at_or_after(retention_cutoff(days.unwrap_or(0), context.now()));
+        // A message has expired once the owner's or the host's retention has passed.
+        let cutoff = owner_cutoff.max(context.archive_cutoff(&context.host.domain));
         let ids = context.load_archive_ids().await?;
         let unexpired = request.format.into_iter().map(StoredId).take_while(|id| *id >= cutoff);
-        Ok((
-            unexpired.map(|id| context.format_archive_id(ids, id)).collect(),
-            context.parse_archive_id(ids, &request.parse).map(|id| id.0),
-        ))
+        let stanza_ids = unexpired.map(|id| context.format_archive_id(ids, id)).collect();
+        let stored_id = context.parse_archive_id(ids, &request.parse).map(|id| id.0);
+        Ok((stanza_ids, stored_id))
     }
 }

@@ -16,18 +16,14 @@ pub(super) enum Refuser {
     Room,
 }
 
+/// Builds the error for a refused message, with a text that names the likely cause.
 pub(super) fn explain(refuser: Refuser, message: &Envelope, error: &StanzaError) -> Error {
     let from = format_optional_jid(&message.from);
     let to = format_optional_jid(&message.to);
-    let kind = match (error.condition, refuser) {
-        (Condition::ItemNotFound, Refuser::Room) => return no_room(to),
-        (Condition::BadRequest | Condition::JidMalformed, Refuser::Room) => ErrorKind::Invalid,
-        (Condition::Conflict, _) => ErrorKind::Conflict,
-        (Condition::PolicyViolation, _) if error.kind == ErrorType::Wait => ErrorKind::Throttled,
-        (Condition::ResourceConstraint | Condition::InternalServerError, _) => ErrorKind::Unavailable,
-        _ if error.kind == ErrorType::Wait => ErrorKind::Unavailable,
-        _ => ErrorKind::Forbidden,
-    };
+    if matches!((error.condition, refuser), (Condition::ItemNotFound, Refuser::Room)) {
+        return no_room(to);
+    }
+    let kind = error_kind(refuser, error);
     let text = error.text.as_ref().map(|text| format!(": {text}")).unwrap_or_default();
     let cause = [error.condition.name(), &text].concat();
     let notice = match (refuser, error.condition) {
@@ -57,4 +53,18 @@ pub(super) fn explain(refuser: Refuser, message: &Envelope, error: &StanzaError)
         }
     };
     kind.because(notice)
+}
+
+/// Classifies a refusal. A stanza error of type `wait` is temporary, so the caller may repeat the request.
+fn error_kind(refuser: Refuser, error: &StanzaError) -> ErrorKind {
+    let is_temporary = error.kind == ErrorType::Wait;
+    let is_from_room = matches!(refuser, Refuser::Room);
+    match error.condition {
+        Condition::BadRequest | Condition::JidMalformed if is_from_room => ErrorKind::Invalid,
+        Condition::Conflict => ErrorKind::Conflict,
+        Condition::PolicyViolation if is_temporary => ErrorKind::Throttled,
+        Condition::ResourceConstraint | Condition::InternalServerError => ErrorKind::Unavailable,
+        _ if is_temporary => ErrorKind::Unavailable,
+        _ => ErrorKind::Forbidden,
+    }
 }

@@ -19,6 +19,8 @@ use crate::entity::parse_stored_xml;
 use crate::retraction::{Scan, message_removed, remove_from_both_archives};
 use crate::xep0045_muc::requests::RemoveMessage;
 
+const SCAN_BATCH_SIZE: u32 = 250;
+
 pub(super) fn declare(it: &mut Declarations) {
     let text = "Edit message. Sends a correction in the author's name, which replaces the whole content.";
     it.define("room.edit-message", "PUT /rooms/{room}/messages/{id}", Administrator, text, edit::<InRoom>)
@@ -69,7 +71,23 @@ fn reuses_id(later: &StoredMessage, message: &Element, id: &str) -> bool {
     })
 }
 
-/// A message from the author of `stored` to its recipient, in which `reference` gets that message's id.
+/// The author of a message. Fails unless the author is a local user whom the caller may manage.
+async fn managed_author(call: &CommandContext, archive: &mut Archive<'_>, message: &Element) -> Result<BareJid> {
+    let sender = archive.sender(message).await?;
+    // The name of a removed sender may belong to another user by now.
+    let author = if sender.sender_removed { None } else { sender.sender.and_then(|it| BareJid::parse(&it).ok()) };
+    let is_managed = |user: &BareJid| {
+        enabled_host(call, user).is_ok_and(|host| call.caller_domain().is_none_or(|own_domain| own_domain == host))
+    };
+    let author = author.filter(is_managed).ok_or_else(|| {
+        failure!(Forbidden, "message-author-foreign", "the message's author is not one of your users")
+    })?;
+    call.require_may_manage(&author).await?;
+    Ok(author)
+}
+
+/// Drafts a correction or a retraction of `stored` in the name of its author. `reference` is the `<replace/>` or
+/// `<retract/>` element, which gets the id by which clients know the message.
 async fn draft_as_author(
     call: &CommandContext,
     archive: &mut Archive<'_>,
@@ -77,19 +95,13 @@ async fn draft_as_author(
     reference: Element,
 ) -> Result<Draft> {
     let message = parse_stored_xml(&stored.stanza)?;
-    let sender = archive.sender(&message).await?;
-    let author = if sender.sender_removed { None } else { sender.sender.and_then(|it| BareJid::parse(&it).ok()) };
-    let is_managed =
-        |it: &BareJid| enabled_host(call, it).is_ok_and(|host| call.caller_domain().is_none_or(|own| own == host));
-    let author = author.filter(is_managed).ok_or_else(|| {
-        failure!(Forbidden, "message-author-foreign", "the message's author is not one of your users")
-    })?;
-    call.require_may_manage(&author).await?;
+    let author = managed_author(call, archive, &message).await?;
+    // If the message is itself a correction, clients know it by the id of its original.
     let id = corrected_id(&message).or(sender_assigned_ids(&message).next());
     let id = id.ok_or_else(|| {
         failure!(Conflict, "message-without-id", "the message was sent without an id, so clients cannot find it")
     })?;
-    let mut scan = Scan::new(StoredQuery { after: Some(stored.id), ..archive.query(250) });
+    let mut scan = Scan::new(StoredQuery { after: Some(stored.id), ..archive.query(SCAN_BATCH_SIZE) });
     while let Some(batch) = scan.next(call.database(), &archive.owner).await? {
         if batch.iter().any(|later| reuses_id(later, &message, id)) {
             return Err(failure!(
@@ -101,14 +113,17 @@ async fn draft_as_author(
     }
     // A later deletion scans only this far, and must find the correction. So a message beyond that reach cannot be
     // edited.
-    if scan.rest.is_some() && reference.namespace() == ns::CORRECTION {
+    let is_beyond_reach = scan.rest.is_some();
+    let is_edit = reference.namespace() == ns::CORRECTION;
+    if is_beyond_reach && is_edit {
         return Err(
             failure!(Conflict, "message-too-old", "only the newest 10,000 messages or 16 MiB can be edited").at("id")
         );
     }
     let (kind, to) = match &archive.peer {
         None => (MessageType::Groupchat, &archive.owner),
-        Some(peer) => (MessageType::Chat, if author == *peer { &archive.owner } else { peer }),
+        Some(peer) if author == *peer => (MessageType::Chat, &archive.owner),
+        Some(peer) => (MessageType::Chat, peer),
     };
     Ok(Draft {
         nick: archive.nick(&message).map(str::to_owned),
@@ -129,8 +144,8 @@ async fn edit<P: Place>(call: CommandContext, Edit { message, content }: Edit<P>
 
 async fn delete_in_room(call: CommandContext, OneMessage { place, id }: OneMessage<InRoom>) -> Result<Done> {
     let archive = Archive::open(&call, place.addresses()).await?;
-    let id = archive.find(&id).await?.id.0.to_string();
-    call.request(&archive.owner, RemoveMessage { id, reason: None }).await?;
+    let stored_id = archive.find(&id).await?.id;
+    call.request(&archive.owner, RemoveMessage { id: stored_id.0.to_string(), reason: None }).await?;
     Ok(message_removed().into())
 }
 
@@ -145,7 +160,8 @@ async fn delete_direct(call: CommandContext, OneMessage { place, id }: OneMessag
     let removed = remove_from_both_archives(&call, &archive.owner, stored.id.0).await?;
     let retract = async {
         let draft = draft_as_author(&call, &mut archive, &stored, Element::new(ns::RETRACTION, "retract")).await?;
-        send_once(&call, &archive.host, &draft, None).await
+        let idempotency_key = None;
+        send_once(&call, &archive.host, &draft, idempotency_key).await
     };
     Ok(match retract.await {
         Ok(_) => removed.into(),

@@ -101,7 +101,10 @@ async fn send_to_room(call: CommandContext, RoomMessage { room, from, nick, cont
         let error = invalid!("nick-without-sender", "nick needs from, because the room itself has no nickname");
         return Err(error.at("nick"));
     }
-    let from = from.map_or_else(|| room.0.clone(), |from| from.0);
+    let from = match from {
+        Some(Account(user)) => user,
+        None => room.0.clone(),
+    };
     send(&call, &host, Draft { nick, ..Draft::new(MessageType::Groupchat, from, room.0) }, content).await
 }
 
@@ -125,34 +128,11 @@ pub(super) fn enabled_host(call: &CommandContext, address: &BareJid) -> Result<S
 pub(super) async fn send(call: &CommandContext, host: &str, mut draft: Draft, content: Content) -> Result<Sent> {
     draft.body = content.body.map(|Prose(text)| text).unwrap_or_default();
     draft.payload = content.payload.map(|Prose(text)| text).unwrap_or_default();
-    if let Some(mut custom) = content.custom {
-        if !is_custom_data(&custom) {
-            return Err(invalid!(
-                "custom-invalid",
-                "custom must be a JSON object or array, at most 32 levels deep and without the key $notice"
-            )
-            .at("custom"));
-        }
-        // Some languages order the keys differently in each attempt. Sorting keeps the fingerprint of a repeat the
-        // same.
-        custom.sort_all_objects();
-        draft.elements.push(Element::new(ns::JSON, "json").with_text(custom.to_string()));
+    if let Some(custom) = content.custom {
+        add_custom_data(&mut draft, custom)?;
     }
     if let Some(url) = content.file_url.filter(|it| !it.is_empty()) {
-        let rest = url.strip_prefix("https://").or(url.strip_prefix("http://"));
-        if rest.is_none_or(|it| it.is_empty() || it.contains(char::is_whitespace)) {
-            return Err(invalid!(
-                "file-url-invalid",
-                "file_url must begin with https:// or http://, and have no spaces"
-            )
-            .at("file_url"));
-        }
-        draft
-            .elements
-            .push(Element::new(ns::OUT_OF_BAND, "x").with_child(Element::new(ns::OUT_OF_BAND, "url").with_text(&url)));
-        if draft.body.is_empty() {
-            draft.body = url;
-        }
+        attach_file(&mut draft, url)?;
     }
     let outcome = idempotency::send_once(call, host, &draft, content.idempotency_key.as_deref()).await;
     let event = match &outcome {
@@ -163,4 +143,35 @@ pub(super) async fn send(call: &CommandContext, host: &str, mut draft: Draft, co
     };
     call.count_event(NAME, event);
     outcome.map(|attempt| Sent { id: attempt.message_id, time: Time(attempt.first_started_at.0) })
+}
+
+/// Validates the app's own JSON, and adds it to the draft (XEP-0335).
+fn add_custom_data(draft: &mut Draft, mut custom: Value) -> Result<()> {
+    if !is_custom_data(&custom) {
+        return Err(invalid!(
+            "custom-invalid",
+            "custom must be a JSON object or array, at most 32 levels deep and without the key $notice"
+        )
+        .at("custom"));
+    }
+    // Some languages order the keys differently in each attempt. Sorting keeps the fingerprint of a repeat the same.
+    custom.sort_all_objects();
+    draft.elements.push(Element::new(ns::JSON, "json").with_text(custom.to_string()));
+    Ok(())
+}
+
+/// Validates a file's URL, and adds it to the draft. The URL also becomes the body of a draft that has none.
+fn attach_file(draft: &mut Draft, url: String) -> Result<()> {
+    let after_scheme = url.strip_prefix("https://").or(url.strip_prefix("http://"));
+    let is_valid = after_scheme.is_some_and(|rest| !rest.is_empty() && !rest.contains(char::is_whitespace));
+    if !is_valid {
+        return Err(invalid!("file-url-invalid", "file_url must begin with https:// or http://, and have no spaces")
+            .at("file_url"));
+    }
+    let url_element = Element::new(ns::OUT_OF_BAND, "url").with_text(&url);
+    draft.elements.push(Element::new(ns::OUT_OF_BAND, "x").with_child(url_element));
+    if draft.body.is_empty() {
+        draft.body = url;
+    }
+    Ok(())
 }

@@ -32,7 +32,8 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    /// Returns once the message is as durable as a client's acknowledged one (P1).
+    /// Checks the message, delivers it, and stores the sender's copy. Returns once the message is as durable as a
+    /// client's acknowledged one (P1).
     pub(super) async fn run(&mut self, call: &CommandContext, message: Envelope) -> Result<()> {
         let engine = call.engine();
         let (Some(sender), Some(recipient)) = (message.sender_bare_jid(), engine.recipient(&message)) else {
@@ -51,9 +52,11 @@ impl Attempt {
             // Routing would accept the message, to hide from clients which accounts exist (T14).
             call.require_account(&recipient).await?;
         }
-        let is_late = self.is_repeat && call.now().0.abs_diff(self.first_started_at.0) > DEDUPLICATED_MS;
+        let is_late_repeat = self.is_repeat && call.now().0.abs_diff(self.first_started_at.0) > DEDUPLICATED_MS;
+        // A direct message is stored last by its sender, and a room's message only by the room. If that copy exists, an
+        // earlier attempt has completed.
         let last_to_store = if is_direct { &sender } else { &recipient };
-        if is_late && self.is_stored(call, last_to_store).await? {
+        if is_late_repeat && self.is_stored(call, last_to_store).await? {
             return Ok(());
         }
         let message = apply_rules(&engine, message).await?;
@@ -64,23 +67,26 @@ impl Attempt {
             let is_archived = false;
             Some((message, is_archived))
         };
-        let Some((message, is_archived)) = checked else { return Ok(()) };
+        let Some((message, is_archived)) = checked else {
+            // A module in the sender's account has handled the message, so there is nothing to deliver.
+            return Ok(());
+        };
         self.may_have_delivered = true;
         // An earlier attempt may have stopped between the delivery and the sender's copy.
-        let is_delivered = is_late && is_direct && self.is_stored(call, &recipient).await?;
+        let is_delivered = is_late_repeat && is_direct && self.is_stored(call, &recipient).await?;
         if !is_delivered {
             let refuser = if is_direct { Refuser::Recipient } else { Refuser::Room };
             self.deliver(call, &recipient, &message, refuser).await?;
         }
-        let record = RunStep(Step::RecordSent { is_archived }, &message);
         let needs_sender_copy = is_direct && sender != recipient;
-        if needs_sender_copy && record.send(call, &sender).await.map_err(unknown_outcome)?.is_some() {
-            let cause = failure!(Unavailable, "message-copy-not-stored", "the sender's copy could not be stored");
-            return Err(unknown_outcome(cause));
+        if needs_sender_copy {
+            store_sender_copy(call, &sender, &message, is_archived).await?;
         }
         Ok(())
     }
 
+    /// Hands the message to the recipient's shard. Clears `may_have_delivered` if the recipient has definitely refused
+    /// the message.
     async fn deliver(
         &mut self,
         call: &CommandContext,
@@ -109,8 +115,8 @@ impl Attempt {
         let has_id = |stored: &StoredMessage| {
             Envelope::read_standalone(&stored.stanza).is_ok_and(|it| it.id.as_deref() == Some(id))
         };
-        let mut cursor =
-            Some(StoredId::first_at_or_after(Timestamp(self.first_started_at.0.saturating_sub(CLOCK_SKEW_MS))));
+        let earliest = Timestamp(self.first_started_at.0.saturating_sub(CLOCK_SKEW_MS));
+        let mut cursor = Some(StoredId::first_at_or_after(earliest));
         while let Some(after) = cursor {
             let (found, next) = call.database().messages_containing(owner, id, after).await?;
             if found.iter().any(has_id) {
@@ -120,6 +126,22 @@ impl Attempt {
         }
         Ok(false)
     }
+}
+
+/// Records a delivered message in the sender's account.
+async fn store_sender_copy(
+    call: &CommandContext,
+    sender: &BareJid,
+    message: &Envelope,
+    is_archived: bool,
+) -> Result<()> {
+    let record = RunStep(Step::RecordSent { is_archived }, message);
+    let bounce = record.send(call, sender).await.map_err(unknown_outcome)?;
+    if bounce.is_some() {
+        let cause = failure!(Unavailable, "message-copy-not-stored", "the sender's copy could not be stored");
+        return Err(unknown_outcome(cause));
+    }
+    Ok(())
 }
 
 /// Applies the operator's rules and plug-ins, which may change the message.
@@ -139,6 +161,7 @@ async fn apply_rules(engine: &Engine, message: Envelope) -> Result<Envelope> {
     }
 }
 
+/// The error for a failure after which the recipient may or may not have the message.
 fn unknown_outcome(cause: Error) -> Error {
     failure!(
         Unavailable,

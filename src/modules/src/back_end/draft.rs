@@ -22,6 +22,8 @@ const RESERVED_NAMESPACES: [&str; 8] = [
     "urn:xmpp:inbox:1",
 ];
 
+const CUSTOM_DATA_DEPTH_MAX: u32 = 32;
+
 /// A message as a request describes it.
 pub(super) struct Draft {
     pub(super) kind: MessageType,
@@ -39,8 +41,10 @@ impl Draft {
         Self { kind, from, to, nick: None, body: String::new(), payload: String::new(), elements: Vec::new() }
     }
 
+    /// Validates the draft, and builds its stanza with this id.
     pub(super) fn to_message(&self, id: &str, engine: &Engine) -> Result<Envelope> {
         let payload = parse_payload(&self.payload).map_err(|error| error.at("payload"))?;
+        // A `<replace/>` element only refers to the corrected message, so it is not content.
         let has_content = !self.body.is_empty()
             || payload.children().next().is_some()
             || self.elements.iter().any(|it| it.namespace() != ns::CORRECTION);
@@ -58,32 +62,40 @@ impl Draft {
             message.append(&Element::new(ns::CLIENT, "body").with_text(&self.body));
         }
         if let Some(nick) = &self.nick {
-            let occupant = if nick.trim().is_empty() { None } else { self.to.with_resource(nick).ok() };
-            let occupant =
-                occupant.ok_or_else(|| invalid!("nick-invalid", "nick is not a valid nickname").at("nick"))?;
-            message.append(&Element::new(submission::NAMESPACE, "nick").with_text(occupant.resource()));
+            message.append(&self.nick_element(nick)?);
         }
         for element in &self.elements {
             message.append(element);
         }
         message.append(&OriginId { id: id.into() }.to_element());
         message.content = [&message.content[..], trimmed(&self.payload).as_bytes()].concat().into();
-        let mut message = scan(&submission::to_text(&message), engine.limits().client_stanza_bytes_max)?;
-        // No archive would keep a message with only an unknown payload, so such a message gets the hint `<store/>`.
-        let known = [
-            Flags::BODY,
-            Flags::STORE,
-            Flags::NO_STORE,
-            Flags::NO_PERMANENT_STORE,
-            Flags::CHAT_STATE,
-            Flags::RECEIPT,
-            Flags::MARKER,
-        ];
-        if !known.into_iter().any(|flag| message.flags.has(flag)) {
-            message.append(&Element::new(ns::HINTS, "store"));
-            message.flags.set(Flags::STORE);
-        }
-        Ok(message)
+        let mut scanned = scan(&submission::to_text(&message), engine.limits().client_stanza_bytes_max)?;
+        add_store_hint_if_needed(&mut scanned);
+        Ok(scanned)
+    }
+
+    /// The element that tells the room the sender's nickname. A nickname must be valid as the resource of a JID.
+    fn nick_element(&self, nick: &str) -> Result<Element> {
+        let occupant = if nick.trim().is_empty() { None } else { self.to.with_resource(nick).ok() };
+        let occupant = occupant.ok_or_else(|| invalid!("nick-invalid", "nick is not a valid nickname").at("nick"))?;
+        Ok(Element::new(submission::NAMESPACE, "nick").with_text(occupant.resource()))
+    }
+}
+
+/// No archive would keep a message with only an unknown payload, so such a message gets the hint `<store/>`.
+fn add_store_hint_if_needed(message: &mut Envelope) {
+    let known_content = [
+        Flags::BODY,
+        Flags::STORE,
+        Flags::NO_STORE,
+        Flags::NO_PERMANENT_STORE,
+        Flags::CHAT_STATE,
+        Flags::RECEIPT,
+        Flags::MARKER,
+    ];
+    if !known_content.into_iter().any(|flag| message.flags.has(flag)) {
+        message.append(&Element::new(ns::HINTS, "store"));
+        message.flags.set(Flags::STORE);
     }
 }
 
@@ -99,7 +111,7 @@ pub(super) fn is_custom_data(value: &Value) -> bool {
             _ => true,
         }
     }
-    (value.is_object() || value.is_array()) && fits(value, 32)
+    (value.is_object() || value.is_array()) && fits(value, CUSTOM_DATA_DEPTH_MAX)
 }
 
 /// A payload without the byte order mark and the XML declaration that a file or a serializer may add.
@@ -120,6 +132,13 @@ fn parse_payload(payload: &str) -> Result<Element> {
     if !message.text().trim().is_empty() {
         return Err(malformed());
     }
+    check_namespaces(&message)?;
+    Ok(message)
+}
+
+/// Checks that each child has a namespace of its own, and none that is reserved for the server. Only `<thread/>` may
+/// have the stanza's namespace.
+fn check_namespaces(message: &Element) -> Result<()> {
     for child in message.children() {
         let namespace = child.namespace();
         let name = child.name();
@@ -131,9 +150,8 @@ fn parse_payload(payload: &str) -> Result<Element> {
                 namespace
             ));
         }
-        if ["", ns::CLIENT, "jabber:server", "jabber:component:accept"].contains(&namespace)
-            && !child.is(ns::CLIENT, "thread")
-        {
+        let lacks_own_namespace = ["", ns::CLIENT, "jabber:server", "jabber:component:accept"].contains(&namespace);
+        if lacks_own_namespace && !child.is(ns::CLIENT, "thread") {
             return Err(invalid!(
                 "payload-namespace-missing",
                 "payload's <{name}/> needs a namespace of its own, such as xmlns='urn:example:app'",
@@ -141,7 +159,7 @@ fn parse_payload(payload: &str) -> Result<Element> {
             ));
         }
     }
-    Ok(message)
+    Ok(())
 }
 
 /// Reads a message with the limits of a client's stream.
@@ -153,6 +171,7 @@ fn scan(message: &str, limit: usize) -> Result<Envelope> {
         return Err(error);
     }
     let mut scanner = Scanner::new(Limits { stanza_bytes: limit, ..Limits::AUTHENTICATED });
+    // The scanner reads a stream, so it gets a stream header before the message.
     match scanner.next(&mut STREAM_HEADER.as_bytes()).and_then(|_| scanner.next(&mut message.as_bytes())) {
         Ok(Some(Item::Stanza(message))) => Ok(message),
         Ok(_) => Err(invalid!("message-not-stanza", "the message is not a valid stanza")),

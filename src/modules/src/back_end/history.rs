@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use vesta_engine::extension::{file_url_of, payload_of};
-use vesta_engine::message_store::StoredQuery;
+use vesta_engine::message_store::{StoredId, StoredQuery};
 use vesta_engine::retraction::sender_assigned_ids;
 use vesta_management::Role::Administrator;
 use vesta_management::coded::Result;
@@ -16,7 +16,7 @@ use vesta_xmpp::{Element, ns};
 
 use super::archive::{Archive, InConversation, InRoom, Place};
 use super::draft::is_custom_data;
-use super::versions::PageBuilder;
+use super::versions::{PageBuilder, Versions};
 use crate::retraction::Scan;
 
 pub(super) fn declare(it: &mut Declarations) {
@@ -119,12 +119,16 @@ async fn list<P: Place>(call: CommandContext, Query { place, paging }: Query<P>)
     read_page(&call, Archive::open(&call, place.addresses()).await?, &paging).await
 }
 
+/// Reads the archive backwards from the cursor, until the page is full or the scan has reached its limit.
 async fn read_page(call: &CommandContext, mut archive: Archive<'_>, paging: &Paging) -> Result<Page<Message>> {
-    let builder = PageBuilder::new(paging.start_key(), paging.fetch_limit() as usize - 1);
-    let (mut builder, carried) = builder.ok_or_else(|| invalid!("cursor-invalid", "invalid cursor").at("cursor"))?;
-    builder.add(&archive.load(carried).await?);
-    let query =
-        StoredQuery { before: Some(builder.before), ..archive.query(paging.fetch_limit().clamp(64, 250) as u32) };
+    // The fetch limit includes one row beyond the page.
+    let page_size = paging.fetch_limit() as usize - 1;
+    let Some((mut builder, carried_corrections)) = PageBuilder::new(paging.start_key(), page_size) else {
+        return Err(invalid!("cursor-invalid", "invalid cursor").at("cursor"));
+    };
+    builder.add(&archive.load(carried_corrections).await?);
+    let batch_size = paging.fetch_limit().clamp(64, 250) as u32;
+    let query = StoredQuery { before: Some(builder.before), ..archive.query(batch_size) };
     // The scan reaches twice as far as an edit can, because an edit at the end of the page still needs its original.
     let mut scan = Scan::new(query).doubled();
     while !builder.is_complete()
@@ -132,36 +136,52 @@ async fn read_page(call: &CommandContext, mut archive: Archive<'_>, paging: &Pag
     {
         builder.add(&batch);
     }
-    let (messages, next) = builder.finish(scan.rest.and_then(|it| it.before));
+    let unread_before = scan.rest.and_then(|rest| rest.before);
+    let (messages, next) = builder.finish(unread_before);
     let ids = archive.stanza_ids(messages.iter().map(|(id, _)| id.0).collect()).await?;
     // The ids end at the first expired message, and then so does the list.
     let has_reached_expired = ids.len() != messages.len();
     let mut page = Page { items: Vec::new(), next: if has_reached_expired { None } else { next }, total: None };
     for (id, (first_id, versions)) in ids.into_iter().zip(messages) {
-        let first = &versions[&first_id];
-        let sender = archive.sender(first).await?;
-        let nick = archive.nick(first).map(str::to_owned);
-        let origin_id = sender_assigned_ids(first).next().map(str::to_owned);
-        let deleted = first.child(ns::RETRACTION, "retracted").is_some() && first.child(ns::CLIENT, "body").is_none();
-        let sent_at = vesta_engine::audit::arrival_time(first_id, first);
-        let mut edits = Vec::from_iter(versions.into_iter().map(|(id, it)| Version {
-            time: Time(vesta_engine::audit::arrival_time(id, &it).0),
-            content: Content::of(it),
-        }));
-        // The newest version is the message's content, and the others remain as its edits.
-        let Some(Version { time, content }) = edits.pop() else { continue };
-        page.items.push(Message {
-            id,
-            time: Time(sent_at.0),
-            from: sender.sender,
-            from_removed: sender.sender_removed,
-            nick,
-            origin_id,
-            content,
-            edited: (!edits.is_empty()).then_some(time),
-            edits,
-            deleted,
-        });
+        if let Some(message) = describe_message(&mut archive, id, first_id, versions).await? {
+            page.items.push(message);
+        }
     }
     Ok(page)
+}
+
+/// Builds the row for a message and its corrections. `id` is the message's stanza id, and `first_id` is the stored id
+/// of its first version. `None` if there is no version.
+async fn describe_message(
+    archive: &mut Archive<'_>,
+    id: String,
+    first_id: StoredId,
+    versions: Versions,
+) -> Result<Option<Message>> {
+    let first = &versions[&first_id];
+    let sender = archive.sender(first).await?;
+    let nick = archive.nick(first).map(str::to_owned);
+    let origin_id = sender_assigned_ids(first).next().map(str::to_owned);
+    let deleted = first.child(ns::RETRACTION, "retracted").is_some() && first.child(ns::CLIENT, "body").is_none();
+    let sent_at = vesta_engine::audit::arrival_time(first_id, first);
+    let mut edits = Vec::new();
+    for (stored_id, version) in versions {
+        let arrived_at = vesta_engine::audit::arrival_time(stored_id, &version);
+        edits.push(Version { time: Time(arrived_at.0), content: Content::of(version) });
+    }
+    // The newest version is the message's content, and the others remain as its edits.
+    let Some(newest) = edits.pop() else { return Ok(None) };
+    let edited = if edits.is_empty() { None } else { Some(newest.time) };
+    Ok(Some(Message {
+        id,
+        time: Time(sent_at.0),
+        from: sender.sender,
+        from_removed: sender.sender_removed,
+        nick,
+        origin_id,
+        content: newest.content,
+        edited,
+        edits,
+        deleted,
+    }))
 }

@@ -28,7 +28,10 @@ pub(super) async fn send_once(call: &CommandContext, host: &str, draft: &Draft, 
     let id = format!("{}{:012x}{:.20}", submission::ID_PREFIX, now.0, call.random_id()?);
     let mut message = draft.to_message(&id, &call.engine())?;
     let mut attempt = Attempt { message_id: id, first_started_at: now, is_repeat: false, may_have_delivered: false };
-    let Some(key) = key else { return attempt.run(call, message).await.map(|()| attempt) };
+    let Some(key) = key else {
+        attempt.run(call, message).await?;
+        return Ok(attempt);
+    };
 
     let holder = take_key(call, host, key, draft, &attempt).await?;
     let is_held_by_earlier_attempt = holder.message_id != attempt.message_id;
@@ -68,12 +71,16 @@ async fn take_key(
         return Err(error.at("idempotency_key"));
     }
     let Draft { from, to, nick, body, payload, elements, .. } = draft;
-    let payload = &elements.iter().fold(payload.clone(), |text, it| text + &*String::from_utf8_lossy(&it.to_bytes("")));
+    let mut xml = payload.clone();
+    for element in elements {
+        xml.push_str(&String::from_utf8_lossy(&element.to_bytes("")));
+    }
     let request = KeyedRequest {
         domain: host.to_owned(),
         key_digest: digest([host, key]),
-        // The key is included and is not stored, so that the fingerprint confirms no guess of the text.
-        fingerprint: digest([key, from.as_str(), to.as_str(), nick.as_deref().unwrap_or_default(), body, payload]),
+        // The fingerprint includes the key, which is not stored. So a reader of the database cannot use the fingerprint
+        // to confirm a guess of the message's text.
+        fingerprint: digest([key, from.as_str(), to.as_str(), nick.as_deref().unwrap_or_default(), body, xml.as_str()]),
         message_id: attempt.message_id.clone(),
         created_at: attempt.first_started_at.0,
         is_complete: false,
@@ -89,10 +96,12 @@ fn digest<const N: usize>(parts: [&str; N]) -> String {
     format!("{:032x}", digest128(&parts.map(str::as_bytes)))
 }
 
+/// Keys that were taken before this time, in milliseconds since 1970, have expired.
 fn expiry_cutoff(call: &CommandContext) -> u64 {
     call.now().0.saturating_sub(KEY_LIFETIME_MS)
 }
 
+/// The job that deletes a host's expired and surplus keys.
 pub(super) async fn prune(call: CommandContext, host: BareJid) -> Result<()> {
     Ok(call.database().prune_idempotency_keys(host.as_str(), expiry_cutoff(&call), KEYS_PER_DOMAIN_MAX).await?)
 }

@@ -52,7 +52,9 @@ async fn list(call: CommandContext, Users { users, domain }: Users) -> Result<Pa
         return Err(invalid!("users-too-many", "one call takes at most {count} users", count = USERS_MAX).at("users"));
     }
     for account in &users {
-        if let Some(domain) = domain.as_ref().filter(|it| it.as_str() != account.domain()) {
+        if let Some(domain) = &domain
+            && domain.as_str() != account.domain()
+        {
             return Err(
                 failure!(Forbidden, "user-foreign", "{account} is not a user of {domain}", account, domain).at("users")
             );
@@ -61,7 +63,8 @@ async fn list(call: CommandContext, Users { users, domain }: Users) -> Result<Pa
         enabled_host(&call, account)?;
     }
     let requests = Vec::from_iter(users.iter().map(|account| call.send_json(account, GetPresence)));
-    Ok(Page::from_iter(stream::iter(requests).buffered(CONCURRENT_REQUESTS).try_collect::<Vec<_>>().await?))
+    let presences = stream::iter(requests).buffered(CONCURRENT_REQUESTS).try_collect::<Vec<_>>().await?;
+    Ok(Page::from_iter(presences))
 }
 
 #[derive(Serialize, Deserialize)]
@@ -79,14 +82,16 @@ impl Respond<GetPresence, Error> for PresenceReader {
     async fn respond(&self, context: &mut Context<'_>, _: GetPresence) -> Result<Presence> {
         let sessions = context.sessions();
         let connected = sessions.iter().filter(|it| context.activity(it) != Activity::Detached);
-        let best = connected.max_by_key(|it| it.available.as_ref().map(|it| (it.priority, it.since)));
+        // The session with the highest priority, and then the newest presence, represents the account.
+        let best = connected.max_by_key(|session| session.available.as_ref().map(|it| (it.priority, it.since)));
         let stanza = best.and_then(|it| it.available.as_ref()?.stanza.to_element().ok());
-        let text = |name| {
-            Some(stanza.as_ref()?.child(ns::CLIENT, name)?.text().chars().take(STATUS_CHARS_MAX).collect::<String>())
+        let child_text = |name| {
+            let child = stanza.as_ref()?.child(ns::CLIENT, name)?;
+            Some(child.text().chars().take(STATUS_CHARS_MAX).collect::<String>())
         };
         let (presence, last_seen) = match best {
             Some(_) => {
-                let show = text("show");
+                let show = child_text("show");
                 let known_show = ["chat", "away", "xa", "dnd"].into_iter().find(|it| show.as_deref() == Some(*it));
                 (known_show.unwrap_or("online"), None)
             }
@@ -97,7 +102,7 @@ impl Respond<GetPresence, Error> for PresenceReader {
             account: context.account.jid.to_string(),
             online: best.is_some(),
             presence: presence.into(),
-            status_text: text("status"),
+            status_text: child_text("status"),
             last_seen,
         })
     }

@@ -34,13 +34,15 @@ pub(super) async fn check(
     sender: &BareJid,
     message: &Envelope,
 ) -> Result<Option<(Envelope, bool)>> {
-    let checked =
-        call.send_json(sender, CheckSender { message: to_text(message) }).await.map_err(|error| match error.kind {
-            // The message is valid, so the sender's router has not enabled the module yet.
-            ErrorKind::Invalid => ErrorKind::Unavailable.because(error.notice),
-            _ => error,
-        })?;
-    checked.map(|it| Ok((parse(&it.message)?, it.is_archived))).transpose()
+    let request = CheckSender { message: to_text(message) };
+    let response = call.send_json(sender, request).await.map_err(|error| match error.kind {
+        // The message has been validated already. So `Invalid` means that the sender's router does not know the
+        // request, because it has not enabled the module yet.
+        ErrorKind::Invalid => ErrorKind::Unavailable.because(error.notice),
+        _ => error,
+    })?;
+    let Some(checked) = response else { return Ok(None) };
+    Ok(Some((parse(&checked.message)?, checked.is_archived)))
 }
 
 fn parse(message: &str) -> Result<Envelope> {
@@ -55,7 +57,8 @@ impl Respond<CheckSender, Error> for SenderChecks {
         let sender = &context.account.jid;
         let message = parse(&request.message)?;
         let access = context.store().access(sender).await?.ok_or_else(|| no_account(sender))?;
-        if access.check_credential(None).is_err() {
+        let is_locked_or_disabled = access.check_credential(None).is_err();
+        if is_locked_or_disabled {
             return Err(failure!(Forbidden, "sender-locked", "the account {sender} is locked or disabled", sender));
         }
         let checked = context

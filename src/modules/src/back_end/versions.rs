@@ -17,16 +17,19 @@ const CARRIED_MAX: usize = 200;
 /// A message and its corrections.
 pub(super) type Versions = BTreeMap<StoredId, Element>;
 
+/// Collects an archive's entries, newest first, into one page of messages with their versions.
 pub(super) struct PageBuilder {
     /// Earlier pages have listed the messages from this id on.
     pub(super) before: StoredId,
+    /// The number of messages on a full page.
     limit: usize,
+    /// The messages read so far, by the id of their oldest known version.
     by_first_id: BTreeMap<StoredId, Versions>,
-    /// The corrections that lack their original, by author and corrected id.
+    /// The corrections that lack their original, by the author's address, its occupant id, and the corrected id.
     unmatched: HashMap<[String; 3], Vec<StoredId>>,
 }
 
-/// Retractions, read markers and receipts are no messages.
+/// Whether an entry appears in the list. Retractions, read markers, receipts and errors do not.
 fn is_listed(message: &Element) -> bool {
     let is_signal = message
         .children()
@@ -40,12 +43,16 @@ impl PageBuilder {
     /// hexadecimal and separated by dots. Also returns those corrections, which must be added first. `None` for an
     /// invalid cursor.
     pub(super) fn new(cursor: &str, limit: usize) -> Option<(Self, Vec<StoredId>)> {
-        let mut ids = cursor.split_terminator('.').map(|it| u64::from_str_radix(it, 16).ok().map(StoredId));
-        let before = ids.next().unwrap_or(Some(StoredId(u64::MAX)))?;
-        Some((
-            Self { before, limit, by_first_id: BTreeMap::new(), unmatched: HashMap::new() },
-            ids.take(CARRIED_MAX).collect::<Option<_>>()?,
-        ))
+        let parse_id = |text: &str| u64::from_str_radix(text, 16).ok().map(StoredId);
+        let mut parts = cursor.split_terminator('.');
+        let before = match parts.next() {
+            Some(text) => parse_id(text)?,
+            // The first page has an empty cursor, and starts at the newest entry.
+            None => StoredId(u64::MAX),
+        };
+        let carried = parts.take(CARRIED_MAX).map(parse_id).collect::<Option<Vec<_>>>()?;
+        let builder = Self { before, limit, by_first_id: BTreeMap::new(), unmatched: HashMap::new() };
+        Some((builder, carried))
     }
 
     /// Adds entries in id order. They must be older than those of earlier calls.
@@ -58,7 +65,7 @@ impl PageBuilder {
             }
             let (from, occupant_id) = author(&message);
             let key = |id: &str| [from, occupant_id, id].map(str::to_owned);
-            // Clients show a correction that follows a retraction as a new message.
+            // Clients show a correction that follows a retraction as a new message. So no correction joins a tombstone.
             let ids = if retraction::is_tombstone(&entry.stanza) {
                 Vec::new()
             } else {
@@ -81,28 +88,40 @@ impl PageBuilder {
 
     /// Whether older entries cannot change the page.
     pub(super) fn is_complete(&self) -> bool {
-        let mut newest = self.by_first_id.range(..self.before).rev();
-        newest.by_ref().take(self.limit).all(|(id, versions)| corrected_id(&versions[id]).is_none())
-            && newest.next().is_some()
+        let mut newest_first = self.by_first_id.range(..self.before).rev();
+        let has_all_originals =
+            newest_first.by_ref().take(self.limit).all(|(id, versions)| corrected_id(&versions[id]).is_none());
+        // One message beyond the page must be known too, because it determines where the next page starts.
+        has_all_originals && newest_first.next().is_some()
     }
 
     /// The page, newest first, and the next cursor. `unread_before` is the oldest id that was read, if the archive may
     /// have older ones.
     pub(super) fn finish(mut self, unread_before: Option<StoredId>) -> (Vec<(StoredId, Versions)>, Option<String>) {
         let first_unlisted = self.by_first_id.range(..self.before).nth_back(self.limit);
-        let next = first_unlisted.map(|(id, _)| StoredId(id.0 + 1)).or(unread_before);
-        let mut page = Vec::from_iter(self.by_first_id.extract_if(next.unwrap_or_default()..self.before, |_, _| true));
+        // A page has the ids below its bound, so the next page's bound is one above the first id that it must list.
+        let next_before = first_unlisted.map(|(id, _)| StoredId(id.0 + 1)).or(unread_before);
+        let listed_ids = next_before.unwrap_or_default()..self.before;
+        let mut page = Vec::from_iter(self.by_first_id.extract_if(listed_ids, |_, _| true));
         page.reverse();
-        let cursor = next.map(|next| {
-            // Each message's corrections are numbered from its newest, so sorting puts every message's newest one
-            // first.
-            let mut carried = Vec::from_iter(
-                self.by_first_id.values().flat_map(|it| it.range(next..).rev().map(|(id, _)| *id).enumerate()),
-            );
-            carried.sort();
-            carried.iter().take(CARRIED_MAX).fold(next.to_string(), |cursor, (_, id)| format!("{cursor}.{id}"))
-        });
+        let cursor = next_before.map(|next_before| self.cursor(next_before));
         (page, cursor)
+    }
+
+    /// The cursor of the page that lists the ids below `next_before`. It carries the corrections which that page needs
+    /// but will not read, because they are newer.
+    fn cursor(&self, next_before: StoredId) -> String {
+        // Each message's corrections are ranked from its newest, so sorting puts every message's newest one first.
+        let mut carried = Vec::new();
+        for versions in self.by_first_id.values() {
+            for (rank, (id, _)) in versions.range(next_before..).rev().enumerate() {
+                carried.push((rank, *id));
+            }
+        }
+        carried.sort();
+        let mut parts = vec![next_before.to_string()];
+        parts.extend(carried.iter().take(CARRIED_MAX).map(|(_rank, id)| id.to_string()));
+        parts.join(".")
     }
 }
 
