@@ -44,6 +44,13 @@ impl BlockLists {
 
     /// Whether a list has this user or its domain. No list can shut out a whole local domain.
     pub(crate) async fn contains(&self, context: &Context<'_>, user: &Jid) -> bool {
+        self.reload_if_stale(context).await;
+        let names = [user.bare_str(), user.domain()].into_iter().filter(|it| !context.routes.is_local(it));
+        names.map(entry_of).any(|entry| self.cache().lists.values().any(|(_, entries)| entries.contains(&entry)))
+    }
+
+    /// Brings the cache up to date once its lifetime has passed. While the store is away, the cache stays as it is.
+    async fn reload_if_stale(&self, context: &Context<'_>) {
         let is_stale =
             || context.now().0.abs_diff(self.cache().checked_at) > CACHE_LIFETIME_MS && !context.store().is_away();
         if is_stale() {
@@ -56,10 +63,9 @@ impl BlockLists {
                 self.cache().checked_at = context.now().0;
             }
         }
-        let names = [user.bare_str(), user.domain()].into_iter().filter(|it| !context.routes.is_local(it));
-        names.map(entry_of).any(|entry| self.cache().lists.values().any(|(_, entries)| entries.contains(&entry)))
     }
 
+    /// Reads the entries of each list whose stored version differs from the cached one.
     async fn reload(&self, context: &Context<'_>) -> Result<(), StoreError> {
         for source in &self.sources {
             let version = source.status(context).await?.version;
@@ -81,6 +87,7 @@ impl BlockLists {
             && !has_conversation(context, &sender.to_bare().into(), Some(&context.account.jid)).await?)
     }
 
+    /// Refuses a stanza if its sender, or the user on whose behalf a room relays it, is a listed stranger.
     async fn check(&self, context: &mut Context<'_>, stanza: &Envelope) -> Flow {
         if stanza.kind.is_error() {
             return Flow::Continue;
@@ -91,7 +98,7 @@ impl BlockLists {
                 Ok(true) => context.count_event("block_lists", "refused", 1),
                 Err(error) => return Flow::Reject(error.into()),
             }
-            // A room would take an error as a sign that the user has left.
+            // A room gets no error, because it would take one as a sign that the recipient has left.
             let is_relayed_by_room = stanza.from != Some(sender);
             let is_silent = stanza.flags.is_chat_state_alone() || is_relayed_by_room;
             return if is_silent {

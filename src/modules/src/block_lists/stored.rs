@@ -13,6 +13,8 @@ use vesta_xmpp::sasl::Hash;
 
 use crate::entity::{decode_stored, hash_name};
 
+const SHA256_BYTES: usize = 32;
+
 /// The first half of an address's SHA-256.
 pub(super) type Entry = [u8; 16];
 pub(super) type Entries = BTreeSet<Entry>;
@@ -25,7 +27,7 @@ pub(super) fn entry_of(address: &str) -> Entry {
 /// Reads an item's id, which is a hash or, in some lists, the address itself.
 pub(super) fn parse_entry(id: &str) -> Option<Entry> {
     match hex::decode(id.trim()) {
-        Ok(hash) if hash.len() == 32 => hash.first_chunk().copied(),
+        Ok(hash) if hash.len() == SHA256_BYTES => hash.first_chunk().copied(),
         _ => BareJid::parse(id.trim()).ok().map(|it| entry_of(it.as_str())),
     }
 }
@@ -43,11 +45,14 @@ impl TryFrom<String> for Source {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        let parts =
-            text.trim().split_once('/').filter(|(_, node)| !node.is_empty() && !node.contains(char::is_control));
-        let source =
-            parts.and_then(|(service, node)| Some(Self { service: BareJid::parse(service).ok()?, node: node.into() }));
-        source.ok_or_else(|| format!("{text:?} is not a list: write it as \"xmppbl.org/muc_bans_sha256\""))
+        if let Some((service, node)) = text.trim().split_once('/')
+            && !node.is_empty()
+            && !node.contains(char::is_control)
+            && let Ok(service) = BareJid::parse(service)
+        {
+            return Ok(Self { service, node: node.into() });
+        }
+        Err(format!("{text:?} is not a list: write it as \"xmppbl.org/muc_bans_sha256\""))
     }
 }
 
@@ -68,6 +73,7 @@ vesta_engine::encoded! {
     }
 }
 
+/// The address of the entity whose values are the lists of the context's host.
 fn entity(context: &Context<'_>) -> BareJid {
     BareJid::parse(&format!("{}@block-lists.invalid", hash_name(&context.host.domain)))
         .expect("a hash is a valid localpart")
@@ -89,16 +95,18 @@ impl Source {
     }
 
     pub(super) async fn status(&self, context: &Context<'_>) -> Result<Status, StoreError> {
-        context
-            .store()
-            .data(&entity(context), &self.key("status"))
-            .await?
-            .map_or(Ok(Status::default()), |it| decode_stored(&it))
+        let stored = context.store().data(&entity(context), &self.key("status")).await?;
+        match stored {
+            Some(value) => decode_stored(&value),
+            None => Ok(Status::default()),
+        }
     }
 
     pub(super) async fn entries(&self, context: &Context<'_>) -> Result<Entries, StoreError> {
         let stored = context.store().data(&entity(context), &self.key("entries")).await?.unwrap_or_default();
-        Ok(stored.as_chunks().0.iter().copied().collect())
+        // The value is the concatenation of the entries.
+        let (entries, _remainder) = stored.as_chunks();
+        Ok(entries.iter().copied().collect())
     }
 
     /// Stores the status, and the entries if they are given. Only the host's own shard may do that.

@@ -71,21 +71,8 @@ impl Respond<Refresh, Error> for Subscriber {
             let status = source.status(context).await?;
             let now = context.now().0;
             if is_forced || is_due(&status, now) {
-                source.save(context, Status { attempted_at: now, retry_at: None, ..status }, None).await?;
-                if context.domain_kind(source.service.domain()).is_none() {
-                    report(context, source, "federation with this service is off".into()).await?;
-                } else {
-                    let was_unanswered = self.fetches().insert(source.name(), Fetch::default()).is_some();
-                    if was_unanswered && !is_forced {
-                        // Prosody 13 drops a stanza that exceeds the limit which its peer has announced.
-                        let problem = format!(
-                            "the service has not answered. It may be unreachable, or its answer may be larger than \
-                             {RESPONSE_BYTES_MAX} bytes"
-                        );
-                        report(context, source, problem).await?;
-                    }
-                    request(context, source, "subscriptions", None);
-                }
+                save_status(context, source, Status { attempted_at: now, retry_at: None, ..status }).await?;
+                self.start_fetch(context, source, is_forced).await?;
             }
             statuses.push((source.name(), source.status(context).await?));
         }
@@ -109,6 +96,7 @@ impl Interceptor for Subscriber {
             let outcome = match stanza.kind {
                 StanzaType::Message(_) => self.apply_notification(context, source, stanza).await,
                 StanzaType::Iq(IqType::Result | IqType::Error) => {
+                    // The id of each request is the list's key for its step.
                     let Some(step) = STEPS.into_iter().find(|it| stanza.id.as_deref() == Some(&source.key(it))) else {
                         continue;
                     };
@@ -130,6 +118,26 @@ impl Subscriber {
         self.fetches.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Sends the first request of a fetch, unless the list's service cannot be reached.
+    async fn start_fetch(&self, context: &Context<'_>, source: &Source, is_forced: bool) -> Result<(), StoreError> {
+        let has_route = context.domain_kind(source.service.domain()).is_some();
+        if !has_route {
+            return report(context, source, "federation with this service is off".into()).await;
+        }
+        let earlier_fetch = self.fetches().insert(source.name(), Fetch::default());
+        let was_unanswered = earlier_fetch.is_some();
+        if was_unanswered && !is_forced {
+            // Prosody 13 drops a stanza that exceeds the limit which its peer has announced.
+            let problem = format!(
+                "the service has not answered. It may be unreachable, or its answer may be larger than \
+                 {RESPONSE_BYTES_MAX} bytes"
+            );
+            report(context, source, problem).await?;
+        }
+        request(context, source, "subscriptions", None);
+        Ok(())
+    }
+
     /// Handles the response to `step`, which is one of `STEPS`, and sends the next request.
     async fn continue_fetch(
         &self,
@@ -142,21 +150,14 @@ impl Subscriber {
         let is_too_large = error.as_ref().is_some_and(|it| it.condition == Condition::PolicyViolation);
         let error = error.map(|it| format!("the answer is {}. {}", it.condition.name(), it.text.unwrap_or_default()));
         let pubsub = payload_of(response).unwrap_or_else(|| Element::new(ns::PUBSUB, "pubsub"));
-        let is_ours = |it: &Element| {
-            it.attribute("node").is_none_or(|it| it == source.node)
-                && it.attribute("subscription") == Some("subscribed")
-        };
-        let is_subscribed = pubsub.child(ns::PUBSUB, "subscriptions").is_some_and(|it| it.children().any(is_ours));
+        let is_subscribed = lists_subscription(&pubsub, source);
         match (step, error) {
             ("subscriptions", _) if !is_subscribed => request(context, source, "subscribe", None),
             ("items", None) => self.add_page(context, source, &pubsub).await?,
             ("items", Some(error)) => {
                 self.fetches().remove(&source.name());
                 if is_too_large {
-                    let status = source.status(context).await?;
-                    let is_repeated = status.problem.as_ref() == Some(&error);
-                    let delay = if is_repeated { FETCH_INTERVAL_MS } else { SETTINGS_DELAY_MS };
-                    source.save(context, Status { retry_at: Some(context.now().0 + delay), ..status }, None).await?;
+                    schedule_retry(context, source, &error).await?;
                 }
                 report(context, source, error).await?;
             }
@@ -171,14 +172,16 @@ impl Subscriber {
         Ok(())
     }
 
+    /// Adds a page of items to the fetch in progress. Requests the next page, or stores the list after the last one.
     async fn add_page(&self, context: &Context<'_>, source: &Source, page: &Element) -> Result<(), StoreError> {
         let Some(mut fetch) = self.fetches().remove(&source.name()) else { return Ok(()) };
-        let known = fetch.entries.len();
+        let count_before = fetch.entries.len();
         if let Some(items) = page.child(ns::PUBSUB, "items") {
             apply(items, &mut fetch.entries);
         }
         let last = page.child(ns::RSM, "set").and_then(|it| it.child(ns::RSM, "last"));
-        let has_new_entries = fetch.entries.len() > known;
+        // A page without new entries ends the fetch, so a service that repeats a page cannot prolong it.
+        let has_new_entries = fetch.entries.len() > count_before;
         if let Some(last) = last
             && has_new_entries
             && fetch.entries.len() <= ENTRIES_MAX
@@ -193,6 +196,7 @@ impl Subscriber {
         save(context, source, status, fetch.entries).await
     }
 
+    /// Applies a change that the service announces to the stored entries, and to those of a fetch in progress.
     async fn apply_notification(
         &self,
         context: &Context<'_>,
@@ -214,6 +218,25 @@ impl Subscriber {
     }
 }
 
+/// Whether the response to a `subscriptions` request shows that the host is subscribed to the list's node.
+fn lists_subscription(pubsub: &Element, source: &Source) -> bool {
+    let Some(subscriptions) = pubsub.child(ns::PUBSUB, "subscriptions") else { return false };
+    subscriptions.children().any(|subscription| {
+        let is_for_node = subscription.attribute("node").is_none_or(|node| node == source.node);
+        is_for_node && subscription.attribute("subscription") == Some("subscribed")
+    })
+}
+
+/// Sets the time of the next fetch after a response was too large. The first retry comes as soon as the connection
+/// managers know the list. If the same `problem` recurs, the next fetch waits for the usual interval.
+async fn schedule_retry(context: &Context<'_>, source: &Source, problem: &str) -> Result<(), StoreError> {
+    let status = source.status(context).await?;
+    let is_repeated = status.problem.as_deref() == Some(problem);
+    let delay = if is_repeated { FETCH_INTERVAL_MS } else { SETTINGS_DELAY_MS };
+    save_status(context, source, Status { retry_at: Some(context.now().0 + delay), ..status }).await
+}
+
+/// Whether it is time to fetch a list again.
 fn is_due(status: &Status, now: u64) -> bool {
     if let Some(retry_at) = status.retry_at {
         return now >= retry_at;
@@ -241,29 +264,48 @@ fn apply(change: &Element, entries: &mut Entries) {
     }
 }
 
+/// Sends the request for `step`, which is one of `STEPS`. For items, `after` names the last item of the previous page.
 fn request(context: &Context<'_>, source: &Source, step: &str, after: Option<String>) {
     let host = &context.account.jid;
-    let is_set = step == "subscribe";
-    let verb =
-        Element::new(ns::PUBSUB, step).with("node", &source.node).with_optional("jid", is_set.then(|| host.as_str()));
-    let bounds = [("max", Some(PAGE_SIZE.to_string())), ("after", after)].into_iter();
-    let paging = Element::new(ns::RSM, "set")
-        .with_children(bounds.filter_map(|(name, text)| Some(Element::new(ns::RSM, name).with_text(text?))));
-    let pubsub = Element::new(ns::PUBSUB, "pubsub").with_child(verb).with_children((step == "items").then_some(paging));
-    let request = Envelope::iq(if is_set { IqType::Set } else { IqType::Get }, &source.key(step), Some(&pubsub));
+    let is_subscribe = step == "subscribe";
+    let subscriber = is_subscribe.then(|| host.as_str());
+    let verb = Element::new(ns::PUBSUB, step).with("node", &source.node).with_optional("jid", subscriber);
+    let mut pubsub = Element::new(ns::PUBSUB, "pubsub").with_child(verb);
+    if step == "items" {
+        pubsub = pubsub.with_child(paging(after));
+    }
+    let kind = if is_subscribe { IqType::Set } else { IqType::Get };
+    let request = Envelope::iq(kind, &source.key(step), Some(&pubsub));
     context.send(DeliveryClass::BestEffort, request.with_from(host.clone()), &[source.service.clone().into()]);
 }
 
+/// The element that asks for one page of items (XEP-0059).
+fn paging(after: Option<String>) -> Element {
+    let set = Element::new(ns::RSM, "set").with_child(Element::new(ns::RSM, "max").with_text(PAGE_SIZE.to_string()));
+    match after {
+        Some(id) => set.with_child(Element::new(ns::RSM, "after").with_text(id)),
+        None => set,
+    }
+}
+
+/// Stores a list's status, and leaves its entries as they are.
+async fn save_status(context: &Context<'_>, source: &Source, status: Status) -> Result<(), StoreError> {
+    source.save(context, status, None).await
+}
+
+/// Stores a list's status and entries. If there are too many entries, the stored ones stay and a problem is reported.
 async fn save(context: &Context<'_>, source: &Source, status: Status, entries: Entries) -> Result<(), StoreError> {
     if entries.len() > ENTRIES_MAX {
-        source.save(context, status, None).await?;
+        save_status(context, source, status).await?;
         return report(context, source, format!("the list has more than {ENTRIES_MAX} entries")).await;
     }
     source.save(context, status, Some(entries)).await
 }
 
+/// Counts and logs a problem, and stores it in the list's status.
 async fn report(context: &Context<'_>, source: &Source, problem: String) -> Result<(), StoreError> {
     context.count_event("block_lists", "fetch_failed", 1);
     tracing::warn!(list = source.name(), problem, "cannot update a block list; its stored entries stay in force");
-    source.save(context, Status { problem: Some(problem), ..source.status(context).await? }, None).await
+    let status = source.status(context).await?;
+    save_status(context, source, Status { problem: Some(problem), ..status }).await
 }
