@@ -26,8 +26,10 @@ use super::stored::{GroupId, Header, Sharing, service_domain};
 #[derive(Default)]
 pub(crate) struct GroupCache(Mutex<HashMap<String, Arc<HostGroups>>>);
 
+/// The outcome of one read from the store, for which several queries wait.
 type SharedRead = Arc<OnceCell<Result<(), StoreError>>>;
 
+/// A router's copy of one host's groups and shared bookmarks.
 pub(super) struct HostGroups {
     host: String,
     index: Mutex<GroupIndex>,
@@ -40,8 +42,10 @@ pub(super) struct HostGroups {
     next_read: Mutex<SharedRead>,
 }
 
+/// Decides when a host's copy needs a catch-up. Catch-ups are numbered from 1, in the order in which they start.
 #[derive(Default)]
 struct Validity {
+    /// How far the last catch-up has read the store's log of changed groups.
     position: Option<GroupLogPosition>,
     /// The number of the last catch-up that has started.
     started: u64,
@@ -66,12 +70,16 @@ impl Validity {
     fn missing_catch_up(&self, context: &Context<'_>) -> Option<u64> {
         let fence = context.fence();
         let is_checked = self.checked_leaderships.get(&fence.shard) == Some(&fence)
-            || (self.checked_second == Some(context.now().0 / 1_000)
+            || (self.checked_second == Some(current_second(context))
                 && !context.all_routers_support(ClusterFeature::GroupSignals));
         // Without a check, only a catch-up that starts from now on is recent enough.
         let needed = if is_checked { self.required } else { self.started + 1 };
         if needed > self.finished { Some(needed) } else { None }
     }
+}
+
+fn current_second(context: &Context<'_>) -> u64 {
+    context.now().0 / 1_000
 }
 
 impl GroupCache {
@@ -86,6 +94,7 @@ impl GroupCache {
         self.current_of(context, &context.host.domain).await
     }
 
+    /// A host's copy, after a catch-up if the context's event needs one.
     async fn current_of(&self, context: &Context<'_>, domain: &str) -> Result<Arc<HostGroups>, StoreError> {
         let host = self.host(domain);
         let missing = lock(&host.validity).missing_catch_up(context);
@@ -95,22 +104,23 @@ impl GroupCache {
         Ok(host)
     }
 
+    /// A host's copy, which may be outdated. The first call creates an empty one.
     fn host(&self, domain: &str) -> Arc<HostGroups> {
         let mut hosts = lock(&self.0);
-        hosts.get(domain).cloned().unwrap_or_else(|| {
-            let index = Mutex::new(GroupIndex::new(domain, false));
-            let read_gate = Semaphore::new(1);
-            let host = Arc::new(HostGroups {
-                host: domain.to_owned(),
-                index,
-                bookmarks: Default::default(),
-                validity: Default::default(),
-                read_gate,
-                next_read: Default::default(),
-            });
-            hosts.insert(domain.to_owned(), host.clone());
-            host
-        })
+        if let Some(host) = hosts.get(domain) {
+            return host.clone();
+        }
+        let has_no_groups = false;
+        let host = Arc::new(HostGroups {
+            host: domain.to_owned(),
+            index: Mutex::new(GroupIndex::new(domain, has_no_groups)),
+            bookmarks: Default::default(),
+            validity: Default::default(),
+            read_gate: Semaphore::new(1),
+            next_read: Default::default(),
+        });
+        hosts.insert(domain.to_owned(), host.clone());
+        host
     }
 
     /// The current version of a group of the context's host.
@@ -178,7 +188,8 @@ impl HostGroups {
         }
     }
 
-    /// Returns how many groups this call has loaded.
+    /// Reads the entries that queries have found missing. Concurrent callers share one read, which one of them runs.
+    /// Returns how many groups this call has loaded, which is 0 for the callers that only waited.
     async fn read_missing(&self, store: &dyn Store) -> Result<usize, StoreError> {
         let shared = lock(&self.next_read).clone();
         let mut count = 0;
@@ -194,12 +205,14 @@ impl HostGroups {
         Ok(count)
     }
 
+    /// Completes the catch-up `number`, and records it for the context's leadership. During an upgrade, it is recorded
+    /// only for the current second.
     async fn revalidate(&self, context: &Context<'_>, number: u64) -> Result<(), StoreError> {
         let is_upgrading = !context.all_routers_support(ClusterFeature::GroupSignals);
         self.catch_up(context.store(), number).await?;
         let mut validity = lock(&self.validity);
         if is_upgrading {
-            validity.checked_second = Some(context.now().0 / 1_000);
+            validity.checked_second = Some(current_second(context));
         } else {
             validity.checked_leaderships.insert(context.fence().shard, context.fence());
         }
@@ -218,8 +231,10 @@ impl HostGroups {
             if validity.is_valid() { validity.position.clone() } else { None }
         };
         let changes = store.group_changes(&service_domain(&self.host), since.as_ref()).await?;
-        match changes.groups.map(|groups| groups.iter().filter_map(GroupId::of_address).collect()) {
+        let changed_ids = changes.groups.map(|groups| groups.iter().filter_map(GroupId::of_address).collect());
+        match changed_ids {
             Some(ids) => self.loader(store).read_headers(&ids, Cause::Log).await?,
+            // The log cannot say which groups have changed, so no cached entry can be trusted.
             None => self.loader(store).reset().await?,
         }
         self.read_changed_bookmarks(store).await?;

@@ -47,7 +47,10 @@ impl Encoded for PendingChange {
     }
 
     fn decode(record: &Element) -> Option<Self> {
-        let list = |name| record.child(NAMESPACE, name).map_or(Ok(BTreeSet::new()), members_of).ok();
+        let list = |name| match record.child(NAMESPACE, name) {
+            Some(members) => members_of(members).ok(),
+            None => Some(BTreeSet::new()),
+        };
         Some(Self {
             before: Header::parse(record),
             new_version: record.attribute("new-version").map(str::to_owned),
@@ -76,6 +79,7 @@ impl PendingBookmarks {
     /// Adds a change, and returns the write that stores the record.
     pub(super) fn record(&mut self, before: &BookmarkList, after: &BookmarkList) -> Change {
         self.earlier.extend(before.differing_from(after).cloned());
+        // A new bookmark has no earlier version, so it is recorded as one without recipients.
         let created = after.by_name.values().filter(|it| !before.contains(&it.name));
         self.earlier.extend(created.map(|it| Bookmark::new(it.name.clone(), it.target.clone())));
         let names = BTreeSet::from_iter(self.earlier.iter().map(|it| &it.name));
@@ -88,7 +92,10 @@ impl PendingBookmarks {
 
     /// The list after the last edit, if `known` is the one before it.
     pub(super) fn apply_to(mut self, known: &BookmarkList) -> Option<BookmarkList> {
-        let edit = self.latest.pop().filter(|it| it.from == known.version_text())?;
+        let edit = self.latest.pop()?;
+        if edit.from != known.version_text() {
+            return None;
+        }
         let mut by_name = known.by_name.clone();
         for bookmark in &self.earlier {
             by_name.remove(&bookmark.name);

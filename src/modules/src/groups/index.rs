@@ -31,9 +31,11 @@ pub(super) struct GroupIndex {
     views: HashMap<Memberships, Arc<View>>,
     missing: Missing,
     last_generation: u64,
+    /// The number of accounts, groups and members that were added since the last eviction.
     additions: usize,
 }
 
+/// A cached value, and whether it has been used since the last eviction.
 struct Entry<T> {
     value: T,
     is_used: bool,
@@ -44,12 +46,19 @@ impl<T> Entry<T> {
         Self { value, is_used: true }
     }
 
+    /// Marks the entry as used, and returns its value.
     fn touch(&mut self) -> &T {
         self.is_used = true;
         &self.value
     }
+
+    /// Clears the mark for the next period between evictions, and returns whether the entry was used.
+    fn take_used(&mut self) -> bool {
+        std::mem::take(&mut self.is_used)
+    }
 }
 
+/// A group's cached header.
 #[derive(Clone)]
 pub(super) struct KnownHeader {
     /// `None` if the group does not exist.
@@ -69,7 +78,7 @@ pub(super) struct Missing {
     pub(super) shown_to: BTreeSet<String>,
 }
 
-/// Shared by the accounts that have the same memberships.
+/// The groups that an account sees, and those that see it. Accounts with the same memberships share one view.
 pub(super) struct View {
     pub(super) roster: Arc<GroupView>,
     other_domain_members: Vec<Arc<BTreeSet<Jid>>>,
@@ -83,13 +92,17 @@ impl View {
 
 /// Joins the results of queries. Runs them all, so that one read supplies everything that they lack.
 fn join<T: IntoIterator>(results: impl Iterator<Item = Option<T>>) -> Option<Vec<T::Item>> {
-    let results: Option<Vec<T>> = Vec::from_iter(results).into_iter().collect();
-    Some(results?.into_iter().flatten().collect())
+    let all_results = Vec::from_iter(results);
+    let mut joined = Vec::new();
+    for result in all_results {
+        joined.extend(result?);
+    }
+    Some(joined)
 }
 
 /// Queries.
 impl GroupIndex {
-    /// The inner `None` means that the group does not exist.
+    /// A group's header. The outer `None` means that it is not cached, and the inner one that the group does not exist.
     fn header(&mut self, id: GroupId) -> Option<Option<Arc<Header>>> {
         let found = self.headers.get_mut(&id).map(|it| it.touch().header.clone());
         if found.is_none() {
@@ -120,15 +133,27 @@ impl GroupIndex {
         if self.has_no_groups {
             return Some(Memberships::default());
         }
-        // The entry is valid only while each of its groups still has the generation in which the account was a member.
-        let found = self.accounts.get_mut(account).map(|it| it.touch().clone()).filter(|groups| {
-            groups.iter().all(|(id, seen)| self.headers.get_mut(id).is_some_and(|it| it.touch().generation == *seen))
-        });
-        if found.is_none() {
-            self.accounts.remove(account);
-            self.missing.accounts.insert(account.clone());
+        let cached = self.accounts.get_mut(account).map(|it| it.touch().clone());
+        if let Some(memberships) = cached
+            && self.touch_and_validate(&memberships)
+        {
+            return Some(memberships);
         }
-        found
+        self.accounts.remove(account);
+        self.missing.accounts.insert(account.clone());
+        None
+    }
+
+    /// Whether each group still has the generation in which the account was a member. Marks the headers that it checks
+    /// as used.
+    fn touch_and_validate(&mut self, memberships: &Memberships) -> bool {
+        for (id, generation) in memberships.iter() {
+            let Some(entry) = self.headers.get_mut(id) else { return false };
+            if entry.touch().generation != *generation {
+                return false;
+            }
+        }
+        true
     }
 
     /// The groups that an account is in.
@@ -146,7 +171,8 @@ impl GroupIndex {
             self.missing.shown_to.insert(viewers.to_owned());
         }
         let headers = join(found?.into_iter().map(|id| self.header(id)))?.into_iter();
-        Some(headers.filter(|it| it.sharing.viewers().any(|it| it == viewers)).map(|it| it.name.clone()).collect())
+        let shared = headers.filter(|header| header.sharing.viewers().any(|name| name == viewers));
+        Some(shared.map(|header| header.name.clone()).collect())
     }
 
     /// A local account's view. It needs the members of a hidden group only if they see the account.
@@ -156,14 +182,21 @@ impl GroupIndex {
             return Some(view.clone());
         }
         let mut own = self.headers_of(account)?;
-        let others = join(own.iter().map(|it| it.name.as_str()).chain([EVERYBODY]).map(|it| self.shown_to(it)))?;
+        // The account also sees the groups that are shared with one of its own groups, or with everybody.
+        let as_viewer = own.iter().map(|it| it.name.as_str()).chain([EVERYBODY]);
+        let others = join(as_viewer.map(|name| self.shown_to(name)))?;
         own.retain(|it| it.sharing != Sharing::Nobody);
-        let shown = BTreeSet::from_iter(own.iter().map(|it| &it.name).chain(&others));
-        let viewers = BTreeSet::from_iter(own.iter().flat_map(|it| it.sharing.viewer_groups().chain([&it.name])));
-        let (shown, viewers) = self.groups(shown).zip(self.groups(viewers))?;
+        let shown_names = BTreeSet::from_iter(own.iter().map(|it| &it.name).chain(&others));
+        let viewer_names = BTreeSet::from_iter(own.iter().flat_map(|it| it.sharing.viewer_groups().chain([&it.name])));
+        // Both queries run before either can fail, so that one read supplies everything that they lack.
+        let shown = self.groups(shown_names);
+        let viewers = self.groups(viewer_names);
+        let shown = shown?;
+        let viewers = viewers?;
         self.additions += shown.len() + viewers.len();
         let rosters = |groups: &[LoadedGroup]| groups.iter().map(|it| it.roster.clone()).collect();
-        let domain = own.iter().any(|it| it.sharing == Sharing::Everybody).then(|| self.host.clone());
+        let is_seen_by_everybody = own.iter().any(|it| it.sharing == Sharing::Everybody);
+        let domain = is_seen_by_everybody.then(|| self.host.clone());
         let view = Arc::new(View {
             roster: Arc::new(GroupView::new(rosters(&shown), rosters(&viewers), domain)),
             other_domain_members: shown.into_iter().map(|it| it.other_domains).filter(|it| !it.is_empty()).collect(),
@@ -191,6 +224,7 @@ impl GroupIndex {
         self.accounts.len()
     }
 
+    /// Takes the notes of missing entries, except for those that have been read since.
     pub(super) fn take_missing(&mut self) -> Missing {
         let mut missing = std::mem::take(&mut self.missing);
         missing.accounts.retain(|it| !self.accounts.contains_key(it));
@@ -199,7 +233,7 @@ impl GroupIndex {
         missing
     }
 
-    /// The groups' headers must be known.
+    /// Caches an account's memberships. The groups' headers must be known.
     pub(super) fn put_account(&mut self, account: Jid, groups: BTreeSet<GroupId>) {
         self.additions += 1 + groups.len();
         let memberships = groups.into_iter().map(|id| (id, self.known(id).map_or(0, |it| it.generation))).collect();
@@ -235,22 +269,30 @@ impl GroupIndex {
         self.replace_header(id, KnownHeader { header: Some(header), is_confirmed, ..known });
     }
 
+    /// Sets a group's header, and moves the group from its old viewers' entries in `shown_to` to those of its new ones.
     fn replace_header(&mut self, id: GroupId, known: KnownHeader) {
-        self.has_no_groups &= known.header.is_none();
+        if known.header.is_some() {
+            self.has_no_groups = false;
+        }
         let new = known.header.clone();
         let old = self.headers.insert(id, Entry::new(known)).and_then(|it| it.value.header);
-        for (header, is_shown) in [(old, false), (new, true)] {
-            for viewers in header.iter().flat_map(|it| it.sharing.viewers()) {
-                match self.shown_to.get_mut(viewers) {
-                    Some(shown) if is_shown => shown.value.insert(id),
-                    Some(shown) => shown.value.remove(&id),
-                    None => continue,
-                };
+        if let Some(old) = old {
+            for viewers in old.sharing.viewers() {
+                if let Some(shown) = self.shown_to.get_mut(viewers) {
+                    shown.value.remove(&id);
+                }
+            }
+        }
+        if let Some(new) = new {
+            for viewers in new.sharing.viewers() {
+                if let Some(shown) = self.shown_to.get_mut(viewers) {
+                    shown.value.insert(id);
+                }
             }
         }
     }
 
-    /// Also drops the views, which queries rebuild from memory.
+    /// Drops these accounts' memberships. Also drops all views, which queries rebuild from memory.
     pub(super) fn forget_accounts<'a>(&mut self, accounts: impl Iterator<Item = &'a Jid>) {
         self.views = HashMap::new();
         for account in accounts {
@@ -271,9 +313,9 @@ impl GroupIndex {
         }
         self.additions = Default::default();
         self.views = Default::default();
-        self.accounts.retain(|_, it| std::mem::take(&mut it.is_used));
-        self.shown_to.retain(|_, it| std::mem::take(&mut it.is_used));
-        self.groups.retain(|_, it| std::mem::take(&mut it.is_used) || Arc::strong_count(&it.value.roster) > 1);
-        self.headers.retain(|id, it| std::mem::take(&mut it.is_used) || self.groups.contains_key(id));
+        self.accounts.retain(|_, it| it.take_used());
+        self.shown_to.retain(|_, it| it.take_used());
+        self.groups.retain(|_, it| it.take_used() || Arc::strong_count(&it.value.roster) > 1);
+        self.headers.retain(|id, it| it.take_used() || self.groups.contains_key(id));
     }
 }

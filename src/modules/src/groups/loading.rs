@@ -16,13 +16,14 @@ use super::bookmarks::list::VERSION_KEY;
 use super::change::{PENDING_CHANGE_KEY, PendingBookmarks, PendingChange, read_pending};
 use super::index::{ADDITIONS_PER_EVICTION, GroupIndex};
 use super::stored::{
-    GROUP_KEY, GroupId, Header, LoadedGroup, MEMBER_KEY_PREFIX, MEMBER_KEYS, member_key, parse_members,
+    GROUP_KEY, GroupId, Header, LoadedGroup, MEMBER_KEY_PREFIX, MEMBER_KEYS, MemberChanges, member_key, parse_members,
     read_member_page, read_members, service_domain,
 };
 use crate::entity::decode_stored;
 
 /// The keys of the header and of the pending change.
 const HEADER_KEYS: Range<&str> = GROUP_KEY..MEMBER_KEY_PREFIX;
+/// A range for reading the marker of an unfinished import.
 const IMPORT_KEYS: Range<&str> = UNFINISHED_IMPORT_KEY.."import!";
 
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -49,6 +50,7 @@ pub(super) struct GroupLoader<'a> {
     pub(super) index: &'a Mutex<GroupIndex>,
 }
 
+/// Collects the ids of the groups that the store has returned for each key.
 fn ids_by_key(rows: Vec<(String, BareJid)>) -> HashMap<String, BTreeSet<GroupId>> {
     let mut found = HashMap::<_, BTreeSet<_>>::new();
     for (key, group) in rows {
@@ -60,8 +62,10 @@ fn ids_by_key(rows: Vec<(String, BareJid)>) -> HashMap<String, BTreeSet<GroupId>
 impl GroupLoader<'_> {
     /// Empties the index.
     pub(super) async fn reset(&self) -> Result<(), StoreError> {
-        let first = self.store.data_by_account(&service_domain(self.host), GROUP_KEY, None, 1).await?;
-        *lock(self.index) = GroupIndex::new(self.host, first.is_empty());
+        let limit = 1;
+        let first_group = self.store.data_by_account(&service_domain(self.host), GROUP_KEY, None, limit).await?;
+        let has_no_groups = first_group.is_empty();
+        *lock(self.index) = GroupIndex::new(self.host, has_no_groups);
         Ok(())
     }
 
@@ -75,6 +79,7 @@ impl GroupLoader<'_> {
         let viewers = Vec::from_iter(missing.shown_to);
         let mut own = ids_by_key(self.store.groups_with_keys(&service, &keys).await?);
         let mut shown = ids_by_key(self.store.groups_shown_to(&service, &viewers).await?);
+        // An entry for an account or a viewer needs the headers of its groups, so those are read first.
         missing.headers.extend(own.values().chain(shown.values()).flatten());
         missing.headers.retain(|id| lock(self.index).known(*id).is_none());
         self.read_headers(&missing.headers, Cause::Query).await?;
@@ -94,6 +99,7 @@ impl GroupLoader<'_> {
         addresses.ok_or_else(|| StoreError::Broken(format!("the domain {} is too long to have groups", self.host)))
     }
 
+    /// Reads and caches all members of these groups. Skips a group without a cached header.
     async fn read_groups(&self, ids: &BTreeSet<GroupId>) -> Result<(), StoreError> {
         let addresses = self.addresses(ids)?;
         let mut stored = self.store.data_in_range(&addresses, MEMBER_KEYS).await?;
@@ -136,31 +142,48 @@ impl GroupLoader<'_> {
         cause: Cause,
     ) -> Result<(), StoreError> {
         let is_lookup = matches!(cause, Cause::Query | Cause::Command);
+        // The log reveals changes that the router may have missed, so an unconfirmed header then counts as unknown.
         let known = lock(self.index).known(id).filter(|it| it.is_confirmed || cause != Cause::Log);
         match (known, header, record) {
             // The cached version is current.
             (Some(known), header, _) if known.header == header && (known.is_confirmed || is_lookup) => {}
             // Every router that leads a shard has been told of this version. Any other finds it in the log.
-            (None, header, None) if is_lookup => lock(self.index).put_header(id, header, false),
+            (None, header, None) if is_lookup => {
+                let is_confirmed = false;
+                lock(self.index).put_header(id, header, is_confirmed);
+            }
             // The record leads from the cached version to the stored one, so only the difference is read.
             (Some(known), Some(header), Some(change))
                 if known.header.as_deref() == Some(&change.before)
                     && change.new_version.as_ref() == Some(&header.version) =>
             {
-                let written = &change.added | &change.renamed;
-                let is_loaded = lock(self.index).has_members_of(id);
-                let mut members = if is_loaded {
-                    read_members(self.store, address, &written).await?
-                } else {
-                    written.into_iter().map(|it| (it, Some(String::new()))).collect()
-                };
-                members.extend(change.removed.into_iter().map(|it| (it, None)));
-                lock(self.index).edit(id, header, known.is_confirmed || !is_lookup, members);
+                let members = self.read_member_changes(id, address, change).await?;
+                let is_confirmed = known.is_confirmed || !is_lookup;
+                lock(self.index).edit(id, header, is_confirmed, members);
             }
             // The difference is unknown.
             (_, header, _) => self.replace_group(id, address, header).await?,
         }
         Ok(())
+    }
+
+    /// The users who have joined, left or been renamed in a change. Their names are read only if the group's members
+    /// are cached.
+    async fn read_member_changes(
+        &self,
+        id: GroupId,
+        address: &BareJid,
+        change: PendingChange,
+    ) -> Result<MemberChanges, StoreError> {
+        let written = &change.added | &change.renamed;
+        let is_loaded = lock(self.index).has_members_of(id);
+        let mut members: MemberChanges = if is_loaded {
+            read_members(self.store, address, &written).await?
+        } else {
+            written.into_iter().map(|member| (member, Some(String::new()))).collect()
+        };
+        members.extend(change.removed.into_iter().map(|member| (member, None)));
+        Ok(members)
     }
 
     /// Applies an unknown difference, in which any cached account may have joined. Forgets the members or all accounts,
@@ -173,7 +196,9 @@ impl GroupLoader<'_> {
     ) -> Result<(), StoreError> {
         let account_count = lock(self.index).account_count();
         let members = if header.is_some() && account_count > 0 {
-            read_member_page(self.store, address, "", account_count + 1).await?
+            // One member more than there are cached accounts is enough to tell which are fewer.
+            let from_start = "";
+            read_member_page(self.store, address, from_start, account_count + 1).await?
         } else {
             Default::default()
         };
@@ -183,7 +208,8 @@ impl GroupLoader<'_> {
         } else {
             index.forget_accounts(members.keys())
         }
-        index.put_header(id, header, true);
+        let is_confirmed = true;
+        index.put_header(id, header, is_confirmed);
         Ok(())
     }
 }

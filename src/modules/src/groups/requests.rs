@@ -14,6 +14,7 @@ pub(crate) const NAMESPACE: &str = "urn:vesta:groups";
 /// The namespace in which Spark asks for its shared groups.
 pub(super) const SHARED_GROUPS_NAMESPACE: &str = "http://www.jivesoftware.org/protocol/sharedgroup";
 
+/// A request to one group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Request {
     Create {
@@ -74,7 +75,8 @@ impl ShardRequest for Request {
             Self::RenameFrom(name) => verb("rename-from").with_optional("name", name.as_ref()),
             Self::Delete => verb("delete"),
         };
-        (true, payload)
+        let is_set = true;
+        (is_set, payload)
     }
 }
 
@@ -153,11 +155,13 @@ pub(super) fn group_list(headers: &[Header]) -> Element {
     Element::new(NAMESPACE, "list").with_children(headers.iter().map(|it| it.to_element(NAMESPACE)))
 }
 
+/// An element `name` with one `<member/>` for each address.
 pub(super) fn member_list<'a>(name: &str, members: impl IntoIterator<Item = &'a Jid>) -> Element {
     Element::new(NAMESPACE, name)
         .with_children(members.into_iter().map(|it| Element::new(NAMESPACE, "member").with("jid", it.as_str())))
 }
 
+/// Parses the result of `member_list` into bare JIDs.
 pub(super) fn members_of(list: &Element) -> Result<BTreeSet<Jid>, StanzaError> {
     list.children().map(|member| Ok(jid_attribute(member, "jid")?.to_bare().into())).collect()
 }

@@ -33,6 +33,8 @@ pub(super) const EVERYBODY: &str = "";
 pub(super) const CONCURRENT_READS_MAX: usize = 32;
 pub(super) const DESCRIPTION_PREFIX: &str = "description=";
 pub(super) const NAME_BYTES_MAX: usize = 255;
+/// The length of a group's version, in hexadecimal digits.
+pub(super) const VERSION_DIGITS: usize = 12;
 const NAME_RULE: &str = "a group name must be 1 to 255 bytes, without control characters or leading or trailing spaces";
 
 /// The address of the group `name` on a host, or of the groups service if `name` is `None`.
@@ -96,8 +98,10 @@ pub enum Sharing {
 }
 
 impl Sharing {
+    /// The names of the other groups whose members see the group.
     pub(super) fn viewer_groups(&self) -> impl Iterator<Item = &String> {
-        (if let Self::Groups(names) = self { Some(names) } else { None }).into_iter().flatten()
+        let names = if let Self::Groups(names) = self { Some(names) } else { None };
+        names.into_iter().flatten()
     }
 
     /// The viewer groups, or [`EVERYBODY`].
@@ -118,6 +122,7 @@ impl Sharing {
         }
     }
 
+    /// Writes the sharing into an element, from which `parse` reads it.
     pub(super) fn add_to(&self, element: Element) -> Element {
         let viewers = Vec::from_iter(
             self.viewer_groups().map(|name| Element::new(element.namespace(), "viewers").with("group", name)),
@@ -142,13 +147,19 @@ pub(super) struct Header {
 
 impl Header {
     pub(super) fn parse(element: &Element) -> Self {
-        let [name, version] = ["name", "version"].map(|name| attribute_or_empty(element, name));
+        let name = attribute_or_empty(element, "name");
+        let version = attribute_or_empty(element, "version");
         Self { name, label: element.attribute("label").map(str::to_owned), sharing: Sharing::parse(element), version }
     }
 
     pub(super) fn parse_or_report(group: &BareJid, value: &[u8]) -> Option<Self> {
-        let report = |error| tracing::error!(%group, %error, "skipping a corrupt group; restore it from a backup");
-        parse_stored_xml(value).map(|it| Self::parse(&it)).map_err(report).ok()
+        match parse_stored_xml(value) {
+            Ok(element) => Some(Self::parse(&element)),
+            Err(error) => {
+                tracing::error!(%group, %error, "skipping a corrupt group; restore it from a backup");
+                None
+            }
+        }
     }
 
     pub(super) async fn read(store: &dyn Store, group: &BareJid) -> Result<Option<Self>, StoreError> {
@@ -175,11 +186,14 @@ pub(super) fn parse_members(
     group: &BareJid,
     values: impl IntoIterator<Item = (String, bytes::Bytes)>,
 ) -> Result<BTreeMap<Jid, String>, StoreError> {
-    let parse = |(key, name): (String, bytes::Bytes)| match Jid::from_prepared(key.strip_prefix(MEMBER_KEY_PREFIX)?) {
-        Ok(member) => Some(Ok((member, String::from_utf8_lossy(&name).into_owned()))),
-        Err(error) => Some(Err(StoreError::Broken(format!("a member of the group {group}: {error}")))),
-    };
-    values.into_iter().filter_map(parse).collect()
+    let mut members = Vec::new();
+    for (key, name) in values {
+        let Some(address) = key.strip_prefix(MEMBER_KEY_PREFIX) else { continue };
+        let member = Jid::from_prepared(address)
+            .map_err(|error| StoreError::Broken(format!("a member of the group {group}: {error}")))?;
+        members.push((member, String::from_utf8_lossy(&name).into_owned()));
+    }
+    Ok(BTreeMap::from_iter(members))
 }
 
 /// Reads at most `limit` members, from the address `start` on.
@@ -247,11 +261,10 @@ impl LoadedGroup {
         roster.is_hidden = header.sharing == Sharing::Nobody;
         self.header = header;
         for (member, name) in members {
-            let update =
-                |set: &mut BTreeSet<Jid>| if name.is_some() { set.insert(member.clone()) } else { set.remove(&member) };
-            let has_joined_or_left = update(&mut roster.members);
+            let is_member = name.is_some();
+            let has_joined_or_left = set_membership(&mut roster.members, &member, is_member);
             if has_joined_or_left && member.domain() != host {
-                update(Arc::make_mut(&mut self.other_domains));
+                set_membership(Arc::make_mut(&mut self.other_domains), &member, is_member);
             }
             match name.filter(|it| !it.is_empty()) {
                 Some(name) => roster.names.insert(member, name),
@@ -265,6 +278,11 @@ impl LoadedGroup {
     }
 }
 
+/// Adds a user to a set or removes it. Returns whether the set has changed.
+fn set_membership(members: &mut BTreeSet<Jid>, user: &Jid, is_member: bool) -> bool {
+    if is_member { members.insert(user.clone()) } else { members.remove(user) }
+}
+
 /// Returns the changes that store an imported group. `label` is the group's name in rosters, and each member may have a
 /// roster name too.
 ///
@@ -276,8 +294,11 @@ pub fn shared_group_changes(
     sharing: Sharing,
     members: &[(BareJid, String)],
 ) -> Result<Vec<Change>, &'static str> {
-    check_name(name).and(label.map_or(Ok(()), check_name)).map_err(|_| NAME_RULE)?;
-    let version = hash_name(&format!("{name} {label:?} {sharing:?} {members:?}"))[..12].to_owned();
+    check_name(name).map_err(|_| NAME_RULE)?;
+    if let Some(label) = label {
+        check_name(label).map_err(|_| NAME_RULE)?;
+    }
+    let version = hash_name(&format!("{name} {label:?} {sharing:?} {members:?}"))[..VERSION_DIGITS].to_owned();
     let header = Header { name: name.into(), label: label.map(str::to_owned), sharing, version };
     let members =
         members.iter().map(|(jid, name)| Change::DataPut { key: member_key(jid), value: name.clone().into() });
