@@ -31,24 +31,21 @@ impl Target {
     /// # Errors
     /// The text is neither.
     pub fn parse(text: &str) -> Result<Self, Notice> {
-        let is_scheme = |it: &str| {
-            it.starts_with(|first: char| first.is_ascii_alphabetic())
-                && it.chars().all(|it| it.is_ascii_alphanumeric() || "+-.".contains(it))
-        };
-        let bad_url = |rule| Err(notice!("bookmark-url-invalid", "a bookmark's URL must {rule}"));
-        match text.split_once(':').filter(|(scheme, rest)| is_scheme(scheme) && !rest.is_empty()) {
-            Some((scheme, _)) if SCRIPT_SCHEMES.iter().any(|it| it.eq_ignore_ascii_case(scheme)) => {
-                bad_url("not hold a script or data")
-            }
-            Some(_) if text.len() > URL_BYTES_MAX || text.contains(char::is_control) => {
-                bad_url("be at most 2048 bytes, without control characters")
-            }
-            Some(_) => Ok(Self::Url(text.to_owned())),
-            None => BareJid::parse(text).ok().filter(|room| room.local().is_some()).map(Self::Room).ok_or_else(|| {
+        let Some(scheme) = url_scheme(text) else {
+            let room = BareJid::parse(text).ok().filter(|room| room.local().is_some());
+            return room.map(Self::Room).ok_or_else(|| {
                 let rule = "a room, such as lobby@rooms.example.com, or a URL with its scheme";
                 notice!("bookmark-target-invalid", "the target must be {rule}")
-            }),
+            });
+        };
+        let bad_url = |rule| Err(notice!("bookmark-url-invalid", "a bookmark's URL must {rule}"));
+        if SCRIPT_SCHEMES.iter().any(|it| it.eq_ignore_ascii_case(scheme)) {
+            return bad_url("not hold a script or data");
         }
+        if text.len() > URL_BYTES_MAX || text.contains(char::is_control) {
+            return bad_url("be at most 2048 bytes, without control characters");
+        }
+        Ok(Self::Url(text.to_owned()))
     }
 
     /// The room's address, or the URL.
@@ -58,6 +55,14 @@ impl Target {
             Self::Url(url) => url,
         }
     }
+}
+
+/// The scheme of a URL (RFC 3986 §3.1). `None` if the text does not start with one, or has nothing after it.
+fn url_scheme(text: &str) -> Option<&str> {
+    let (scheme, rest) = text.split_once(':')?;
+    let is_scheme = scheme.starts_with(|first: char| first.is_ascii_alphabetic())
+        && scheme.chars().all(|it| it.is_ascii_alphanumeric() || "+-.".contains(it));
+    if is_scheme && !rest.is_empty() { Some(scheme) } else { None }
 }
 
 /// The nickname that a room's bookmark suggests.
@@ -121,11 +126,14 @@ impl Bookmark {
 
     /// Whether a client would see no difference between the two.
     pub(crate) fn looks_like(&self, other: &Self) -> bool {
-        let [one, other] =
-            [self, other].map(|it| (it.display_name(), &it.target, it.autojoin, it.nickname, it.is_feed));
-        one == other
+        self.display_name() == other.display_name()
+            && self.target == other.target
+            && self.autojoin == other.autojoin
+            && self.nickname == other.nickname
+            && self.is_feed == other.is_feed
     }
 
+    /// Validates the names and the target, and checks that the options suit the kind of target.
     pub(crate) fn check(&self) -> Result<(), Notice> {
         let rule = "1 to 255 bytes, without control characters or outer spaces";
         let bad_name = || notice!("bookmark-name-invalid", "a bookmark's name and label must be {rule}");
@@ -165,6 +173,10 @@ impl Encoded for Bookmark {
         let has = |name| element.attribute(name).is_some();
         let nickname = NICKNAME_VALUES.iter().find(|(_, text)| Some(*text) == element.attribute("nickname"));
         let groups = element.children().filter(|it| it.name() == "group");
+        let accounts = match element.child(NAMESPACE, "accounts") {
+            Some(list) => members_of(list).ok()?,
+            None => BTreeSet::new(),
+        };
         Some(Self {
             name: element.attribute("name")?.to_owned(),
             label: element.attribute("label").map(str::to_owned),
@@ -174,7 +186,7 @@ impl Encoded for Bookmark {
             is_feed: has("rss"),
             is_for_everybody: has("everybody"),
             groups: groups.map(|it| attribute_or_empty(it, "name")).collect(),
-            accounts: element.child(NAMESPACE, "accounts").map_or(Ok(BTreeSet::new()), members_of).ok()?,
+            accounts,
         })
     }
 }

@@ -78,25 +78,28 @@ impl BookmarkList {
                 || groups.iter().any(|name| it.groups.contains(&**name))
         };
         let mut found = Vec::from_iter(self.by_name.values().filter(applies).cloned());
+        // `false` sorts first, so a bookmark with autojoin leads those of its target, and survives the deduplication.
         found.sort_by(|one, other| (one.target.as_str(), !one.autojoin).cmp(&(other.target.as_str(), !other.autojoin)));
         found.dedup_by(|one, other| one.target == other.target);
         found
     }
 
+    /// Reads the list from the values of `entity`. A corrupt value is logged and skipped.
     pub(crate) async fn read(store: &dyn Store, entity: &BareJid) -> Result<Self, StoreError> {
         let mut values = store.data_with_prefix(entity, KEY_PREFIX).await?;
         let mut list = Self::default();
         // An account's value refers to bookmarks, so those come first.
         values.sort_by_key(|(key, _)| key.starts_with(ACCOUNT_KEY_PREFIX));
         for (key, value) in values {
-            if list.add_stored_value(&key, value).is_none() {
+            let outcome = list.add_stored_value(&key, value);
+            if outcome.is_none() {
                 tracing::error!(%entity, key, "skipping a corrupt shared bookmark; create it again");
             }
         }
         Ok(list)
     }
 
-    /// Returns `None` if the value is corrupt.
+    /// Adds the version, a bookmark, or an account's references to bookmarks. Returns `None` if the value is corrupt.
     fn add_stored_value(&mut self, key: &str, value: Bytes) -> Option<()> {
         if key == VERSION_KEY {
             self.version = Some(value);
@@ -125,7 +128,9 @@ impl BookmarkList {
 
     /// The version with which this list replaces `before`.
     pub(crate) fn version_after(&self, before: &Self) -> String {
-        let difference = [before.differing_from(self), self.differing_from(before)].map(Vec::from_iter);
+        let old_forms = Vec::from_iter(before.differing_from(self));
+        let new_forms = Vec::from_iter(self.differing_from(before));
+        let difference = [old_forms, new_forms];
         hash_name(&format!("{:?} {difference:?}", before.version))
     }
 
@@ -151,10 +156,12 @@ impl BookmarkList {
         let mut old = before.to_stored_values(self, &accounts);
         let mut changes = Vec::new();
         for (key, value) in self.to_stored_values(before, &accounts) {
-            if old.remove(&key).as_ref() != Some(&value) {
+            let old_value = old.remove(&key);
+            if old_value.as_ref() != Some(&value) {
                 changes.push(Change::DataPut { key, value: value.to_bytes("") });
             }
         }
+        // The old values that are left have no counterpart in this list.
         changes.extend(old.into_keys().map(|key| Change::DataRemove { key }));
         changes.push(Change::DataPut { key: VERSION_KEY.into(), value: self.version_after(before).into() });
         changes
