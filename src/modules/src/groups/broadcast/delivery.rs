@@ -43,6 +43,16 @@ vesta_engine::encoded! {
     HasMore = "more" {}
 }
 
+/// What became of one member's copy.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Delivered,
+    /// A filter or the member has refused the copy, or there is no route.
+    Missed,
+    /// The member's router has not answered.
+    Unknown,
+}
+
 /// Delivers the next batch.
 struct Resume;
 
@@ -50,7 +60,8 @@ impl ShardRequest for Resume {
     type Response = Option<HasMore>;
 
     fn to_iq(&self) -> (bool, Element) {
-        (true, Element::new(NAMESPACE, "resume"))
+        let is_set = true;
+        (is_set, Element::new(NAMESPACE, "resume"))
     }
 }
 
@@ -58,10 +69,13 @@ pub(super) fn declare(it: &mut Declarations) {
     it.define_job("broadcast", RESUME_INTERVAL, resume_interrupted);
 }
 
+/// The job that completes the broadcasts which have stopped making progress.
 async fn resume_interrupted(call: CommandContext, host: BareJid) -> coded::Result<()> {
     for service in call.services_of("broadcast", host.as_str())? {
         for (entity, value) in stored_values(call.database(), service.as_str(), PROGRESS_KEY).await? {
-            let idle = Duration::from_millis(call.now().0.abs_diff(decode_stored::<Progress>(&value)?.saved_at));
+            let now = call.now().0;
+            let progress = decode_stored::<Progress>(&value)?;
+            let idle = Duration::from_millis(now.abs_diff(progress.saved_at));
             let mut should_resume = idle > RESUME_INTERVAL;
             while should_resume {
                 // Each request delivers one batch, and its response says whether there are more.
@@ -72,9 +86,11 @@ async fn resume_interrupted(call: CommandContext, host: BareJid) -> coded::Resul
     Ok(())
 }
 
+/// Answers `Resume`: delivers one batch, and responds with `HasMore` unless the broadcast has ended.
 pub(super) async fn resume(context: &mut Context<'_>) -> IqAnswer {
     let Some(mut progress) = Progress::load(context).await? else { return Ok(None) };
-    Ok(progress.advance(context).await?.then(|| HasMore {}.encode()))
+    let has_more = progress.advance(context).await?;
+    Ok(has_more.then(|| HasMore {}.encode()))
 }
 
 /// Sends a message to a group, or without one, to everybody who is online.
@@ -84,13 +100,15 @@ pub(super) async fn start(
     sender: BareJid,
     original: &Envelope,
 ) -> Result<(), StanzaError> {
-    let kind = match original.kind {
-        _ if group.is_none() => StanzaType::Message(MessageType::Headline),
-        StanzaType::Message(MessageType::Groupchat) => StanzaType::Message(MessageType::Chat),
-        kind => kind,
+    let kind = if group.is_none() {
+        StanzaType::Message(MessageType::Headline)
+    } else if original.kind == StanzaType::Message(MessageType::Groupchat) {
+        StanzaType::Message(MessageType::Chat)
+    } else {
+        original.kind
     };
     let mut message = Envelope { kind, ..original.clone().with_from(sender.clone()) };
-    // Each member would answer these requests.
+    // Requests for receipts and markers are removed, because each member would answer them.
     message
         .remove_children(|namespace, _| [ns::RECEIPTS, ns::MARKERS].contains(&namespace))
         .map_err(|_| Condition::BadRequest)?;
@@ -99,6 +117,7 @@ pub(super) async fn start(
         return Ok(context.fan_out_to_audience(Envelope { to: None, ..message }, &everybody).await?);
     };
     let id = context.stanza_key();
+    // An address stores the progress of only one broadcast, so an earlier one must finish first.
     if let Some(mut earlier) = Progress::load(context).await? {
         let is_complete = earlier.run(context).await;
         let is_retransmission = earlier.id == id;
@@ -158,51 +177,60 @@ impl Progress {
         // The broadcast ends after the last member, or as soon as the sender's account is gone.
         let last_member = if has_sender { members.last_key_value() } else { None };
         let Some((last, _)) = last_member else {
-            let has_group = store.account_exists(&self.group).await?;
-            context.remove_entity().await?;
-            if !has_group {
-                self.tell_sender(
-                    context,
-                    "The group was renamed or deleted, so the message may not have reached all members.",
-                );
-            } else if self.missed > 0 {
-                self.tell_sender(context, &format!("The message did not reach {} of the members.", self.missed));
-            }
+            self.finish(context).await?;
             return Ok(false);
         };
         let message = Arc::new(
             Envelope::read_standalone(self.message.as_bytes()).map_err(|it| StoreError::Broken(it.to_string()))?,
         );
         let outcomes = join_all(Vec::from_iter(members.keys().map(|it| self.deliver(context, &message, it)))).await;
-        if outcomes.contains(&None) && self.failures < FAILURES_MAX {
+        if outcomes.contains(&Outcome::Unknown) && self.failures < FAILURES_MAX {
             self.failures += 1;
             self.save(context).await?;
             return Err(StoreError::Unavailable("a member's router has not answered".into()));
         }
-        self.missed += outcomes.iter().filter(|it| **it != Some(true)).count() as u64;
+        self.missed += outcomes.iter().filter(|it| **it != Outcome::Delivered).count() as u64;
         self.last = last.to_string();
         self.save(context).await?;
         Ok(true)
     }
 
-    /// Whether the member has the message. `None` if that is unknown.
-    async fn deliver(&self, context: &Context<'_>, message: &Arc<Envelope>, member: &Jid) -> Option<bool> {
+    /// Removes the stored progress, and tells the sender if some members may lack the message.
+    async fn finish(&self, context: &mut Context<'_>) -> Result<(), StoreError> {
+        let has_group = context.store().account_exists(&self.group).await?;
+        context.remove_entity().await?;
+        if !has_group {
+            self.tell_sender(
+                context,
+                "The group was renamed or deleted, so the message may not have reached all members.",
+            );
+        } else if self.missed > 0 {
+            self.tell_sender(context, &format!("The message did not reach {} of the members.", self.missed));
+        }
+        Ok(())
+    }
+
+    /// Sends one member its copy. The sender needs none.
+    async fn deliver(&self, context: &Context<'_>, message: &Arc<Envelope>, member: &Jid) -> Outcome {
         if member.as_str() == self.sender.as_str() {
-            return Some(true);
+            return Outcome::Delivered;
         }
         let Decision::Pass(message) = context.filter_relayed_stanza(message.clone(), member) else {
-            return Some(false);
+            return Outcome::Missed;
         };
-        let id = Some([ID_PREFIX, &hash_name(&format!("{} {member}", self.id))].concat().into());
+        let hash = hash_name(&format!("{} {member}", self.id));
+        let id = Some([ID_PREFIX, &hash].concat().into());
         let copy = Envelope { id, to: None, ..Arc::unwrap_or_clone(message) };
         if !context.routes.is_host(member.domain()) {
             context.send(DeliveryClass::Durable, copy, std::slice::from_ref(member));
-            return Some(context.domain_kind(member.domain()).is_some());
+            // Nothing confirms a copy to another domain, so it counts as delivered if there is a route.
+            let has_route = context.domain_kind(member.domain()).is_some();
+            return if has_route { Outcome::Delivered } else { Outcome::Missed };
         }
         let request = Step::Deliver.request(&copy.with_to(member.clone()));
-        let response = context.send_admin_iq(&member.to_bare(), request).await.ok()?;
+        let Ok(response) = context.send_admin_iq(&member.to_bare(), request).await else { return Outcome::Unknown };
         let is_refused = response.is_some_and(|it| parse_refusal(&it).is_some());
-        Some(!is_refused)
+        if is_refused { Outcome::Missed } else { Outcome::Delivered }
     }
 
     fn tell_sender(&self, context: &Context<'_>, text: &str) {

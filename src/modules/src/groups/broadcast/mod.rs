@@ -97,36 +97,29 @@ impl Service for Broadcast {
 }
 
 impl Broadcast {
+    /// Broadcasts a message that has a body, and answers presence requests and IQs. Ignores all other stanzas.
     async fn handle(&self, context: &mut Context<'_>, sender: BareJid, stanza: &Envelope) -> Result<(), StanzaError> {
         match stanza.kind {
             StanzaType::Message(kind) if kind != MessageType::Error && stanza.flags.has(Flags::BODY) => {
-                let group = self
-                    .authorize(context, &sender)
-                    .await
-                    .inspect_err(|_| context.count_event("broadcast", "refused", 1))?;
+                let authorized = self.authorize(context, &sender).await;
+                if authorized.is_err() {
+                    context.count_event("broadcast", "refused", 1);
+                }
+                let group = authorized?;
                 delivery::start(context, group, sender, stanza).await?;
                 context.count_event("broadcast", "sent", 1);
             }
             // Users can keep the address as a contact.
-            StanzaType::Presence(kind @ (PresenceType::Subscribe | PresenceType::Probe)) => {
-                let approval = (kind == PresenceType::Subscribe).then_some(PresenceType::Subscribed);
-                for kind in approval.into_iter().chain([PresenceType::Available]) {
-                    let presence = Envelope::new(StanzaType::Presence(kind)).with_from(context.account.jid.clone());
-                    context.send(DeliveryClass::Durable, presence, &[sender.clone().into()]);
-                }
+            StanzaType::Presence(PresenceType::Subscribe) => {
+                send_presence(context, PresenceType::Subscribed, &sender);
+                send_presence(context, PresenceType::Available, &sender);
             }
-            StanzaType::Iq(kind @ (IqType::Get | IqType::Set)) => {
-                let identities = vec![Identity::new("component", "generic").with_name("Broadcast")];
-                let payload = if kind == IqType::Get { stanza.payload.as_ref() } else { None };
-                let answer = match payload.map(|it| &*it.namespace) {
-                    Some(ns::DISCO_INFO) => {
-                        Info { identities, features: vec![ns::DISCO_INFO.into()], ..Info::default() }.to_element()
-                    }
-                    Some(ns::DISCO_ITEMS) => Element::new(ns::DISCO_ITEMS, "query"),
-                    _ => return Err(Condition::ServiceUnavailable.into()),
-                };
+            StanzaType::Presence(PresenceType::Probe) => send_presence(context, PresenceType::Available, &sender),
+            StanzaType::Iq(IqType::Get) => {
+                let answer = discovery_answer(stanza)?;
                 respond(context, stanza, Ok(Some(answer)));
             }
+            StanzaType::Iq(IqType::Set) => return Err(Condition::ServiceUnavailable.into()),
             _ => {}
         }
         Ok(())
@@ -139,19 +132,7 @@ impl Broadcast {
         let service = group_address(host, None).ok_or(Condition::ItemNotFound)?;
         let names = names_in_any_case(context.store(), &service, &name).await?;
         let group = if let [name] = &names[..] { group_address(host, Some(name)) } else { None };
-        let is_allowed = if !context.routes.is_host(sender.domain()) {
-            // Another server would refuse a copy in the name of a remote sender.
-            false
-        } else if self.config.senders.iter().any(|it| it.0 == *sender) {
-            true
-        } else if self.config.members
-            && let Some(group) = &group
-        {
-            let is_member = context.store().data(group, &member_key(sender)).await?.is_some();
-            is_member && !self.new_accounts.is_limited(context, sender).await?
-        } else {
-            false
-        };
+        let is_allowed = self.may_send(context, sender, group.as_ref()).await?;
         let (condition, text) = if !is_allowed {
             (Condition::NotAllowed, "You are not allowed to broadcast to this group.")
         } else if names.is_empty() && name != ALL {
@@ -162,5 +143,46 @@ impl Broadcast {
             return Ok(group);
         };
         Err(StanzaError::new(condition).with_text(text))
+    }
+
+    /// Whether the sender is a configured sender, or may write to `group` as its member.
+    async fn may_send(
+        &self,
+        context: &Context<'_>,
+        sender: &BareJid,
+        group: Option<&BareJid>,
+    ) -> Result<bool, StanzaError> {
+        if !context.routes.is_host(sender.domain()) {
+            // Another server would refuse a copy in the name of a remote sender.
+            return Ok(false);
+        }
+        if self.config.senders.iter().any(|it| it.0 == *sender) {
+            return Ok(true);
+        }
+        if self.config.members
+            && let Some(group) = group
+        {
+            let is_member = context.store().data(group, &member_key(sender)).await?.is_some();
+            return Ok(is_member && !self.new_accounts.is_limited(context, sender).await?);
+        }
+        Ok(false)
+    }
+}
+
+/// Sends presence from the addressed broadcast address.
+fn send_presence(context: &Context<'_>, kind: PresenceType, to: &BareJid) {
+    let presence = Envelope::new(StanzaType::Presence(kind)).with_from(context.account.jid.clone());
+    context.send(DeliveryClass::Durable, presence, &[to.clone().into()]);
+}
+
+/// Answers a service discovery query. Fails for any other request.
+fn discovery_answer(request: &Envelope) -> Result<Element, StanzaError> {
+    match request.payload.as_ref().map(|it| &*it.namespace) {
+        Some(ns::DISCO_INFO) => {
+            let identities = vec![Identity::new("component", "generic").with_name("Broadcast")];
+            Ok(Info { identities, features: vec![ns::DISCO_INFO.into()], ..Info::default() }.to_element())
+        }
+        Some(ns::DISCO_ITEMS) => Ok(Element::new(ns::DISCO_ITEMS, "query")),
+        _ => Err(Condition::ServiceUnavailable.into()),
     }
 }
