@@ -15,12 +15,14 @@ const PAGE_SIZE: u32 = 1_000;
 /// A host has one probe account, and more while its password changes.
 const PROBE_ACCOUNTS_MAX: u32 = 16;
 
+/// Whether the group is set to contain every account.
 pub(super) async fn is_marked(call: &CommandContext, group: &BareJid) -> Result<bool> {
     Ok(call.database().data(group, ALL_ACCOUNTS_KEY).await?.is_some())
 }
 
 /// The number of members that a group of all accounts should have: the host's accounts without its probe accounts.
 pub(super) async fn count(call: &CommandContext, host: &str) -> Result<usize> {
+    // The probe accounts' names have a common prefix, so one short page of the sorted accounts has them all.
     let start = BareJid::parse(&format!("{}.@{host}", probe_name::PREFIX)).ok();
     let candidates = call.database().accounts(host, start.as_ref(), PROBE_ACCOUNTS_MAX).await?;
     let probes = candidates.iter().filter(|it| probe_name::matches(&it.account)).count();
@@ -47,9 +49,14 @@ pub(super) async fn fill(call: &CommandContext, host: &str, group: &BareJid, pag
         let Some(first) = accounts.first() else { break };
         let members = read_member_page(database, group, first.account.as_str(), PAGE_SIZE as usize).await?;
         after = accounts.last().map(|it| it.account.clone());
-        let users =
-            accounts.into_iter().map(|it| it.account).filter(|it| it.local().is_some() && !probe_name::matches(it));
-        let missing = BTreeSet::from_iter(users.map(Jid::from).filter(|it| !members.contains_key(it)));
+        let mut missing = BTreeSet::new();
+        for row in accounts {
+            let is_user = row.account.local().is_some() && !probe_name::matches(&row.account);
+            let account = Jid::from(row.account);
+            if is_user && !members.contains_key(&account) {
+                missing.insert(account);
+            }
+        }
         if !missing.is_empty() {
             call.request(group, Request::Add(missing)).await?;
         }

@@ -49,6 +49,7 @@ impl AccountData for BookmarkPersonalData {
     }
 }
 
+/// The address of the entity that holds a host's bookmarks. Fails if the domain is not a host, or is too long.
 fn resolve_entity(call: &CommandContext, domain: &Domain) -> Result<BareJid> {
     call.require_host(domain.as_str())?;
     bookmarks_address(domain.as_str()).ok_or_else(|| {
@@ -57,6 +58,7 @@ fn resolve_entity(call: &CommandContext, domain: &Domain) -> Result<BareJid> {
 }
 
 async fn read_list(call: &CommandContext, domain: &Domain) -> Result<Arc<BookmarkList>> {
+    // This only checks the domain.
     resolve_entity(call, domain)?;
     Ok(GroupCache::for_command(&call.engine(), domain.as_str()).reload_bookmarks(call.database()).await?)
 }
@@ -75,7 +77,8 @@ impl OneBookmark {
     }
 
     async fn read(&self, call: &CommandContext) -> Result<Bookmark> {
-        self.require(read_list(call, &self.domain).await?.by_name.get(&self.name).map(|it| Bookmark::clone(it)))
+        let list = read_list(call, &self.domain).await?;
+        self.require(list.by_name.get(&self.name).map(|it| Bookmark::clone(it)))
     }
 
     async fn send_request(&self, call: &CommandContext, request: impl ShardRequest) -> Result<()> {
@@ -132,8 +135,10 @@ struct ListBookmarks {
 async fn list(call: CommandContext, ListBookmarks { domain, listing }: ListBookmarks) -> Result<Page<Summary>> {
     let all = read_list(&call, &domain).await?;
     let window = Window::of(&listing);
-    let found = all.by_name.range(window.start.to_owned()..).take(window.length).map(|(_, it)| &**it).filter(|it| {
-        [it.name.as_str(), it.display_name(), it.target.as_str()].iter().any(|text| listing.matches_search(text))
+    let candidates = all.by_name.range(window.start.to_owned()..).take(window.length).map(|(_, it)| &**it);
+    let found = candidates.filter(|bookmark| {
+        let searched_texts = [bookmark.name.as_str(), bookmark.display_name(), bookmark.target.as_str()];
+        searched_texts.iter().any(|text| listing.matches_search(text))
     });
     window.page(found.map(Summary::of), all.by_name.len(), |it| it.name.clone())
 }
@@ -196,6 +201,7 @@ impl EditableFields {
     }
 }
 
+/// The response to a creation or an update. It warns if the bookmark has no recipients.
 fn saved(is_new: bool, domain: Domain, bookmark: &Bookmark) -> Result<Saved<Details>> {
     let mut notice = if is_new {
         notice!("bookmark-created", "Created the bookmark {name:?}.", name = bookmark.name)

@@ -7,10 +7,12 @@ use vesta_xmpp::BareJid;
 
 use crate::groups::stored::{DESCRIPTION_PREFIX, find_description};
 
-/// An empty text removes the description.
+/// Sets the description in `properties`. An empty text removes the description.
 pub(super) fn replace(properties: &mut Properties, text: &str) {
     properties.properties.retain(|it| !it.starts_with(DESCRIPTION_PREFIX));
-    properties.properties.extend((!text.is_empty()).then(|| [DESCRIPTION_PREFIX, text].concat()));
+    if !text.is_empty() {
+        properties.properties.push([DESCRIPTION_PREFIX, text].concat());
+    }
 }
 
 pub(super) async fn read(call: &CommandContext, group: &BareJid) -> Result<String> {

@@ -82,14 +82,18 @@ pub(crate) fn declare(it: &mut Declarations) {
 /// Publishes interrupted changes, updates the catalog, and completes the groups of all accounts.
 async fn maintain(call: CommandContext, host: BareJid) -> Result<()> {
     let service = resolve_group_address(&call, host.as_str(), None)?;
+    // A group that fails does not hold up the others. The first error is returned at the end.
     let mut outcome = Ok(());
     for (group, _) in stored_values(call.database(), service.domain(), PENDING_CHANGE_KEY).await? {
-        outcome = outcome.and(call.request(&group, Request::Publish).await);
+        let published = call.request(&group, Request::Publish).await;
+        outcome = outcome.and(published);
     }
     if !GroupCache::for_command(&call.engine(), host.as_str()).has_no_groups() {
         GROUPS.update(call.database(), &service).await?;
         for (group, _) in stored_values(call.database(), service.domain(), ALL_ACCOUNTS_KEY).await? {
-            outcome = outcome.and(all_accounts::fill(&call, host.as_str(), &group, usize::MAX).await);
+            let pages_max = usize::MAX;
+            let filled = all_accounts::fill(&call, host.as_str(), &group, pages_max).await;
+            outcome = outcome.and(filled);
         }
     }
     outcome
@@ -135,6 +139,7 @@ pub struct Group {
     pub name: String,
 }
 
+/// The address of a host's group, or without a name, of its groups service.
 fn resolve_group_address(call: &CommandContext, domain: &str, name: Option<&str>) -> Result<BareJid> {
     call.require_host(domain)?;
     group_address(domain, name)
@@ -154,6 +159,7 @@ impl Group {
         rights::check(call, self.domain.as_str(), &self.name, &self.address(call)?, request).await
     }
 
+    /// Sends a request to the group, if the caller is permitted to make it.
     pub(super) async fn send_request(&self, call: &CommandContext, request: Request) -> Result<()> {
         self.check_permitted(call, &request).await?;
         let answer = none_if_not_found(call.request(&self.address(call)?, request).await)?;
@@ -164,6 +170,7 @@ impl Group {
         notice!("group-saved", "Saved the group {name:?}.", name = self.name)
     }
 
+    /// Names another group of the same domain.
     pub(super) fn sibling(&self, name: &str) -> Self {
         Self { domain: self.domain.clone(), name: name.to_owned() }
     }
@@ -190,7 +197,8 @@ impl Group {
     /// Those of the users who are members.
     pub(crate) async fn members_among(&self, call: &CommandContext, users: &BTreeSet<Jid>) -> Result<Vec<Jid>> {
         let found = read_members(call.database(), &self.address(call)?, users).await?;
-        Ok(found.into_iter().filter_map(|(user, name)| name.and(Some(user))).collect())
+        // A user who is not a member has no stored name.
+        Ok(found.into_iter().filter(|(_, name)| name.is_some()).map(|(user, _)| user).collect())
     }
 
     /// Fetches the group's name in rosters, if that differs, and its sharing.
@@ -198,8 +206,11 @@ impl Group {
         self.header(call).await.map(|header| (header.label, header.sharing))
     }
 
+    /// Checks that the label is valid, and that the groups to share with exist.
     async fn check_sharing(&self, call: &CommandContext, label: Option<&str>, sharing: &Sharing) -> Result<()> {
-        label.map(check_name).transpose().map_err(|cause| ErrorKind::Invalid.because(cause).at("label"))?;
+        if let Some(label) = label {
+            check_name(label).map_err(|cause| ErrorKind::Invalid.because(cause).at("label"))?;
+        }
         for name in Vec::from_iter(sharing.viewer_groups().filter(|name| **name != self.name)) {
             let viewers = none_if_not_found(self.sibling(name).header(call).await)?;
             let missing = || invalid!("group-viewer-not-found", "there is no group {name:?} to share with", name);
@@ -213,8 +224,9 @@ impl Group {
         self.check_sharing(call, label.as_deref(), &sharing).await?;
         self.extend_privacy_rules(call, label.as_ref().unwrap_or(&self.name)).await?;
         self.send_request(call, Request::Configure { label, sharing: sharing.clone() }).await?;
-        // An older router ignores the modes that it does not know.
-        match (sharing, self.header(call).await?.sharing) {
+        // An older router ignores the modes that it does not know, so the stored mode is compared with the wanted one.
+        let stored_sharing = self.header(call).await?.sharing;
+        match (sharing, stored_sharing) {
             (Sharing::Everybody | Sharing::Groups(_), Sharing::Members) => {
                 Err(invalid!("group-sharing-needs-upgrade", "this sharing is possible once all routers are upgraded"))
             }
@@ -242,7 +254,10 @@ impl Group {
         self.check_sharing(call, label.as_deref(), &sharing).await?;
         self.send_request(call, Request::Create { name: self.name.clone() }).await?;
         let differs_from_default = label.is_some() || sharing != Sharing::Members;
-        if differs_from_default && let Err(error) = self.set_sharing(call, label, sharing).await {
+        if !differs_from_default {
+            return Ok(());
+        }
+        if let Err(error) = self.set_sharing(call, label, sharing).await {
             self.send_request(call, Request::Delete).await?;
             return Err(error);
         }
@@ -296,10 +311,12 @@ impl Group {
             )
             .at("all_accounts"));
         }
-        self.send_request(call, Request::IncludeAll(Some(all_accounts::count(call, host).await?))).await?;
+        let account_count = all_accounts::count(call, host).await?;
+        self.send_request(call, Request::IncludeAll(Some(account_count))).await?;
         all_accounts::fill(call, host, &address, PAGES_AT_ONCE).await
     }
 
+    /// Adds or removes members in batches. `request` is `Request::Add` or `Request::Remove`.
     pub(super) async fn change_members(
         &self,
         call: &CommandContext,
@@ -314,6 +331,7 @@ impl Group {
 
     /// Deletes the group. A later group of the same name inherits nothing.
     pub async fn delete(&self, call: &CommandContext) -> Result<()> {
+        // The group must exist, and the caller must be permitted to delete it, before other groups are changed.
         self.header(call).await?;
         self.check_permitted(call, &Request::Delete).await?;
         self.replace_as_viewer(call, None).await?;
@@ -324,13 +342,17 @@ impl Group {
     pub(super) async fn replace_as_viewer(&self, call: &CommandContext, new: Option<&str>) -> Result<()> {
         let service = service_domain(self.domain.as_str());
         for (_, shown) in call.database().groups_shown_to(&service, std::slice::from_ref(&self.name)).await? {
-            if let Some(Header { name, label, mut sharing, .. }) = Header::read(call.database(), &shown).await?
-                && let Sharing::Groups(viewers) = &mut sharing
-                && viewers.remove(&self.name)
-            {
-                viewers.extend(new.map(str::to_owned));
-                none_if_not_found(self.sibling(&name).send_request(call, Request::Configure { label, sharing }).await)?;
+            let header = Header::read(call.database(), &shown).await?;
+            let Some(Header { name, label, mut sharing, .. }) = header else { continue };
+            let Sharing::Groups(viewers) = &mut sharing else { continue };
+            let was_viewer = viewers.remove(&self.name);
+            if !was_viewer {
+                continue;
             }
+            if let Some(new) = new {
+                viewers.insert(new.to_owned());
+            }
+            none_if_not_found(self.sibling(&name).send_request(call, Request::Configure { label, sharing }).await)?;
         }
         Ok(())
     }
@@ -363,7 +385,9 @@ pub(crate) async fn names_of_groups(call: &CommandContext, account: &BareJid) ->
     let service = resolve_group_address(call, account.domain(), None)?;
     let mut names = BTreeSet::new();
     for (group, _) in stored_values(call.database(), service.domain(), &member_key(account)).await? {
-        names.extend(Header::read(call.database(), &group).await?.map(|header| header.name));
+        if let Some(header) = Header::read(call.database(), &group).await? {
+            names.insert(header.name);
+        }
     }
     Ok(names)
 }
@@ -418,11 +442,11 @@ struct GroupUpdate {
 }
 
 impl EditableFields {
+    /// The group's label and sharing after this edit.
     fn apply_to(self, current: Header) -> Result<(Option<String>, Sharing)> {
-        Ok((
-            self.label.or(current.label).filter(|label| !label.is_empty()),
-            self.sharing.apply_to(&current.sharing, self.hidden)?,
-        ))
+        let label = self.label.or(current.label).filter(|label| !label.is_empty());
+        let sharing = self.sharing.apply_to(&current.sharing, self.hidden)?;
+        Ok((label, sharing))
     }
 }
 
@@ -512,6 +536,7 @@ struct MemberSearch {
 }
 
 async fn list_members(call: CommandContext, MemberSearch { group, listing }: MemberSearch) -> Result<Page<Member>> {
+    // This fails if the group does not exist.
     group.header(&call).await?;
     members::page(call.database(), group.domain.as_str(), &group.address(&call)?, &listing).await
 }
@@ -539,7 +564,9 @@ pub(super) fn parse_account(name: &str, domain: &Domain) -> Result<Jid> {
 
 async fn add_members(call: CommandContext, members: Members) -> Result<Done> {
     call.require_unsynchronized(members.group.domain.as_str(), &members.group.name, None).await?;
-    if members.addresses()?.iter().any(|it| it.domain() != members.group.domain.as_str()) {
+    // A group of all accounts can take an account of its own domain, but no other.
+    let has_outsiders = members.addresses()?.iter().any(|it| it.domain() != members.group.domain.as_str());
+    if has_outsiders {
         members.group.require_listed_members(&call).await?;
     }
     members.group.change_members(&call, Request::Add, members.addresses()?).await?;
@@ -576,6 +603,7 @@ async fn set_properties(
     call: CommandContext,
     NewProperties { group, mut properties, keep_description }: NewProperties,
 ) -> Result<Done> {
+    // This fails if the group does not exist.
     group.header(&call).await?;
     if keep_description {
         description::replace(&mut properties, &description::read(&call, &group.address(&call)?).await?);

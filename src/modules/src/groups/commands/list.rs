@@ -21,6 +21,7 @@ pub(super) const GROUPS: Catalog = Catalog { key: GROUP_KEY, describe };
 /// The field of each order. The first is the default order.
 const ORDERS: [&str; 8] =
     ["", "name", "label", "hidden", "shared_with", "viewer_groups", "description", "member_count"];
+const DEFAULT_ORDER: usize = 0;
 
 #[derive(Serialize, JsonSchema)]
 pub(super) struct GroupSummary {
@@ -59,6 +60,8 @@ pub(super) struct GroupRow {
     member_count: u64,
 }
 
+/// Computes a group's catalog entry. Its summary has the member count, the stored header and the description. A corrupt
+/// group gets an entry without sort keys, so no list shows it.
 fn describe(stored: &StaleValue) -> CatalogEntry {
     let Some(header) = Header::parse_or_report(&stored.owner, &stored.value) else {
         return CatalogEntry { name: stored.owner.to_string(), ..CatalogEntry::default() };
@@ -73,6 +76,7 @@ fn describe(stored: &StaleValue) -> CatalogEntry {
     };
     let label = header.label.as_deref().unwrap_or_default();
     let size = stored.group.size;
+    // The keys are in the order of `ORDERS`.
     let sort_keys: [String; ORDERS.len()] = [
         String::new(),
         text_key(&header.name),
@@ -91,6 +95,7 @@ fn describe(stored: &StaleValue) -> CatalogEntry {
     }
 }
 
+/// Reads the summary that `describe` has written. `None` if it is malformed.
 fn parse_row(row: &CatalogRow, directory_groups: &BTreeSet<String>) -> Option<GroupRow> {
     let [size, header, description] = Vec::from_iter(row.summary.splitn(3, SEPARATOR)).try_into().ok()?;
     let header = Header::parse(&parse_stored_xml(header.as_bytes()).ok()?);
@@ -100,6 +105,7 @@ fn parse_row(row: &CatalogRow, directory_groups: &BTreeSet<String>) -> Option<Gr
     })
 }
 
+/// Returns the page of a host's groups that `listing` asks for.
 pub(super) async fn page(
     call: &CommandContext,
     host: &str,
@@ -107,9 +113,8 @@ pub(super) async fn page(
     listing: &Listing,
 ) -> Result<Page<GroupRow>> {
     let matches = |row: &CatalogRow| {
-        parse_row(row, &BTreeSet::new()).is_some_and(|GroupRow { group, .. }| {
-            group.label.iter().chain([&group.name, &group.description]).any(|text| listing.matches_search(text))
-        })
+        let Some(GroupRow { group, .. }) = parse_row(row, &BTreeSet::new()) else { return false };
+        group.label.iter().chain([&group.name, &group.description]).any(|text| listing.matches_search(text))
     };
     let field = listing.sorted_field::<GroupRow>()?.unwrap_or_default();
     let order = ORDERS.iter().position(|it| *it == field);
@@ -117,7 +122,10 @@ pub(super) async fn page(
     let Page { items, next, total } = match order {
         Some(order) => GROUPS.page(call.database(), &[service], listing, order, filter).await?,
         // The catalog has no order by `from_directory`, so all matches are read here, and sorted in memory below.
-        None => Page::from_iter(GROUPS.read(call.database(), &service, &listing_query(listing, 0), &matches).await?),
+        None => {
+            let query = listing_query(listing, DEFAULT_ORDER);
+            Page::from_iter(GROUPS.read(call.database(), &service, &query, &matches).await?)
+        }
     };
     let names = items.iter().map(|it| it.name.clone()).collect();
     let directory_groups = call.synchronized_among(host, names).await?;

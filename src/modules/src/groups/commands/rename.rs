@@ -45,13 +45,15 @@ async fn rename(call: CommandContext, NewName { group: old, new_name }: NewName)
     old.extend_privacy_rules(&call, label.as_ref().unwrap_or(&new.name)).await?;
     new.send_request(&call, Request::Configure { label, sharing }).await?;
     old.replace_as_viewer(&call, Some(&new.name)).await?;
-    for holder in rooms.into_iter().chain(service_address(Some(ENTITY_NAME), SUBDOMAIN, host)) {
+    let bookmarks = service_address(Some(ENTITY_NAME), SUBDOMAIN, host);
+    for holder in rooms.into_iter().chain(bookmarks) {
         none_if_not_found(call.request(&holder, GroupRenamed { old: old.name.clone(), new: new.name.clone() }).await)?;
     }
     call.rename_group_in_settings(host, &old.name, &new.name).await?;
     // The members may have changed meanwhile.
     copy_members(&call, &old, &new).await?;
     old.delete(&call).await?;
+    // Removing the former name marks the rename as complete.
     new.send_request(&call, Request::RenameFrom(None)).await?;
     let notice = notice!("group-renamed", "Renamed the group to {name:?}.", name = new.name);
     Ok(Saved::new(notice, get(call, new).await?))
@@ -61,9 +63,9 @@ async fn rename(call: CommandContext, NewName { group: old, new_name }: NewName)
 async fn rooms_of(call: &CommandContext, group: &Group) -> Result<Vec<BareJid>> {
     let engine = call.engine();
     let mut rooms = Vec::new();
-    for domain in
-        Vec::from_iter(engine.hooks(group.domain.as_str()).into_iter().flat_map(|it| it.claimed_domains("muc")))
-    {
+    let Some(hooks) = engine.hooks(group.domain.as_str()) else { return Ok(rooms) };
+    let room_domains = Vec::from_iter(hooks.claimed_domains("muc"));
+    for domain in room_domains {
         let found = stored_values(call.database(), domain, &reference_key(&group.name)).await?;
         if !found.is_empty() && !engine.routes().is_local(domain) {
             return Err(failure!(
@@ -79,25 +81,30 @@ async fn rooms_of(call: &CommandContext, group: &Group) -> Result<Vec<BareJid>> 
     Ok(rooms)
 }
 
-/// Creates a hidden group with the properties and marks of `old`, unless an interrupted rename has.
+/// Creates `new` as a hidden group, unless an interrupted rename has done so. Then copies the properties of `old`, and
+/// whether it is delegated and contains all accounts.
 async fn create_copy(call: &CommandContext, old: &Group, new: &Group) -> Result<()> {
     let source = old.address(call)?;
     let copy = new.address(call)?;
     let has_copy = call.database().data(&copy, RENAMED_FROM_KEY).await?.is_some_and(|name| name == old.name);
     if !has_copy {
-        new.create(call, None, Sharing::Nobody).await.map_err(|error| error.at("new_name"))?;
+        let label = None;
+        new.create(call, label, Sharing::Nobody).await.map_err(|error| error.at("new_name"))?;
         if let Err(error) = new.send_request(call, Request::RenameFrom(Some(old.name.clone()))).await {
             new.delete(call).await?;
             return Err(error);
         }
     }
     call.save_properties(&copy, &call.properties(&source).await?).await?;
-    new.send_request(call, Request::Delegate(rights::is_delegated(call, &source).await?)).await?;
-    // The copy only takes over the mark, so the count of 0 asks for no room for members.
+    let is_delegated = rights::is_delegated(call, &source).await?;
+    new.send_request(call, Request::Delegate(is_delegated)).await?;
+    // `IncludeAll` checks that the group can hold `count` members. The copy only takes over the mark, so the count is
+    // 0.
     let count = if all_accounts::is_marked(call, &source).await? { Some(0) } else { None };
     new.send_request(call, Request::IncludeAll(count)).await
 }
 
+/// Gives `new` exactly the members of `old`, with their names in rosters.
 async fn copy_members(call: &CommandContext, old: &Group, new: &Group) -> Result<()> {
     let source = old.current(call).await?;
     let existing = new.members(call).await?;

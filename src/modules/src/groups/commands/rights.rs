@@ -9,6 +9,7 @@ use crate::groups::publish::reference_key;
 use crate::groups::requests::Request;
 use crate::groups::stored::DELEGATED_KEY;
 
+/// Whether an administrator lets user managers change the group's members.
 pub(super) async fn is_delegated(call: &CommandContext, group: &BareJid) -> Result<bool> {
     Ok(call.database().data(group, DELEGATED_KEY).await?.is_some())
 }
@@ -49,7 +50,13 @@ async fn controls_rooms(call: &CommandContext, host: &str, name: &str) -> Result
     let domains = call.engine().owning_hosts_by_domain();
     for (domain, owner) in domains {
         let is_service_of_host = owner == host && domain != host;
-        if is_service_of_host && !call.database().data_by_account(&domain, &key, None, 1).await?.is_empty() {
+        if !is_service_of_host {
+            continue;
+        }
+        // One room that refers to the group is enough to need the operator's role.
+        let limit = 1;
+        let referring_rooms = call.database().data_by_account(&domain, &key, None, limit).await?;
+        if !referring_rooms.is_empty() {
             return Ok(false);
         }
     }

@@ -38,11 +38,15 @@ pub(super) struct SharingFields {
 }
 
 impl SharingFields {
-    /// The new sharing. Only an explicit request reveals a group that is shared with nobody.
+    /// The new sharing. `hidden` is the deprecated field that stands for sharing with nobody. Only an explicit request
+    /// reveals a group that is shared with nobody.
     pub(super) fn apply_to(self, current: &Sharing, hidden: Option<bool>) -> Result<Sharing> {
         let old_mode = SharedWith::of(current);
         let old_viewers = BTreeSet::from_iter(current.viewer_groups().cloned());
-        let viewers = self.viewer_groups.map_or_else(|| old_viewers.clone(), BTreeSet::from_iter);
+        let viewers = match self.viewer_groups {
+            Some(names) => BTreeSet::from_iter(names),
+            None => old_viewers.clone(),
+        };
         let has_new_viewers = viewers != old_viewers && !viewers.is_empty();
         let mode = match (self.shared_with, hidden) {
             (Some(mode), Some(is_hidden)) if is_hidden != (mode == SharedWith::Nobody) => {
@@ -55,17 +59,23 @@ impl SharingFields {
             (Some(mode), _) => mode,
             (None, Some(true)) => SharedWith::Nobody,
             (None, Some(false)) if old_mode == SharedWith::Nobody => SharedWith::Members,
+            // Naming viewer groups is enough to extend the sharing from the members to those groups.
             (None, _) if has_new_viewers && old_mode == SharedWith::Members => SharedWith::Groups,
             (None, _) => old_mode,
         };
-        match mode {
-            SharedWith::Groups if viewers.is_empty() => {
-                Err(invalid!("group-viewers-required", "sharing with groups needs at least one viewer group").at("viewer_groups"))
-            }
-            SharedWith::Groups => Ok(Sharing::Groups(viewers)),
-            _ if has_new_viewers => Err(invalid!(
+        if mode == SharedWith::Groups && viewers.is_empty() {
+            let error = invalid!("group-viewers-required", "sharing with groups needs at least one viewer group");
+            return Err(error.at("viewer_groups"));
+        }
+        if mode != SharedWith::Groups && has_new_viewers {
+            let error = invalid!(
                 "group-viewers-unused",
-                "viewer groups apply only if the group is shared with \"groups\", which also shows its members to each other").at("viewer_groups")),
+                "viewer groups apply only if the group is shared with \"groups\", which also shows its members to each other"
+            );
+            return Err(error.at("viewer_groups"));
+        }
+        match mode {
+            SharedWith::Groups => Ok(Sharing::Groups(viewers)),
             SharedWith::Nobody => Ok(Sharing::Nobody),
             SharedWith::Members => Ok(Sharing::Members),
             SharedWith::Everybody => Ok(Sharing::Everybody),
