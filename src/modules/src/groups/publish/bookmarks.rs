@@ -2,6 +2,7 @@
 //! been told.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use vesta_engine::ClusterFeature;
 use vesta_engine::StoreError;
@@ -20,6 +21,7 @@ use crate::groups::requests::BookmarksChanged;
 use crate::groups::stored::LoadedGroup;
 
 impl PendingBookmarks {
+    /// Tells routers and accounts of the recorded changes. Removes the record once every router has answered.
     pub(crate) async fn publish(&self, context: &mut Context<'_>, cache: &GroupCache) -> Result<(), StanzaError> {
         let groups = cache.current(context).await?;
         let list = groups.reload_bookmarks(context.store()).await?;
@@ -27,18 +29,8 @@ impl PendingBookmarks {
         let has_told_routers = !context.all_routers_support(ClusterFeature::SharedBookmarks)
             || tell_other_routers(context, &BookmarksChanged {}).await;
         for before in &self.earlier {
-            let mut to = recipients(context, &groups, before).await?;
-            if let Some(after) = list.by_name.get(&before.name) {
-                let current = recipients(context, &groups, after).await?;
-                let is_edited = !after.looks_like(before);
-                if after.target == before.target {
-                    // Tell those who gain or lose the bookmark, and those who keep it if it looks different.
-                    to = to.combine(&current, |had, has| had != has || (has && is_edited))
-                } else {
-                    signal(context, &[after.target.as_str()], current).await?
-                }
-            }
-            signal(context, &[before.target.as_str()], to).await?;
+            let after = list.by_name.get(&before.name).map(Arc::as_ref);
+            signal_change(context, &groups, before, after).await?;
         }
         if !has_told_routers {
             return Err(unreachable_router_error(context));
@@ -47,6 +39,27 @@ impl PendingBookmarks {
     }
 }
 
+/// Tells the accounts that one bookmark's change concerns. `after` is `None` if the bookmark was deleted.
+async fn signal_change(
+    context: &Context<'_>,
+    groups: &HostGroups,
+    before: &Bookmark,
+    after: Option<&Bookmark>,
+) -> Result<(), StoreError> {
+    let old_recipients = recipients(context, groups, before).await?;
+    let Some(after) = after else { return signal(context, &[before.target.as_str()], old_recipients).await };
+    let new_recipients = recipients(context, groups, after).await?;
+    if after.target != before.target {
+        signal(context, &[after.target.as_str()], new_recipients).await?;
+        return signal(context, &[before.target.as_str()], old_recipients).await;
+    }
+    // Tell those who gain or lose the bookmark, and those who keep it if it looks different.
+    let is_edited = !after.looks_like(before);
+    let concerned = old_recipients.combine(&new_recipients, |had, has| had != has || (has && is_edited));
+    signal(context, &[before.target.as_str()], concerned).await
+}
+
+/// The accounts that get a bookmark.
 async fn recipients(context: &Context<'_>, groups: &HostGroups, bookmark: &Bookmark) -> Result<Audience, StoreError> {
     if bookmark.is_for_everybody {
         return Ok(Audience::of_domain(&context.host.domain));
@@ -55,6 +68,7 @@ async fn recipients(context: &Context<'_>, groups: &HostGroups, bookmark: &Bookm
     Ok(named.iter().flat_map(LoadedGroup::members).chain(&bookmark.accounts).cloned().collect())
 }
 
+/// Tells the host's online accounts among `to` that the bookmarks for these targets may have changed.
 async fn signal(context: &Context<'_>, targets: &[&str], mut to: Audience) -> Result<(), StoreError> {
     to.exceptions.retain(|it| it.domain() == context.host.domain);
     context.signal_audience(CHANGE_SIGNAL, &context.random_id(), targets.join("\n").into(), to).await
@@ -74,7 +88,8 @@ pub(crate) async fn signal_moved_members(
     if targets.is_empty() {
         return Ok(());
     }
-    signal(context, &Vec::from_iter(targets), Audience::from_iter(before.members() ^ after.members())).await
+    let joined_or_left = Audience::from_iter(before.members() ^ after.members());
+    signal(context, &Vec::from_iter(targets), joined_or_left).await
 }
 
 /// Removes a deleted group from the bookmarks. The cache cannot tell whether that is needed: a bookmark may be being

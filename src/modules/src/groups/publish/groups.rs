@@ -17,7 +17,7 @@ use vesta_xmpp::stanza_error::Condition;
 use super::bookmarks::{forget_group, signal_moved_members};
 use super::notices::{self, Related};
 use crate::entity::{hash_name, values_by_account};
-use crate::groups::cache::GroupCache;
+use crate::groups::cache::{GroupCache, HostGroups};
 use crate::groups::change::{PENDING_CHANGE_KEY, PendingChange};
 use crate::groups::loading::Cause;
 use crate::groups::requests::{GroupChanged, LedShards, member_list};
@@ -52,48 +52,15 @@ impl PendingChange {
     /// learning of it.
     pub(crate) async fn publish(&self, context: &mut Context<'_>, cache: &GroupCache) -> Result<(), StanzaError> {
         let groups = cache.current(context).await?;
-        let name = self.before.name.clone();
-        let after = match groups.reload(context.store(), &name, Cause::Announcement).await? {
-            // Nobody sees a hidden group, so its change does not concern the members who stay.
-            Some(header) if header.sharing == Sharing::Nobody && self.before.sharing == Sharing::Nobody => {
-                Some(LoadedGroup::new(&context.host.domain, header, self.added.clone()))
-            }
-            Some(_) => Some(groups.query(context, |it| it.group(&name)).await?.ok_or(Condition::ItemNotFound)?),
-            None => None,
-        };
-        // The members before the change.
-        let members = match &after {
-            Some(group) => &(group.members() - &self.added) | &self.removed,
-            // The members of a deleted group are stored until its deletion is published.
-            None => {
-                let values = context.store().data_with_prefix(&context.account.jid, MEMBER_KEY_PREFIX).await?;
-                parse_members(&context.account.jid, values)?.into_keys().collect()
-            }
-        };
-        let before = LoadedGroup::new(&context.host.domain, self.before.clone().into(), members);
-        let event = GroupChanged { name, is_deleted: after.is_none() };
+        let after = self.group_after(context, &groups).await?;
+        let before = self.group_before(context, after.as_ref()).await?;
+        let event = GroupChanged { name: self.before.name.clone(), is_deleted: after.is_none() };
+        // From here on, a deleted group is one without members.
         let after = after.unwrap_or_default();
-        if !context.all_routers_support(ClusterFeature::GroupSignals) {
-            signal_members(context, &before, &after);
+        if context.all_routers_support(ClusterFeature::GroupSignals) {
+            self.announce(context, &groups, &event, &before, &after).await?;
         } else {
-            let has_told_routers = tell_other_routers(context, &event).await;
-            let related = groups.query(context, |it| Related::find(it, &before.header, &after.header)).await?;
-            let notices = notices::plan(&context.host.domain, &related, &before, &after, &self.renamed);
-            for (mut to, notice) in notices {
-                to.exceptions.retain(|it| it.domain() == context.host.domain);
-                for part in notice.encode() {
-                    context.signal_audience(NOTICE_SIGNAL, &after.header.version, part, to.clone()).await?;
-                }
-            }
-            let has_told_rooms = tell_rooms(context, &event).await?;
-            // Rooms come first, because a client joins as soon as it gets a bookmark.
-            signal_moved_members(context, &groups.bookmarks(), &before, &after).await?;
-            if !(has_told_rooms && has_told_routers) {
-                return Err(unreachable_router_error(context));
-            }
-            if event.is_deleted {
-                forget_group(context, &event.name).await?;
-            }
+            signal_members(context, &before, &after);
         }
         context.count_event("groups", "published", 1);
         if event.is_deleted {
@@ -101,6 +68,74 @@ impl PendingChange {
         } else {
             Ok(context.write(vec![Change::DataRemove { key: PENDING_CHANGE_KEY.into() }]).await?)
         }
+    }
+
+    /// Reloads the group, and returns its version after the change. `None` if the group was deleted.
+    async fn group_after(
+        &self,
+        context: &Context<'_>,
+        groups: &HostGroups,
+    ) -> Result<Option<LoadedGroup>, StanzaError> {
+        let name = &self.before.name;
+        let Some(header) = groups.reload(context.store(), name, Cause::Announcement).await? else { return Ok(None) };
+        let stays_hidden = header.sharing == Sharing::Nobody && self.before.sharing == Sharing::Nobody;
+        if stays_hidden {
+            // Nobody sees a hidden group, so its change does not concern the members who stay. They are left out.
+            return Ok(Some(LoadedGroup::new(&context.host.domain, header, self.added.clone())));
+        }
+        let group = groups.query(context, |it| it.group(name)).await?.ok_or(Condition::ItemNotFound)?;
+        Ok(Some(group))
+    }
+
+    /// Reconstructs the group's version before the change. `after` is `None` if the group was deleted.
+    async fn group_before(
+        &self,
+        context: &Context<'_>,
+        after: Option<&LoadedGroup>,
+    ) -> Result<LoadedGroup, StanzaError> {
+        let members = match after {
+            Some(group) => {
+                let kept = group.members() - &self.added;
+                &kept | &self.removed
+            }
+            // The members of a deleted group are stored until its deletion is published.
+            None => {
+                let values = context.store().data_with_prefix(&context.account.jid, MEMBER_KEY_PREFIX).await?;
+                parse_members(&context.account.jid, values)?.into_keys().collect()
+            }
+        };
+        Ok(LoadedGroup::new(&context.host.domain, self.before.clone().into(), members))
+    }
+
+    /// Tells the other routers, the online accounts and the rooms. If a router or a room has not answered, fails after
+    /// all others have been told.
+    async fn announce(
+        &self,
+        context: &Context<'_>,
+        groups: &HostGroups,
+        event: &GroupChanged,
+        before: &LoadedGroup,
+        after: &LoadedGroup,
+    ) -> Result<(), StanzaError> {
+        let has_told_routers = tell_other_routers(context, event).await;
+        let related = groups.query(context, |it| Related::find(it, &before.header, &after.header)).await?;
+        let notices = notices::plan(&context.host.domain, &related, before, after, &self.renamed);
+        for (mut to, notice) in notices {
+            to.exceptions.retain(|it| it.domain() == context.host.domain);
+            for part in notice.encode() {
+                context.signal_audience(NOTICE_SIGNAL, &after.header.version, part, to.clone()).await?;
+            }
+        }
+        let has_told_rooms = tell_rooms(context, event).await?;
+        // Rooms come first, because a client joins as soon as it gets a bookmark.
+        signal_moved_members(context, &groups.bookmarks(), before, after).await?;
+        if !(has_told_rooms && has_told_routers) {
+            return Err(unreachable_router_error(context));
+        }
+        if event.is_deleted {
+            forget_group(context, &event.name).await?;
+        }
+        Ok(())
     }
 }
 
@@ -110,6 +145,8 @@ pub(crate) async fn tell_other_routers(
     context: &Context<'_>,
     request: &(impl ShardRequest<Response = LedShards> + Clone),
 ) -> bool {
+    // `remaining` has an address on each shard, by the shard's number. Each router's answer lists all shards that it
+    // leads, so those need no request of their own.
     let mut remaining: BTreeMap<u32, _> = (0..).zip(context.shard_addresses(context.account.jid.domain())).collect();
     let mut told = context.led_shards();
     loop {
@@ -128,15 +165,16 @@ pub(crate) async fn tell_other_routers(
     }
 }
 
+/// Sends the event to each room that refers to the group. Returns whether all have answered.
 async fn tell_rooms(context: &Context<'_>, event: &GroupChanged) -> Result<bool, StanzaError> {
     let mut has_told_all = true;
     let services = Vec::from_iter(context.hooks.claimed_domains("muc").filter(|it| context.routes.is_local(it)));
     for service in services {
-        for rooms in
-            values_by_account(context, service, &reference_key(&event.name)).await?.chunks(CONCURRENT_ROOMS_MAX)
-        {
+        let referring_rooms = values_by_account(context, service, &reference_key(&event.name)).await?;
+        for rooms in referring_rooms.chunks(CONCURRENT_ROOMS_MAX) {
             let requests = Vec::from_iter(rooms.iter().map(|(room, _)| context.ask_shard(room, event.clone())));
-            has_told_all &= join_all(requests).await.iter().all(Result::is_ok);
+            let answers = join_all(requests).await;
+            has_told_all &= answers.iter().all(Result::is_ok);
         }
     }
     Ok(has_told_all)
@@ -144,7 +182,8 @@ async fn tell_rooms(context: &Context<'_>, event: &GroupChanged) -> Result<bool,
 
 /// Tells the online members of a change with `LEGACY_SIGNAL`, while some routers know no other.
 fn signal_members(context: &Context<'_>, before: &LoadedGroup, after: &LoadedGroup) {
-    if [before, after].iter().all(|it| it.roster.is_hidden || it.members().is_empty()) {
+    let is_invisible = |group: &LoadedGroup| group.roster.is_hidden || group.members().is_empty();
+    if is_invisible(before) && is_invisible(after) {
         return;
     }
     let all = before.members() | after.members();

@@ -29,27 +29,40 @@ impl Notice {
     /// exceptions.
     pub(crate) fn encode(&self) -> Vec<Bytes> {
         let Self { contacts, viewers } = self;
-        // The accounts that are left out of a domain cannot be split. Without them, some viewers get the same presence
-        // again.
-        let exceptions =
-            viewers.exceptions.iter().filter(|it| viewers.exceptions.len() <= ADDRESSES_MAX || !viewers.covers(it));
-        let lists = [Vec::from_iter(contacts.iter().map(Jid::as_str)), exceptions.map(Jid::as_str).collect()];
-        let part = |number| {
-            let [contacts, exceptions] =
-                lists.each_ref().map(|it| it.chunks(ADDRESSES_MAX).nth(number).unwrap_or_default().join(" "));
+        // The accounts that are left out of a domain cannot be split over several parts. So if the exceptions do not
+        // fit into one part, those accounts are dropped from them, and some viewers get the same presence again.
+        let fits_one_part = viewers.exceptions.len() <= ADDRESSES_MAX;
+        let exceptions = viewers.exceptions.iter().filter(|it| fits_one_part || !viewers.covers(it));
+        let exceptions = Vec::from_iter(exceptions.map(Jid::as_str));
+        let contacts = Vec::from_iter(contacts.iter().map(Jid::as_str));
+        let mut parts = Vec::new();
+        loop {
+            let number = parts.len();
             let domain = if number == 0 { viewers.domain.as_deref().unwrap_or_default() } else { "" };
-            format!("{domain}\n{contacts}\n{exceptions}")
-        };
-        (0..).map(part).take_while(|part| !part.trim().is_empty()).map(Bytes::from).collect()
+            let contacts = line_of_part(&contacts, number);
+            let exceptions = line_of_part(&exceptions, number);
+            let part = format!("{domain}\n{contacts}\n{exceptions}");
+            if part.trim().is_empty() {
+                return parts;
+            }
+            parts.push(Bytes::from(part));
+        }
     }
 
+    /// Decodes one part. `None` if it is malformed.
     pub(crate) fn decode(body: &[u8]) -> Option<Self> {
-        let [domain, contacts, exceptions] = Vec::from_iter(str::from_utf8(body).ok()?.split('\n')).try_into().ok()?;
+        let lines = Vec::from_iter(str::from_utf8(body).ok()?.split('\n'));
+        let [domain, contacts, exceptions] = lines.try_into().ok()?;
         let parse =
             |list: &str| list.split_terminator(' ').map(|it| Jid::from_prepared(it).ok()).collect::<Option<_>>();
         let domain = (!domain.is_empty()).then(|| domain.to_owned());
         Some(Self { contacts: parse(contacts)?, viewers: Audience { domain, exceptions: parse(exceptions)? } })
     }
+}
+
+/// The addresses of a list that belong into the part `number`, separated by spaces.
+fn line_of_part(addresses: &[&str], number: usize) -> String {
+    addresses.chunks(ADDRESSES_MAX).nth(number).unwrap_or_default().join(" ")
 }
 
 /// The other groups that a group's change concerns.
@@ -61,13 +74,15 @@ pub(super) struct Related {
 }
 
 impl Related {
+    /// Queries the index. `None` if it lacks an entry.
     pub(super) fn find(index: &mut GroupIndex, before: &Header, after: &Header) -> Option<Self> {
         let shown = index.shown_to(&before.name)?;
         let is_other = |name: &&String| **name != before.name;
         let viewers = before.sharing.viewer_groups().chain(after.sharing.viewer_groups()).filter(is_other);
-        let (viewers, shown) =
-            index.groups(BTreeSet::from_iter(viewers)).zip(index.groups(shown.iter().filter(is_other)))?;
-        Some(Self { viewers, shown })
+        // Both queries run before either can fail, so that one read supplies everything that they lack.
+        let viewers = index.groups(BTreeSet::from_iter(viewers));
+        let shown = index.groups(shown.iter().filter(is_other));
+        Some(Self { viewers: viewers?, shown: shown? })
     }
 
     /// Everybody who sees this version of the group.
@@ -94,15 +109,23 @@ pub(super) fn plan(
     after: &LoadedGroup,
     renamed: &BTreeSet<Jid>,
 ) -> Vec<(Audience, Notice)> {
-    let [old_members, new_members] = [before, after].map(|group| Audience::from_iter(group.members().iter().cloned()));
-    let [old_viewers, new_viewers] = [before, after].map(|group| related.audience(host, group));
+    let old_members = Audience::from_iter(before.members().iter().cloned());
+    let new_members = Audience::from_iter(after.members().iter().cloned());
+    let old_viewers = related.audience(host, before);
+    let new_viewers = related.audience(host, after);
     let is_relabelled = before.roster.name != after.roster.name;
+    // Everybody who sees the group learns the members' new names.
     let mut notices = vec![(new_viewers.clone(), Notice { contacts: renamed.clone(), ..Notice::default() })];
+    // The outer loop divides the users by whether they saw the group and see it now. The inner loop divides each of
+    // these classes by whether its users were members and are members now.
     for (saw, sees) in [(true, true), (true, false), (false, true)] {
         let class = old_viewers.combine(&new_viewers, |old, new| (old, new) == (saw, sees));
         // The members who appear in or vanish from this class's rosters, or who stay under a new label.
-        let contacts = old_members
-            .combine(&new_members, |old, new| (old && saw) != (new && sees) || (new && sees && is_relabelled));
+        let contacts = old_members.combine(&new_members, |was_member, is_member| {
+            let was_shown = was_member && saw;
+            let is_shown = is_member && sees;
+            was_shown != is_shown || (is_shown && is_relabelled)
+        });
         for (was_member, is_member) in [(true, true), (true, false), (false, true), (false, false)] {
             let to = class.combine(&old_members, |in_class, old| in_class && old == was_member);
             let to = to.combine(&new_members, |in_class, new| in_class && new == is_member);
