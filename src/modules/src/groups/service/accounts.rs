@@ -25,6 +25,7 @@ impl Hook<Signal> for Groups {
 }
 
 impl Groups {
+    /// Updates the account's roster and presence, and its subscriptions with members on other domains.
     async fn apply_notice(&self, context: &mut Context<'_>, signal: &Signal) -> Result<(), StanzaError> {
         let Notice { contacts, viewers } = match signal.name {
             NOTICE_SIGNAL => Notice::decode(&signal.body).ok_or(Condition::BadRequest)?,
@@ -42,6 +43,7 @@ impl Groups {
         Ok(())
     }
 
+    /// Turns an older router's signal into a notice, and reloads the group unless its new version is cached.
     async fn read_legacy_signal(&self, context: &Context<'_>, signal: &Signal) -> Result<Notice, StanzaError> {
         let change = parse_stored_xml(&signal.body)?;
         let groups = self.cache.current(context).await?;
@@ -58,9 +60,10 @@ impl Groups {
         if stays_hidden {
             return Ok(Notice::default());
         }
-        if contacts.contains(context.account.jid.as_str()) {
-            let group = groups.query(context, |it| it.group(&name)).await?;
-            contacts.extend(group.iter().flat_map(|it| it.members().iter().cloned()));
+        // If the change is about this account itself, its items for all members may have changed.
+        let concerns_own_membership = contacts.contains(context.account.jid.as_str());
+        if concerns_own_membership && let Some(group) = groups.query(context, |it| it.group(&name)).await? {
+            contacts.extend(group.members().iter().cloned());
         }
         Ok(Notice { viewers: contacts.iter().cloned().collect(), contacts })
     }

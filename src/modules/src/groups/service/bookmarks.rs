@@ -18,6 +18,8 @@ use crate::groups::publish::upgrade_pending_error;
 use crate::groups::requests::{ReferenceRequest, Request};
 use crate::groups::stored::{Header, group_address, no_group, not_an_account};
 
+/// Applies a request to the bookmarks and stores the result. Then publishes it, together with any earlier change that
+/// is still pending.
 pub(super) async fn administer(
     context: &mut Context<'_>,
     cache: &GroupCache,
@@ -25,30 +27,38 @@ pub(super) async fn administer(
 ) -> Result<(), StanzaError> {
     let before = cache.current(context).await?.reload_bookmarks(context.store()).await?;
     let mut after = BookmarkList::clone(&before);
-    let is_set = true;
-    match (BookmarkRequest::decode(is_set, payload), ReferenceRequest::decode(is_set, payload)) {
-        (Some(request), _) => change_bookmarks(context, &mut after, request).await?,
-        (_, Some(ReferenceRequest::GroupRenamed { old, new })) => {
-            // The old name stays for now. It is removed when the rename deletes the old group.
-            for bookmark in after.by_name.values_mut().filter(|it| it.groups.contains(&old)) {
-                Arc::make_mut(bookmark).groups.insert(new.clone());
-            }
-        }
-        (None, None) => change_accounts(&mut after, Request::parse(payload)?)?,
-    }
+    apply_request(context, &mut after, payload).await?;
     let mut pending = read_pending::<PendingBookmarks>(context.store(), &context.account.jid).await?;
     if after.by_name != before.by_name {
-        if before.version.is_none() {
+        let is_first_write = before.version.is_none();
+        if is_first_write {
             context.create_entity().await?;
         }
         let mut writes = after.changes_since(&before);
-        writes.push(pending.get_or_insert_default().record(&before, &after));
+        let record_write = pending.get_or_insert_default().record(&before, &after);
+        writes.push(record_write);
         context.write(writes).await?;
     }
     match pending {
         Some(pending) => pending.publish(context, cache).await,
         None => Ok(()),
     }
+}
+
+/// Changes the list in memory. The request is about a bookmark, a renamed group, or removed or renamed accounts.
+async fn apply_request(context: &Context<'_>, list: &mut BookmarkList, payload: &Element) -> Result<(), StanzaError> {
+    let is_set = true;
+    if let Some(request) = BookmarkRequest::decode(is_set, payload) {
+        return change_bookmarks(context, list, request).await;
+    }
+    if let Some(ReferenceRequest::GroupRenamed { old, new }) = ReferenceRequest::decode(is_set, payload) {
+        // The old name stays for now. It is removed when the rename deletes the old group.
+        for bookmark in list.by_name.values_mut().filter(|it| it.groups.contains(&old)) {
+            Arc::make_mut(bookmark).groups.insert(new.clone());
+        }
+        return Ok(());
+    }
+    change_accounts(list, Request::parse(payload)?)
 }
 
 async fn change_bookmarks(
@@ -69,7 +79,10 @@ async fn change_bookmarks(
             check_new_recipients(context, list.by_name.get(&bookmark.name), &bookmark).await?;
             list.insert(bookmark).map_err(|cause| context.refusal(Condition::BadRequest, cause))
         }
-        BookmarkRequest::Delete { name } => list.by_name.remove(&name).map(drop).ok_or(Condition::ItemNotFound.into()),
+        BookmarkRequest::Delete { name } => {
+            list.by_name.remove(&name).ok_or(Condition::ItemNotFound)?;
+            Ok(())
+        }
         BookmarkRequest::ForgetGroup { name } => {
             for bookmark in list.by_name.values_mut().filter(|it| it.groups.contains(&name)) {
                 Arc::make_mut(bookmark).groups.remove(&name);
@@ -90,11 +103,14 @@ fn change_accounts(list: &mut BookmarkList, request: Request) -> Result<(), Stan
     for bookmark in list.by_name.values_mut().filter(|it| !it.accounts.is_disjoint(&removed)) {
         let accounts = &mut Arc::make_mut(bookmark).accounts;
         accounts.retain(|it| !removed.contains(it));
-        accounts.extend(replacement.clone());
+        if let Some(replacement) = &replacement {
+            accounts.insert(replacement.clone());
+        }
     }
     Ok(())
 }
 
+/// Checks that the groups and accounts which `after` adds exist. `before` is `None` for a new bookmark.
 async fn check_new_recipients(
     context: &Context<'_>,
     before: Option<&Arc<Bookmark>>,
@@ -102,13 +118,21 @@ async fn check_new_recipients(
 ) -> Result<(), StanzaError> {
     let host = &context.host.domain;
     let store = context.store();
-    for name in before.map_or_else(|| after.groups.clone(), |it| &after.groups - &it.groups) {
+    let new_groups = match before {
+        Some(before) => &after.groups - &before.groups,
+        None => after.groups.clone(),
+    };
+    for name in new_groups {
         let group = group_address(host, Some(&name)).ok_or(Condition::BadRequest)?;
         if Header::read(store, &group).await?.is_none() {
             return Err(context.refusal(Condition::NotAcceptable, no_group(&name).at("groups")));
         }
     }
-    for account in before.map_or_else(|| after.accounts.clone(), |it| &after.accounts - &it.accounts) {
+    let new_accounts = match before {
+        Some(before) => &after.accounts - &before.accounts,
+        None => after.accounts.clone(),
+    };
+    for account in new_accounts {
         let is_local_user = account.domain() == *host && account.local().is_some();
         if !is_local_user || !store.account_exists(&account.to_bare()).await? {
             return Err(context.refusal(Condition::NotAcceptable, not_an_account(&account, host)));

@@ -20,8 +20,8 @@ use crate::groups::loading::Cause;
 use crate::groups::publish::upgrade_pending_error;
 use crate::groups::requests::{LedShards, NAMESPACE, Request, RouterRequest, group_list, member_list};
 use crate::groups::stored::{
-    ALL_ACCOUNTS_KEY, DELEGATED_KEY, GROUP_KEY, Header, RENAMED_FROM_KEY, Sharing, check_name, group_address,
-    member_key, not_an_account, read_members,
+    ALL_ACCOUNTS_KEY, DELEGATED_KEY, GROUP_KEY, Header, RENAMED_FROM_KEY, Sharing, VERSION_DIGITS, check_name,
+    group_address, member_key, not_an_account, read_members,
 };
 use crate::groups::{Groups, UNSHARED_MEMBERS_MAX};
 use crate::refusal::require_upgraded_routers;
@@ -38,23 +38,51 @@ impl Service for Groups {
         if is_service_itself(&context.account.jid) {
             return Ok(Some(group_list(&Header::read_all(context.store(), &context.account.jid).await?)));
         }
-        if let Some(request) = RouterRequest::decode(true, &payload) {
-            let groups = self.cache.current(context).await?;
-            match request {
-                RouterRequest::GroupChanged { name, .. } => {
-                    groups.reload(context.store(), &name, Cause::Announcement).await?;
-                }
-                RouterRequest::BookmarksChanged {} => {
-                    groups.reload_bookmarks(context.store()).await?;
-                }
-            }
-            return Ok(Some(LedShards(context.led_shards()).encode()));
+        let is_set = true;
+        if let Some(request) = RouterRequest::decode(is_set, &payload) {
+            return self.reload_for_router(context, request).await;
         }
         context.wait_for_fence().await?;
         if context.account.jid.local() == Some(bookmark_list::ENTITY_NAME) {
-            return bookmarks::administer(context, &self.cache, &payload).await.map(|()| None);
+            bookmarks::administer(context, &self.cache, &payload).await?;
+            return Ok(None);
         }
         let request = Request::parse(&payload)?;
+        self.administer_group(context, request).await
+    }
+
+    async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
+        let account: &Jid = &context.account.jid;
+        if group_address(account.domain(), None).is_some_and(|service| service.domain() == domain) {
+            self.cancel_subscriptions(context).await?;
+        }
+        let mut holders = values_by_account(context, domain, &member_key(account)).await?;
+        holders.extend(values_by_account(context, domain, &bookmark_list::account_key(account)).await?);
+        for (holder, _) in holders {
+            context.ask_shard(&holder, Request::Remove([account.clone()].into())).await?;
+        }
+        Ok(())
+    }
+}
+
+impl Groups {
+    /// Reloads the group or the bookmarks that another router has changed. Responds with the shards that this router
+    /// leads.
+    async fn reload_for_router(&self, context: &Context<'_>, request: RouterRequest) -> IqAnswer {
+        let groups = self.cache.current(context).await?;
+        match request {
+            RouterRequest::GroupChanged { name, .. } => {
+                groups.reload(context.store(), &name, Cause::Announcement).await?;
+            }
+            RouterRequest::BookmarksChanged {} => {
+                groups.reload_bookmarks(context.store()).await?;
+            }
+        }
+        Ok(Some(LedShards(context.led_shards()).encode()))
+    }
+
+    /// Handles a request to the context's group. If an earlier change was interrupted, it is published first.
+    async fn administer_group(&self, context: &mut Context<'_>, request: Request) -> IqAnswer {
         let republished = match read_pending::<PendingChange>(context.store(), &context.account.jid).await? {
             Some(interrupted) => interrupted.publish(context, &self.cache).await,
             None => Ok(()),
@@ -87,21 +115,7 @@ impl Service for Groups {
         Ok(None)
     }
 
-    async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
-        let account: &Jid = &context.account.jid;
-        if group_address(account.domain(), None).is_some_and(|service| service.domain() == domain) {
-            self.cancel_subscriptions(context).await?;
-        }
-        let mut holders = values_by_account(context, domain, &member_key(account)).await?;
-        holders.extend(values_by_account(context, domain, &bookmark_list::account_key(account)).await?);
-        for (holder, _) in holders {
-            context.ask_shard(&holder, Request::Remove([account.clone()].into())).await?;
-        }
-        Ok(())
-    }
-}
-
-impl Groups {
+    /// Creates the context's group, whose address must be the one for `name`.
     async fn create(&self, context: &mut Context<'_>, name: String) -> Result<(), StanzaError> {
         check_name(&name).map_err(|cause| context.refusal(Condition::BadRequest, cause.at("name")))?;
         if group_address(&context.host.domain, Some(&name)).as_ref() != Some(&context.account.jid) {
@@ -112,11 +126,14 @@ impl Groups {
         self.commit(context, vec![before.to_store_change()], PendingChange { before, ..PendingChange::default() }).await
     }
 
+    /// Applies a request to an existing group, whose header is `before`.
     async fn change(&self, context: &mut Context<'_>, before: &Header, request: Request) -> Result<(), StanzaError> {
         let mut header = before.clone();
+        // The name for the one added or renamed member. Without it, the names come from the vCards.
         let mut roster_name = None;
         let mut known = read_members(context.store(), &context.account.jid, &request.users()).await?;
         known.retain(|_, name| name.is_some());
+        // These are the users in the request who are members already.
         let existing = BTreeSet::from_iter(known.keys().cloned());
         let mut change = PendingChange { before: header.clone(), ..PendingChange::default() };
         match request {
@@ -124,15 +141,7 @@ impl Groups {
                 return self.commit(context, vec![Change::DataRemove { key: GROUP_KEY.into() }], change).await;
             }
             Request::Delegate(is_delegated) => set_mark(context, DELEGATED_KEY, is_delegated.then(String::new)).await?,
-            Request::IncludeAll(count) => {
-                require_upgraded_routers(context, ClusterFeature::GroupRenamesAndRules)?;
-                if let Some(count) = count
-                    && header.sharing != Sharing::Nobody
-                {
-                    self.check_size(context, &header.sharing, count).await?;
-                }
-                set_mark(context, ALL_ACCOUNTS_KEY, count.map(|_| String::new())).await?;
-            }
+            Request::IncludeAll(count) => self.include_all(context, &header.sharing, count).await?,
             Request::CheckSize(count) => self.check_size(context, &header.sharing, count).await?,
             Request::RenameFrom(name) => {
                 require_upgraded_routers(context, ClusterFeature::GroupRenamesAndRules)?;
@@ -150,16 +159,12 @@ impl Groups {
                 roster_name = Some(name);
             }
             Request::Configure { label, sharing } => {
-                let checked = label.as_deref().map_or(Ok(()), check_name);
-                checked.map_err(|cause| context.refusal(Condition::BadRequest, cause.at("label")))?;
-                if !matches!(sharing, Sharing::Nobody | Sharing::Members)
-                    && !context.all_routers_support(ClusterFeature::GroupSharing)
-                {
-                    return Err(upgrade_pending_error(context));
-                }
+                check_configuration(context, label.as_deref(), &sharing)?;
                 header.label = label;
                 header.sharing = sharing;
             }
+            // A replacement by the same address, or a request about a non-member, changes nothing. The caller handles
+            // the last three requests.
             Request::Replace { .. }
             | Request::SetName { .. }
             | Request::Create { .. }
@@ -170,8 +175,36 @@ impl Groups {
         if header == *before && has_same_members {
             return Ok(());
         }
+        self.save_edit(context, header, change, roster_name).await
+    }
+
+    /// Marks the group as containing every account, if it can hold `count` members. `None` removes the mark.
+    async fn include_all(
+        &self,
+        context: &Context<'_>,
+        sharing: &Sharing,
+        count: Option<usize>,
+    ) -> Result<(), StanzaError> {
+        require_upgraded_routers(context, ClusterFeature::GroupRenamesAndRules)?;
+        if let Some(count) = count
+            && *sharing != Sharing::Nobody
+        {
+            self.check_size(context, sharing, count).await?;
+        }
+        set_mark(context, ALL_ACCOUNTS_KEY, count.map(|_| String::new())).await
+    }
+
+    /// Checks the group's size and its new members, and commits `header` with a new version and the members of
+    /// `change`.
+    async fn save_edit(
+        &self,
+        context: &mut Context<'_>,
+        mut header: Header,
+        mut change: PendingChange,
+        roster_name: Option<String>,
+    ) -> Result<(), StanzaError> {
         let grows = change.added.len() > change.removed.len();
-        let becomes_shared = before.sharing == Sharing::Nobody && header.sharing != Sharing::Nobody;
+        let becomes_shared = change.before.sharing == Sharing::Nobody && header.sharing != Sharing::Nobody;
         if grows || becomes_shared {
             let size = context.store().group_size(&context.account.jid).await? as usize;
             self.check_size(context, &header.sharing, size + change.added.len()).await?;
@@ -191,6 +224,7 @@ impl Groups {
         self.commit(context, writes, change).await
     }
 
+    /// Stores the writes and the record of their change in one transaction, and then publishes the change.
     async fn commit(
         &self,
         context: &mut Context<'_>,
@@ -202,6 +236,7 @@ impl Groups {
         change.publish(context, &self.cache).await
     }
 
+    /// Fails if a group with this sharing cannot have that many members. A hidden group of all accounts has no limit.
     async fn check_size(
         &self,
         context: &Context<'_>,
@@ -226,6 +261,19 @@ impl Groups {
     }
 }
 
+/// Checks that the label is valid, and that all routers know the kind of sharing.
+fn check_configuration(context: &Context<'_>, label: Option<&str>, sharing: &Sharing) -> Result<(), StanzaError> {
+    if let Some(label) = label {
+        check_name(label).map_err(|cause| context.refusal(Condition::BadRequest, cause.at("label")))?;
+    }
+    let is_shared_with_others = !matches!(sharing, Sharing::Nobody | Sharing::Members);
+    if is_shared_with_others && !context.all_routers_support(ClusterFeature::GroupSharing) {
+        return Err(upgrade_pending_error(context));
+    }
+    Ok(())
+}
+
+/// Stores the group's value under `key`, or removes it if `value` is `None`.
 async fn set_mark(context: &Context<'_>, key: &str, value: Option<String>) -> Result<(), StanzaError> {
     let change = match value {
         Some(value) => Change::DataPut { key: key.into(), value: value.into() },
@@ -246,5 +294,5 @@ async fn check_members(context: &Context<'_>, members: &BTreeSet<Jid>) -> Result
 }
 
 fn new_version(context: &Context<'_>) -> String {
-    hash_name(&context.random_id())[..12].to_owned()
+    hash_name(&context.random_id())[..VERSION_DIGITS].to_owned()
 }

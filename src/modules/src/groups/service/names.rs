@@ -15,6 +15,7 @@ use crate::groups::requests::Request;
 use crate::groups::stored::{CONCURRENT_READS_MAX, NAME_BYTES_MAX, group_address, member_key};
 use crate::xep0054_vcard::{STORAGE_KEY, SavedCard, VCardExtension};
 
+/// A vCard's full name, with single spaces, and cut to the length of a name in rosters.
 fn full_name(card: &Element) -> String {
     let text = card.child(ns::VCARD, "FN").map(Element::text).unwrap_or_default();
     let name = Vec::from_iter(text.split_whitespace()).join(" ");
@@ -47,10 +48,11 @@ impl VCardExtension for Groups {
         }
         let member = Jid::from(context.account.jid.clone());
         let name = full_name(saved.public);
-        for header in self.cache.current(context).await?.query(context, |it| it.headers_of(&member)).await? {
-            if let Some(group) = group_address(&context.host.domain, Some(&header.name))
-                && context.store().data(&group, &member_key(&member)).await?.is_some_and(|stored| stored != name)
-            {
+        let own_groups = self.cache.current(context).await?.query(context, |it| it.headers_of(&member)).await?;
+        for header in own_groups {
+            let Some(group) = group_address(&context.host.domain, Some(&header.name)) else { continue };
+            let stored_name = context.store().data(&group, &member_key(&member)).await?;
+            if stored_name.is_some_and(|stored| stored != name) {
                 context.ask_shard(&group, Request::SetName { member: member.clone(), name: name.clone() }).await?;
             }
         }

@@ -27,7 +27,8 @@ impl Groups {
             return Ok(());
         }
         for (group, _) in values_by_account(context, &service_domain(account.domain()), ALL_ACCOUNTS_KEY).await? {
-            context.ask_shard(&group, Request::Add([account.clone().into()].into())).await?;
+            let new_members = [account.clone().into()];
+            context.ask_shard(&group, Request::Add(new_members.into())).await?;
         }
         Ok(())
     }

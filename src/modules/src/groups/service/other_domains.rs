@@ -17,6 +17,7 @@ use crate::groups::Groups;
 /// The account's value that lists the members whom it has asked, one per line.
 pub(super) const ASKED_KEY: &str = "group-subscriptions";
 
+/// Sends a subscription stanza in the account's name, unless the account may not send it or there is no route.
 fn send_subscription(context: &Context<'_>, kind: PresenceType, to: &Jid) {
     let stanza = Envelope::new(StanzaType::Presence(kind)).with_from(context.account.jid.clone());
     if context.may_send(&stanza, to) && context.domain_kind(to.domain()).is_some() {
@@ -34,6 +35,8 @@ impl Groups {
         Ok(())
     }
 
+    /// Asks the new members on other domains for a subscription, cancels those with former members, and stores whom the
+    /// account has asked.
     pub(super) async fn update_subscriptions(&self, context: &mut Context<'_>) -> Result<(), StoreError> {
         let mut wanted = self.cache.view(context, &context.account.jid).await?.contacts_on_other_domains();
         wanted.retain(|member| context.domain_kind(member.domain()).is_some());
@@ -44,26 +47,36 @@ impl Groups {
             return Ok(());
         }
         for member in wanted.symmetric_difference(&asked) {
-            let roster = context.roster().await?;
-            // The user's own subscription or request stays as it is.
-            let has_own_subscription =
-                roster.is_subscribed_to(member) || roster.get(member).is_some_and(|item| item.pending_out);
-            if !has_own_subscription {
-                let kind = if wanted.contains(member) { PresenceType::Subscribe } else { PresenceType::Unsubscribe };
-                send_subscription(context, kind, member);
-            }
-            let has_asked = context.roster().await?.get(member).is_some_and(|item| item.pending_in.is_some());
-            let is_gone = !wanted.contains(member);
-            if is_gone && !has_asked && !context.presence_is_visible_to(member).await? {
-                send_subscription(context, PresenceType::Unsubscribed, member);
-            }
+            let is_wanted = wanted.contains(member);
+            update_subscription(context, member, is_wanted).await?;
         }
         let key = ASKED_KEY.into();
-        let value = Vec::from_iter(wanted.iter().map(Jid::as_str)).join("\n").into();
-        context
-            .write(vec![if wanted.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } }])
-            .await
+        let change = if wanted.is_empty() {
+            Change::DataRemove { key }
+        } else {
+            Change::DataPut { key, value: Vec::from_iter(wanted.iter().map(Jid::as_str)).join("\n").into() }
+        };
+        context.write(vec![change]).await
     }
+}
+
+/// Subscribes to a member who has appeared in the account's groups, or ends the subscriptions with one who is gone.
+async fn update_subscription(context: &mut Context<'_>, member: &Jid, is_wanted: bool) -> Result<(), StoreError> {
+    let roster = context.roster().await?;
+    // The user's own subscription or request stays as it is.
+    let has_own_subscription =
+        roster.is_subscribed_to(member) || roster.get(member).is_some_and(|item| item.pending_out);
+    if !has_own_subscription {
+        let kind = if is_wanted { PresenceType::Subscribe } else { PresenceType::Unsubscribe };
+        send_subscription(context, kind, member);
+    }
+    // A former member also loses its subscription to the account, unless the user has yet to answer its request, or it
+    // may see the account's presence for another reason.
+    let awaits_answer = context.roster().await?.get(member).is_some_and(|item| item.pending_in.is_some());
+    if !is_wanted && !awaits_answer && !context.presence_is_visible_to(member).await? {
+        send_subscription(context, PresenceType::Unsubscribed, member);
+    }
+    Ok(())
 }
 
 #[async_trait]
@@ -73,9 +86,10 @@ impl Hook<SessionAvailable> for Groups {
     }
 
     async fn on(&self, context: &mut Context<'_>, _: &mut SessionAvailable) -> Flow {
-        if !context.store().is_away()
-            && let Err(error) = self.update_subscriptions(context).await
-        {
+        if context.store().is_away() {
+            return Flow::Continue;
+        }
+        if let Err(error) = self.update_subscriptions(context).await {
             tracing::warn!(account = %context.account.jid, %error, "cannot subscribe to group members on other domains; the next login retries");
         }
         Flow::Continue

@@ -21,6 +21,7 @@ use crate::groups::stored::{Header, group_address};
 #[async_trait]
 impl Hook<Rename> for Groups {
     async fn on(&self, context: &mut Context<'_>, rename: &mut Rename) -> Flow {
+        // The hook acts in the renamed account itself, and in the entities of the groups service.
         let outcome = if context.account.jid == rename.new {
             cancel_remote_subscriptions(context, rename).await
         } else if group_address(&context.host.domain, None) == Some(context.account.jid.to_domain()) {
@@ -28,16 +29,20 @@ impl Hook<Rename> for Groups {
         } else {
             Ok(())
         };
-        outcome.map_or_else(Flow::Reject, |()| Flow::Continue)
+        match outcome {
+            Ok(()) => Flow::Continue,
+            Err(error) => Flow::Reject(error),
+        }
     }
 }
 
 impl Groups {
+    /// Replaces the old address by the new one in the context's entity, which is a group or holds the bookmarks.
     async fn replace_member(&self, context: &mut Context<'_>, rename: &Rename) -> Result<(), StanzaError> {
-        let has_bookmarks = context.account.jid.local() == Some(ENTITY_NAME);
-        if has_bookmarks || Header::read(context.store(), &context.account.jid).await?.is_some() {
+        let holds_bookmarks = context.account.jid.local() == Some(ENTITY_NAME);
+        if holds_bookmarks || Header::read(context.store(), &context.account.jid).await?.is_some() {
             let request = Request::Replace { old: rename.old.clone().into(), new: rename.new.clone().into() };
-            let (_, payload) = request.to_iq();
+            let (_is_set, payload) = request.to_iq();
             self.administer(context, &Arc::new(Envelope::iq(IqType::Set, "rename", Some(&payload)))).await?;
         }
         Ok(())
