@@ -27,10 +27,11 @@ const PAGE_MESSAGES: u32 = 64;
 const SEARCH_PAUSE_MS: u64 = 5_000;
 /// The most time between the sender's and the recipient's copy of a message.
 const COPY_DELAY_MS_MAX: u64 = 60_000;
+/// The subsets of a message store that are searched: the archive, then offline storage.
 const VIEWS: [View; 2] = [View::Archived, View::Waiting];
 
 pub(crate) fn register(hooks: &mut Hooks, policy: RetractedMessages) {
-    let handler = Arc::new(Retractor(policy));
+    let handler = Arc::new(Retractor { policy });
     hooks.outbound_message(Order::Records, handler.clone());
     hooks.inbound_message(Order::Records, handler.clone());
     request::register_json::<Remove, _>(hooks, handler);
@@ -49,11 +50,13 @@ pub(crate) fn message_removed() -> Notice {
     notice!("chat-message-removed", "Removed the message.")
 }
 
+/// The query for the newest page of the messages with `peer`, or of all messages if `peer` is `None`.
 fn conversation(view: View, peer: Option<&BareJid>) -> StoredQuery {
     let peer = peer.cloned().map(Jid::from);
     StoredQuery { view, peer, after: None, before: None, ids: None, limit: PAGE_MESSAGES, backwards: true }
 }
 
+/// A tombstone that says that the retraction with this `id` has withdrawn the message just now.
 fn tombstone(context: &Context<'_>, id: &str, keeps_original: bool) -> Tombstone {
     let stamp = DateTime::from_unix_ms(context.now().0).to_string();
     Tombstone {
@@ -62,59 +65,93 @@ fn tombstone(context: &Context<'_>, id: &str, keeps_original: bool) -> Tombstone
     }
 }
 
-/// The peer and the time of the account's last failed search.
-struct FailedSearch(BareJid, Timestamp);
+/// The account's last search for a retracted message that found nothing.
+struct FailedSearch {
+    peer: BareJid,
+    at: Timestamp,
+}
 
-struct Retractor(RetractedMessages);
+/// Replaces retracted and removed messages in an account's store by tombstones.
+struct Retractor {
+    policy: RetractedMessages,
+}
 
 impl Retractor {
+    /// If `stanza` is a retraction, replaces the message that it names by a tombstone. `peer` is the other party of the
+    /// conversation. A retraction that names no stored message is not an error.
     async fn retract(
         &self,
         context: &mut Context<'_>,
         stanza: &Envelope,
         peer: Option<&Jid>,
     ) -> Result<(), StoreError> {
-        let Some(((request, target), peer)) = retraction::parse(stanza).zip(peer.map(Jid::to_bare)) else {
-            return Ok(());
-        };
-        let store = context.store();
-        let (retractor, _) = author(&request);
-        let is_own = retractor == context.account.jid.as_str();
+        let Some((request, target_id)) = retraction::parse(stanza) else { return Ok(()) };
+        let Some(peer) = peer.map(Jid::to_bare) else { return Ok(()) };
+        let (requester, _occupant) = author(&request);
+        let is_own = requester == context.account.jid.as_str();
         // A name's next owner cannot retract the messages of an earlier one.
-        let owner =
-            if !is_own && context.routes.is_host(peer.domain()) { store.name_owner(&peer).await? } else { None };
-        let after = owner.and_then(|it| StoredId::first_at_or_after(it.since).0.checked_sub(1)).map(StoredId);
-        let is_target = |it: &Element| {
-            let (sender, _) = author(it);
-            let is_author = if is_own { sender == retractor } else { author(it) == author(&request) };
-            is_author && retraction::target(it).is_none() && sender_assigned_ids(it).any(|id| id == target)
-        };
-        let is_paused = context
-            .account
-            .cached()
-            .is_some_and(|FailedSearch(with, at)| *with == peer && at.0.abs_diff(context.now().0) < SEARCH_PAUSE_MS);
+        let after = if is_own { None } else { last_id_before_current_owner(context, &peer).await? };
+        let is_target = |message: &Element| is_retracted_by(message, &request, &target_id, is_own);
+        let is_one_page = has_search_failed_recently(context, &peer);
 
         context.wait_for_writes().await?;
         for view in VIEWS {
             let query = StoredQuery { after, ..conversation(view, Some(&peer)) };
-            let Some(stored) = find_newest(context, query.clone(), is_paused, is_target).await? else { continue };
+            let Some(stored) = find_newest(context, query.clone(), is_one_page, is_target).await? else { continue };
             if !is_tombstone(&stored.stanza) {
-                let keeps_original = match self.0 {
-                    RetractedMessages::Auto => store.has_kept_retracted_messages().await?,
-                    policy => policy == RetractedMessages::Keep,
-                };
-                tombstone(context, stanza.id.as_deref().unwrap_or(&target), keeps_original)
-                    .store(context, &stored, query)
-                    .await?;
+                let retraction_id = stanza.id.as_deref().unwrap_or(&target_id);
+                let keeps_original = self.keeps_retracted_content(context.store()).await?;
+                tombstone(context, retraction_id, keeps_original).store(context, &stored, query).await?;
             }
             return Ok(());
         }
-        let failed = FailedSearch(peer, context.now());
+        let failed = FailedSearch { peer, at: context.now() };
         context.account.cache(failed);
         Ok(())
     }
+
+    /// Whether the tombstone of a retracted message keeps the content for audited searches.
+    async fn keeps_retracted_content(&self, store: &dyn Store) -> Result<bool, StoreError> {
+        match self.policy {
+            RetractedMessages::Auto => store.has_kept_retracted_messages().await,
+            RetractedMessages::Keep => Ok(true),
+            RetractedMessages::Delete => Ok(false),
+        }
+    }
 }
 
+/// The last id from before the name `peer` went to its current owner. `None` if the name is not that of a local
+/// account, or if there is no such id.
+async fn last_id_before_current_owner(context: &Context<'_>, peer: &BareJid) -> Result<Option<StoredId>, StoreError> {
+    if !context.routes.is_host(peer.domain()) {
+        return Ok(None);
+    }
+    let Some(owner) = context.store().name_owner(peer).await? else { return Ok(None) };
+    let StoredId(first_id) = StoredId::first_at_or_after(owner.since);
+    // A query's `after` bound is exclusive, so the bound is one less than the owner's first id.
+    Ok(first_id.checked_sub(1).map(StoredId))
+}
+
+/// Whether `message` has the id `target_id` and the same author as the retraction `request`. `is_own` says that the
+/// account itself has sent the request. In that case the bare JID alone identifies the author.
+fn is_retracted_by(message: &Element, request: &Element, target_id: &str, is_own: bool) -> bool {
+    let (sender, sender_occupant) = author(message);
+    let (requester, requester_occupant) = author(request);
+    let has_same_author = sender == requester && (is_own || sender_occupant == requester_occupant);
+    has_same_author && !is_retraction(message) && sender_assigned_ids(message).any(|id| id == target_id)
+}
+
+fn is_retraction(message: &Element) -> bool {
+    retraction::target(message).is_some()
+}
+
+/// Whether the account's last failed search was in the conversation with `peer`, less than `SEARCH_PAUSE_MS` ago.
+fn has_search_failed_recently(context: &Context<'_>, peer: &BareJid) -> bool {
+    let Some(failed) = context.account.cached::<FailedSearch>() else { return false };
+    failed.peer == *peer && failed.at.0.abs_diff(context.now().0) < SEARCH_PAUSE_MS
+}
+
+/// The newest entry within `query` for which `is_wanted` holds. With `is_one_page`, only the first page is searched.
 async fn find_newest(
     context: &Context<'_>,
     query: StoredQuery,
@@ -123,7 +160,7 @@ async fn find_newest(
 ) -> Result<Option<StoredMessage>, StoreError> {
     let mut scan = Scan::new(query);
     while let Some(page) = scan.next(context.store(), &context.account.jid).await? {
-        let found = page.iter().rfind(|it| Element::parse(&it.stanza).is_ok_and(|it| is_wanted(&it)));
+        let found = page.iter().rfind(|entry| Element::parse(&entry.stanza).is_ok_and(|message| is_wanted(&message)));
         if found.is_some() || is_one_page {
             return Ok(found.cloned());
         }
@@ -179,22 +216,32 @@ async fn load(store: &dyn Store, account: &BareJid, id: u64) -> Result<(StoredMe
         let query = StoredQuery { ids: Some(vec![StoredId(id)]), ..conversation(view, None) };
         if let Some(stored) = store.log_page(account, &query).await?.pop() {
             let message = parse_stored_xml(&stored.stanza)?;
-            let mut addresses =
-                ["from", "to"].into_iter().filter_map(|it| Some(Jid::parse(message.attribute(it)?).ok()?.to_bare()));
-            let query = conversation(view, Some(addresses.find(|it| it != account).as_ref().unwrap_or(account)));
+            let peer = other_party(&message, account);
+            let query = conversation(view, Some(&peer));
             return Ok((stored, message, query));
         }
     }
     Err(no_message())
 }
 
+/// The sender or recipient of `message` that is not `account`. For a message to itself, that is the account too.
+fn other_party(message: &Element, account: &BareJid) -> BareJid {
+    for attribute in ["from", "to"] {
+        let Some(address) = message.attribute(attribute).and_then(|it| Jid::parse(it).ok()) else { continue };
+        let party = address.to_bare();
+        if party != *account {
+            return party;
+        }
+    }
+    account.clone()
+}
+
 #[async_trait]
 impl Respond<Remove, Error> for Retractor {
     async fn respond(&self, context: &mut Context<'_>, Remove(id): Remove) -> Result<(), Error> {
         let (stored, _, conversation) = load(context.store(), &context.account.jid, id).await?;
-        tombstone(context, &context.random_id(), self.0 == RetractedMessages::Keep)
-            .store(context, &stored, conversation)
-            .await?;
+        let keeps_original = self.policy == RetractedMessages::Keep;
+        tombstone(context, &context.random_id(), keeps_original).store(context, &stored, conversation).await?;
         Ok(())
     }
 }
@@ -225,61 +272,91 @@ pub(crate) async fn remove_from_both_archives(
     id: u64,
 ) -> Result<Notice, Error> {
     let (stored, message, query) = load(call.database(), account, id).await?;
-    let is_managed = |peer: &BareJid| {
-        call.require_host(peer.domain()).is_ok() && call.caller_domain().is_none_or(|it| it == peer.domain())
-    };
-    let mut peer = query.peer.map(|it| it.to_bare());
-    let mut known_as = account.clone();
-    // The sender of a private message in a room has stored it under the room's address.
-    let is_from_occupant = is_local_occupant(call.engine().routes(), message.attribute("from").unwrap_or_default());
-    if is_from_occupant && let Some(room) = peer.take() {
-        let sender = Senders::default().name(call.database(), audit::author(&message)).await?.sender;
-        peer = sender.and_then(|it| BareJid::parse(&it).ok());
-        known_as = room;
-    }
-    let peer = peer.filter(is_managed);
-    // The peer's copy comes first, because a second attempt could not recognise it by a tombstone.
-    if let Some(peer) = &peer
-        && let Some(copy) = find_copy(call.database(), peer, &known_as, stored.id, &message).await?
-    {
-        call.send_json(peer, Remove(copy.0)).await?;
+    let peer = query.peer.map(|it| it.to_bare());
+    let place = place_of_copy(call, account, peer, &message).await?;
+    let managed_place = place.filter(|it| is_managed_by_caller(call, &it.owner));
+    // The copy is recognised by the content of the account's entry, which a tombstone may no longer have. So the copy
+    // is removed first: if the command fails in between, repeating it still removes both.
+    if let Some(place) = &managed_place {
+        let copy = find_copy(call.database(), place, stored.id, &message).await?;
+        if let Some(StoredId(copy_id)) = copy {
+            call.send_json(&place.owner, Remove(copy_id)).await?;
+        }
     }
     call.send_json(account, Remove(id)).await?;
-    match peer {
+    match managed_place {
         Some(_) => Ok(message_removed()),
         None => Ok(notice!("chat-message-removed-here", "Removed the message from this archive only.")),
     }
 }
 
-/// The entry in `owner`'s store with the same message as the entry `id` of `peer`. Of equal messages, the closest in
-/// time.
+/// The conversation that holds the other party's copy of a message.
+struct CopyPlace {
+    /// The account whose store has the copy.
+    owner: BareJid,
+    /// The address under which that account has stored the conversation.
+    peer: BareJid,
+}
+
+/// Where the other party has its copy of `message`, which `account` has exchanged with `peer`. `None` if that party is
+/// not known.
+async fn place_of_copy(
+    call: &CommandContext,
+    account: &BareJid,
+    peer: Option<BareJid>,
+    message: &Element,
+) -> Result<Option<CopyPlace>, StoreError> {
+    let Some(peer) = peer else { return Ok(None) };
+    let from = message.attribute("from").unwrap_or_default();
+    if !is_local_occupant(call.engine().routes(), from) {
+        return Ok(Some(CopyPlace { owner: peer, peer: account.clone() }));
+    }
+    // This is a private message in a room, so `peer` is the room. The sender has stored it under the room's address
+    // too.
+    let sender = Senders::default().name(call.database(), audit::author(message)).await?.sender;
+    let owner = sender.and_then(|it| BareJid::parse(&it).ok());
+    Ok(owner.map(|owner| CopyPlace { owner, peer }))
+}
+
+/// Whether `account` is at a virtual host that the caller may manage.
+fn is_managed_by_caller(call: &CommandContext, account: &BareJid) -> bool {
+    call.require_host(account.domain()).is_ok() && call.caller_domain().is_none_or(|it| it == account.domain())
+}
+
+/// The entry at `place` that is a copy of `message`. Of several equal messages, it is the one that is closest in time
+/// to `id`, the id of `message` in its own store.
 async fn find_copy(
     store: &dyn Store,
-    owner: &BareJid,
-    peer: &BareJid,
+    place: &CopyPlace,
     id: StoredId,
     message: &Element,
 ) -> Result<Option<StoredId>, StoreError> {
-    let is_relayed = message.child(ns::OCCUPANT_ID, "occupant-id").is_some();
-    let identity = |it: &Element| {
-        (
-            [if is_relayed { None } else { it.attribute("from") }, it.attribute("id")].map(|it| it.map(str::to_owned)),
-            audit::body(it),
-        )
-    };
-    let time = id.arrival_time().0;
+    let Timestamp(arrival_ms) = id.arrival_time();
+    let start = StoredId::first_at_or_after(Timestamp(arrival_ms.saturating_sub(COPY_DELAY_MS_MAX)));
+    let end = StoredId::first_at_or_after(Timestamp(arrival_ms + COPY_DELAY_MS_MAX));
     let mut copies = Vec::new();
-    let [start, end] = [time.saturating_sub(COPY_DELAY_MS_MAX), time + COPY_DELAY_MS_MAX]
-        .map(|it| Some(StoredId::first_at_or_after(Timestamp(it))));
     for view in VIEWS {
-        let mut query = StoredQuery { after: start, before: end, ..conversation(view, Some(peer)) };
-        while let page = store.log_page(owner, &query).await?
-            && let Some(oldest) = page.first()
-        {
+        let mut query = StoredQuery { after: Some(start), before: Some(end), ..conversation(view, Some(&place.peer)) };
+        loop {
+            let page = store.log_page(&place.owner, &query).await?;
+            let Some(oldest) = page.first() else { break };
             query.before = Some(oldest.id);
-            let is_copy = |it: Element| identity(&it) == identity(message);
-            copies.extend(page.iter().filter(|it| Element::parse(&it.stanza).is_ok_and(is_copy)).map(|it| it.id));
+            for entry in &page {
+                if Element::parse(&entry.stanza).is_ok_and(|candidate| is_copy_of(&candidate, message)) {
+                    copies.push(entry.id);
+                }
+            }
         }
     }
-    Ok(copies.into_iter().min_by_key(|it| it.0.abs_diff(id.0)))
+    Ok(copies.into_iter().min_by_key(|copy| copy.0.abs_diff(id.0)))
+}
+
+/// Whether `candidate` has the same sender, id and body as `message`.
+fn is_copy_of(candidate: &Element, message: &Element) -> bool {
+    // A room replaces the sender's address in the messages that it relays, so their copies differ in `from`.
+    let is_relayed = message.child(ns::OCCUPANT_ID, "occupant-id").is_some();
+    let has_same_sender = is_relayed || candidate.attribute("from") == message.attribute("from");
+    has_same_sender
+        && candidate.attribute("id") == message.attribute("id")
+        && audit::body(candidate) == audit::body(message)
 }

@@ -50,25 +50,36 @@ pub enum RetractedMessages {
 pub(crate) struct Tombstone {
     /// The children that say who has retracted the message, and when.
     pub(crate) notices: Vec<Element>,
+    /// Whether the tombstone keeps the message's content for audited searches.
     pub(crate) keeps_original: bool,
 }
 
 impl Tombstone {
     /// The tombstone for one version of a message. It keeps the children that identify the message and its author.
-    fn replace(&self, stored: &StoredMessage, message: &Element, is_correction: bool) -> StoredMessage {
+    fn replace(&self, stored: &StoredMessage, message: &Element, version: Version) -> StoredMessage {
         let is_direct = message.attribute("type") != Some("groupchat");
         let was_retracted = is_tombstone(&stored.stanza);
-        let kept = message.children().filter_map(|it| match (it.namespace(), it.name()) {
-            (ns::OCCUPANT_ID, "occupant-id") | (audit::NAMESPACE, "author" | "correction") => {
-                Some(it.without_content())
+        let mut children = Vec::new();
+        for child in message.children() {
+            match (child.namespace(), child.name()) {
+                (ns::OCCUPANT_ID, "occupant-id") | (audit::NAMESPACE, "author" | "correction") => {
+                    children.push(child.without_content());
+                }
+                (ns::STANZA_ID, "origin-id") | (ns::MUC_USER, "x") if is_direct => {
+                    children.push(child.without_content());
+                }
+                (audit::NAMESPACE, "original") if was_retracted && self.keeps_original => children.push(child.clone()),
+                _ => {}
             }
-            (ns::STANZA_ID, "origin-id") | (ns::MUC_USER, "x") if is_direct => Some(it.without_content()),
-            (audit::NAMESPACE, "original") if was_retracted && self.keeps_original => Some(it.clone()),
-            _ => None,
-        });
-        let original = (self.keeps_original && !was_retracted).then(|| audit::original(message));
-        let kept = kept.chain(is_correction.then(|| Element::new(audit::NAMESPACE, "correction")));
-        let tombstone = message.without_content().with_children(kept.chain(self.notices.clone()).chain(original));
+        }
+        if version == Version::Correction {
+            children.push(Element::new(audit::NAMESPACE, "correction"));
+        }
+        children.extend_from_slice(&self.notices);
+        if self.keeps_original && !was_retracted {
+            children.push(audit::original(message));
+        }
+        let tombstone = message.without_content().with_children(children);
         StoredMessage { stanza: tombstone.to_bytes(""), ..*stored }
     }
 
@@ -80,42 +91,78 @@ impl Tombstone {
         stored: &StoredMessage,
         conversation: StoredQuery,
     ) -> Result<Vec<StoredMessage>, StoreError> {
-        let store = context.store();
-        let owner = &context.account.jid;
         let conversation = StoredQuery { ids: None, limit: BATCH_SIZE, ..conversation };
-        let mut original = crate::entity::parse_stored_xml(&stored.stanza)?;
-        let mut stored = stored.clone();
-        // The message may be a correction, so first go back to its first version.
-        let mut earlier = Scan::new(StoredQuery { before: Some(stored.id), backwards: true, ..conversation.clone() });
-        while corrected_id(&original).is_some()
-            && let Some(batch) = earlier.next(store, owner).await?
-        {
-            let batch =
-                batch.into_iter().rev().filter_map(|it| Element::parse(&it.stanza).ok().map(|message| (it, message)));
-            (stored, original) = first_version(&original, batch).unwrap_or((stored, original));
-        }
-        let mut replaced = vec![self.replace(&stored, &original, false)];
-        // Then replace all corrections of that version.
-        let mut corrections = Corrections::of(&original);
+        let (first, original) = load_first_version(context, stored, &conversation).await?;
+        let mut replaced = vec![self.replace(&first, &original, Version::First)];
+        replaced.extend(self.tombstones_of_corrections(context, &first, &original, conversation).await?);
+        let changes = replaced.iter().map(|it| Change::LogReplace { id: it.id, stanza: it.stanza.clone() }).collect();
+        context.write(changes).await?;
+        Ok(replaced)
+    }
+
+    /// The tombstones for the corrections of a message. `first` is the entry of its first version, and `original` is
+    /// that entry's parsed stanza.
+    async fn tombstones_of_corrections(
+        &self,
+        context: &Context<'_>,
+        first: &StoredMessage,
+        original: &Element,
+        conversation: StoredQuery,
+    ) -> Result<Vec<StoredMessage>, StoreError> {
+        let mut tombstones = Vec::new();
+        let mut corrections = Corrections::of(original);
         let mut later =
-            Scan::new(StoredQuery { after: Some(stored.id), before: None, backwards: false, ..conversation });
-        while let Some(batch) = later.next(store, owner).await? {
-            for stored in
-                batch.iter().filter(|it| memchr::memmem::find(&it.stanza, ns::CORRECTION.as_bytes()).is_some())
-            {
-                let correction = Element::parse(&stored.stanza).ok().filter(|it| corrections.include(it));
-                replaced.extend(correction.map(|it| self.replace(stored, &it, true)));
+            Scan::new(StoredQuery { after: Some(first.id), before: None, backwards: false, ..conversation });
+        while let Some(batch) = later.next(context.store(), &context.account.jid).await? {
+            for entry in batch.iter().filter(|it| may_be_correction(it)) {
+                let Ok(message) = Element::parse(&entry.stanza) else { continue };
+                let corrects_original = corrections.include(&message);
+                if corrects_original {
+                    tombstones.push(self.replace(entry, &message, Version::Correction));
+                }
             }
-            // Repeating a retraction must not keep the shard busy.
-            if is_tombstone(&stored.stanza) {
+            // For a message that was already retracted, one batch is all that is read. Otherwise a client could keep
+            // the shard busy by repeating a retraction.
+            if is_tombstone(&first.stanza) {
                 break;
             }
         }
-        context
-            .write(replaced.iter().map(|it| Change::LogReplace { id: it.id, stanza: it.stanza.clone() }).collect())
-            .await?;
-        Ok(replaced)
+        Ok(tombstones)
     }
+}
+
+/// Which version of a message (XEP-0308) a tombstone replaces.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Version {
+    First,
+    Correction,
+}
+
+/// A cheap test that avoids parsing most entries.
+fn may_be_correction(entry: &StoredMessage) -> bool {
+    memchr::memmem::find(&entry.stanza, ns::CORRECTION.as_bytes()).is_some()
+}
+
+/// The entry and the parsed stanza of the earliest version of `stored` that a scan of `conversation` reaches. If
+/// `stored` is no correction, that is `stored` itself.
+async fn load_first_version(
+    context: &Context<'_>,
+    stored: &StoredMessage,
+    conversation: &StoredQuery,
+) -> Result<(StoredMessage, Element), StoreError> {
+    let mut message = crate::entity::parse_stored_xml(&stored.stanza)?;
+    let mut entry = stored.clone();
+    let mut earlier = Scan::new(StoredQuery { before: Some(stored.id), backwards: true, ..conversation.clone() });
+    while corrected_id(&message).is_some() {
+        let Some(batch) = earlier.next(context.store(), &context.account.jid).await? else { break };
+        let newest_first =
+            batch.into_iter().rev().filter_map(|it| Element::parse(&it.stanza).ok().map(|parsed| (it, parsed)));
+        if let Some((earlier_entry, earlier_message)) = first_version(&message, newest_first) {
+            entry = earlier_entry;
+            message = earlier_message;
+        }
+    }
+    Ok((entry, message))
 }
 
 /// Whether a tombstone has replaced a later version of a message, and not the first.
@@ -128,17 +175,24 @@ pub(crate) fn first_version<T>(
     correction: &Element,
     earlier: impl Iterator<Item = (T, Element)>,
 ) -> Option<(T, Element)> {
-    earlier.fold(None, |found, (key, message)| {
-        let wanted = corrected_id(found.as_ref().map_or(correction, |(_, it)| it));
+    let mut found: Option<(T, Element)> = None;
+    for (key, message) in earlier {
+        // The version that was found last may itself correct an even earlier one.
+        let earliest_known = found.as_ref().map_or(correction, |(_, version)| version);
+        let wanted_id = corrected_id(earliest_known);
         let is_wanted =
-            author(&message) == author(correction) && sender_assigned_ids(&message).any(|id| Some(id) == wanted);
-        if is_wanted { Some((key, message)) } else { found }
-    })
+            author(&message) == author(correction) && sender_assigned_ids(&message).any(|id| Some(id) == wanted_id);
+        if is_wanted {
+            found = Some((key, message));
+        }
+    }
+    found
 }
 
 /// Finds the corrections of a message among the later ones, also those that correct another correction.
 pub(crate) struct Corrections<'a> {
     original: &'a Element,
+    /// The ids of the original and of the corrections that were found so far.
     ids: Vec<String>,
 }
 
@@ -147,7 +201,8 @@ impl<'a> Corrections<'a> {
         Self { original, ids: sender_assigned_ids(original).map(str::to_owned).collect() }
     }
 
-    /// Call it with the later messages in their order.
+    /// Returns whether `message` corrects one of the known versions, and if so records it as a further version. The
+    /// caller must pass the later messages in their order.
     pub(crate) fn include(&mut self, message: &Element) -> bool {
         let corrects = author(message) == author(self.original)
             && self.ids.iter().any(|id| Some(id.as_str()) == corrected_id(message));

@@ -8,6 +8,7 @@ use vesta_xmpp::BareJid;
 const REACH_MESSAGES: usize = 10_000;
 const REACH_BYTES: usize = 16 << 20;
 
+/// Pages through the results of a query, up to a limit on messages and bytes: its reach.
 pub(crate) struct Scan {
     /// The query for the next batch. `None` once all messages are read.
     pub(crate) rest: Option<StoredQuery>,
@@ -20,11 +21,12 @@ impl Scan {
         Self { rest: Some(query), messages_left: REACH_MESSAGES, bytes_left: REACH_BYTES }
     }
 
+    /// The same scan with twice the reach.
     pub(crate) fn doubled(self) -> Self {
         Self { messages_left: 2 * self.messages_left, bytes_left: 2 * self.bytes_left, ..self }
     }
 
-    /// The next batch, in id order.
+    /// The next batch, in id order. `None` once all messages are read or the reach is used up.
     pub(crate) async fn next(
         &mut self,
         store: &dyn Store,
@@ -38,13 +40,14 @@ impl Scan {
         let batch = store.log_page(owner, &query).await?;
         self.messages_left = self.messages_left.saturating_sub(batch.len());
         self.bytes_left = self.bytes_left.saturating_sub(batch.iter().map(|it| it.stanza.len()).sum());
-        self.rest = (batch.len() >= query.limit as usize).then(|| {
-            if query.backwards {
-                StoredQuery { before: batch.first().map(|it| it.id), ..query }
-            } else {
-                StoredQuery { after: batch.last().map(|it| it.id), ..query }
-            }
-        });
+        let is_last_batch = batch.len() < query.limit as usize;
+        self.rest = if is_last_batch {
+            None
+        } else if query.backwards {
+            Some(StoredQuery { before: batch.first().map(|it| it.id), ..query })
+        } else {
+            Some(StoredQuery { after: batch.last().map(|it| it.id), ..query })
+        };
         Ok(Some(batch))
     }
 }
