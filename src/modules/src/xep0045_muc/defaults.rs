@@ -19,6 +19,7 @@ pub(super) fn upgrade_pending() -> Notice {
     notice!("room-setting-needs-upgrade", "this room setting is possible once all routers are upgraded")
 }
 
+/// A service's defaults, or the built-in ones if it has stored none.
 pub(super) async fn read(store: &dyn Store, service: &BareJid) -> Result<RoomConfig, StoreError> {
     let Some(value) = store.data(service, KEY).await? else { return Ok(RoomConfig::default()) };
     let form = Form::parse(&parse_stored_xml(&value)?).ok();
@@ -40,17 +41,16 @@ fn store_change(config: &RoomConfig) -> Change {
 
 /// Applies a form to the defaults of the context's service. `None` removes them.
 pub(super) async fn change(context: &mut Context<'_>, form: Option<Form>) -> Result<(), StanzaError> {
-    match form {
-        None => context.remove_entity().await?,
-        Some(_) if !context.all_routers_support(ClusterFeature::RoomDefaults) => {
-            return Err(context.refusal(Condition::NotAcceptable, upgrade_pending()));
-        }
-        Some(form) => {
-            let config = read(context.store(), &context.account.jid).await?;
-            let config = config.with_form(&form).map_err(|it| it.explain(context))?;
-            context.create_entity().await?;
-            context.write(vec![store_change(&config)]).await?;
-        }
+    let Some(form) = form else {
+        context.remove_entity().await?;
+        return Ok(());
+    };
+    if !context.all_routers_support(ClusterFeature::RoomDefaults) {
+        return Err(context.refusal(Condition::NotAcceptable, upgrade_pending()));
     }
+    let current = read(context.store(), &context.account.jid).await?;
+    let changed = current.with_form(&form).map_err(|it| it.explain(context))?;
+    context.create_entity().await?;
+    context.write(vec![store_change(&changed)]).await?;
     Ok(())
 }

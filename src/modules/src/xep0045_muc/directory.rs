@@ -18,6 +18,7 @@ pub(crate) const PUBLIC_ROOMS: usize = 1;
 const SORT_FIELDS: [&str; 8] =
     ["room", "title", "created", "public", "members_only", "persistent", "announcements", "password_protected"];
 
+/// The number of the catalog's order that sorts by this field. `None` if the catalog has no such order.
 pub(super) fn order_by(field: &str) -> Option<usize> {
     SORT_FIELDS.iter().position(|it| *it == field).map(|index| PUBLIC_ROOMS + 1 + index)
 }
@@ -37,10 +38,12 @@ pub(crate) struct RoomSummary<'a> {
     pub(crate) has_password: bool,
     pub(crate) is_non_anonymous: bool,
     is_locked: bool,
+    /// For a temporary room, the generation in which it was stored. The room is not listed in any other.
     temporary_room_generation: Option<u64>,
 }
 
 impl<'a> RoomSummary<'a> {
+    /// Parses the summary that `describe` has written.
     pub(crate) fn of(row: &'a CatalogRow) -> Self {
         let mut fields = row.summary.split(SEPARATOR);
         let [flags, created_at, generation, name, description, language] =
@@ -70,14 +73,20 @@ impl<'a> RoomSummary<'a> {
     }
 }
 
+/// The configuration in a room's stored element. A room whose configuration is corrupt counts as not public.
+fn config_or_hidden(room: Option<&Element>, address: &vesta_xmpp::BareJid) -> RoomConfig {
+    let form = room.and_then(|room| Form::parse(room.child(ns::DATA_FORMS, "x")?).ok());
+    form.and_then(|form| RoomConfig::default().with_form(&form).ok()).unwrap_or_else(|| {
+        tracing::warn!(room = %address, "a room's stored configuration is corrupt; only administrators can list it");
+        RoomConfig { is_public: false, ..RoomConfig::default() }
+    })
+}
+
+/// Builds a room's catalog entry from its stored value.
 fn describe(stored: &StaleValue) -> CatalogEntry {
     let address = &stored.owner;
     let room = Element::parse(&stored.value).ok();
-    let form = room.as_ref().and_then(|room| Form::parse(room.child(ns::DATA_FORMS, "x")?).ok());
-    let config = form.and_then(|form| RoomConfig::default().with_form(&form).ok()).unwrap_or_else(|| {
-        tracing::warn!(room = %address, "a room's stored configuration is corrupt; only administrators can list it");
-        RoomConfig { is_public: false, ..RoomConfig::default() }
-    });
+    let config = config_or_hidden(room.as_ref(), address);
     let attribute = |name| room.as_ref().and_then(|room| room.attribute(name));
     let flags = [
         config.is_public,
@@ -89,11 +98,14 @@ fn describe(stored: &StaleValue) -> CatalogEntry {
         attribute("locked").is_some(),
     ]
     .map(|flag| u8::from(flag).to_string());
-    // The keys of `ALL_ROOMS` and `PUBLIC_ROOMS` come first. Those of `SORT_FIELDS` follow, which end with the first
-    // five flags.
-    let mut sort_keys = vec![Some(String::new()), config.is_public.then(String::new)];
+    // An entry has one key per order. An empty key sorts by address alone, and `None` leaves the room out of the order.
+    let all_rooms_key = Some(String::new());
+    let public_rooms_key = config.is_public.then(String::new);
+    let mut sort_keys = vec![all_rooms_key, public_rooms_key];
+    // The keys of `SORT_FIELDS` follow: the address, the title, the time of creation, and then the first five flags.
     let keys = [text_key(address.as_str()), text_key(&config.name), number_key(stored.created_at.0)];
-    sort_keys.extend(keys.into_iter().chain(flags.clone()).take(SORT_FIELDS.len()).map(Some));
+    let field_keys = keys.into_iter().chain(flags.clone()).take(SORT_FIELDS.len());
+    sort_keys.extend(field_keys.map(Some));
     let name = config.name.as_str();
     let description = if config.is_public { config.description.as_str() } else { "" };
     let flags = flags.concat();

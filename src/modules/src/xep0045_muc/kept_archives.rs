@@ -20,9 +20,9 @@ use crate::catalog::UPDATE_INTERVAL;
 use crate::entity::{hash_name, stored_values};
 use crate::xep0313_archive::TemporaryRooms;
 
-/// Marks such an entity. Like a room's record, the value has the secret of the occupant ids.
+/// The key that marks an entity as a kept archive. Like a room's record, the value has the secret of the occupant ids.
 pub(super) const KEPT_ARCHIVE_KEY: &str = "ended-room";
-/// Leaves room for the suffix in a localpart.
+/// The most bytes of a room's name in its archive's address. The rest of the localpart is for `~TIME~RANDOM`.
 const NAME_BYTES_MAX: usize = 900;
 
 /// The key that the kept archives of a room's name have.
@@ -30,7 +30,8 @@ fn name_key(room: &BareJid) -> String {
     format!("ended-room-of:{}", hash_name(room.as_str()))
 }
 
-/// Each archive is checked daily, at the time at which its room has ended.
+/// The key of the archives that `remove_empty` checks at this time of day. An archive gets the key of the time at which
+/// its room has ended, so it is checked once a day.
 fn check_key(now: Timestamp) -> String {
     let second_of_day = now.0 / 1_000 % 86_400;
     format!("ended-room-check:{}", second_of_day / UPDATE_INTERVAL.as_secs())
@@ -45,29 +46,38 @@ pub(super) async fn keep(context: &mut Context<'_>, policy: TemporaryRooms) -> R
         return Ok(());
     }
     context.wait_for_writes().await?;
-    if store.log_page(&room, &ARCHIVE_QUERY).await?.is_empty()
-        || (policy == TemporaryRooms::Auto && store.has_kept_retracted_messages().await?)
-    {
+    let is_archive_empty = store.log_page(&room, &ARCHIVE_QUERY).await?.is_empty();
+    if is_archive_empty {
+        return Ok(());
+    }
+    // `Auto` keeps no archives in a database from an early release, which is known by its keeping retracted messages.
+    if policy == TemporaryRooms::Auto && store.has_kept_retracted_messages().await? {
         return Ok(());
     }
     let mut values = store.all_data(&room).await?;
-    let record = values.iter().find(|(key, record)| key == ROOM_KEY && !is_persistent(record));
-    let Some(secret) = record.and_then(|(_, record)| secret_of(record)) else { return Ok(()) };
+    let temporary_record = values.iter().find(|(key, record)| key == ROOM_KEY && !is_persistent(record));
+    let Some(secret) = temporary_record.and_then(|(_, record)| secret_of(record)) else { return Ok(()) };
+    // The archive inherits the room's retention and its marks of moderations, and gets the keys by which it is found.
     values.retain(|(key, _)| key == RETENTION_DAYS_KEY || key.starts_with(Mark::Moderation.key_prefix()));
     values.push((KEPT_ARCHIVE_KEY.into(), Element::new("", "room").with("secret", secret).to_bytes("")));
-    values.extend([name_key(&room), check_key(context.now())].map(|key| (key, Default::default())));
+    values.push((name_key(&room), Default::default()));
+    values.push((check_key(context.now()), Default::default()));
     let changes = values.into_iter().map(|(key, value)| Change::DataPut { key, value }).collect();
     context.move_messages(&new_address(context)?, changes).await?;
     Ok(())
 }
 
+/// A new address of the form `NAME~TIME~RANDOM` for the archive of the context's room.
 fn new_address(context: &Context<'_>) -> Result<BareJid, StoreError> {
     let name = context.account.jid.local().unwrap_or_default();
     let domain = context.account.jid.domain();
-    let digits = String::from_iter(DateTime::from_unix_ms(context.now().0).to_string().matches(char::is_numeric));
+    let now = DateTime::from_unix_ms(context.now().0).to_string();
+    let digits = String::from_iter(now.matches(char::is_numeric));
+    // The time is padded to 17 digits, which is the length of a date and time with milliseconds.
     let suffix = format!("~{digits:0<17}~{}@{domain}", &hash_name(&context.random_id())[..6]);
-    // A name in a right-to-left script cannot be followed by Latin letters.
-    let address = BareJid::parse(&[&name[..name.floor_char_boundary(NAME_BYTES_MAX)], &suffix].concat());
+    let short_name = &name[..name.floor_char_boundary(NAME_BYTES_MAX)];
+    let address = BareJid::parse(&[short_name, &suffix].concat());
+    // A name in a right-to-left script cannot be followed by Latin letters, so such an address has only the suffix.
     address.or_else(|_| BareJid::parse(&suffix)).map_err(|error| StoreError::Broken(error.to_string()))
 }
 

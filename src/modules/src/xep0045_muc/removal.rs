@@ -21,25 +21,44 @@ pub(super) async fn revoke_account_in_rooms(
     has_subscriptions: bool,
 ) -> Result<(), AccountError> {
     let account = &context.account.jid;
-    // The second pass checks in the store that no reference is left, instead of trusting the rooms' responses.
-    for is_verification_pass in [false, true] {
-        let subscription = has_subscriptions.then(|| subscription_key(account));
-        for key in [affiliation_key(account), creator_key(account)].into_iter().chain(subscription) {
-            let mut after = None;
-            loop {
-                let mut page = context.store().data_by_account(domain, &key, after.as_ref(), PAGE_SIZE).await?;
-                for (room, _) in page.iter().filter(|(_, value)| !is_ban(value)) {
-                    if is_verification_pass {
-                        return Err(OutcomeUnknown.into());
-                    }
-                    context.ask_shard(room, Forget { account: account.clone() }).await?;
-                }
-                if page.len() < PAGE_SIZE as usize {
-                    break;
-                }
-                after = page.pop().map(|(room, _)| room);
-            }
+    let mut keys = vec![affiliation_key(account), creator_key(account)];
+    if has_subscriptions {
+        keys.push(subscription_key(account));
+    }
+    for pass in [Pass::Revoke, Pass::Verify] {
+        for key in &keys {
+            visit_rooms_with_key(context, domain, key, pass).await?;
         }
     }
     Ok(())
+}
+
+/// What to do about a room that refers to the account.
+#[derive(Clone, Copy)]
+enum Pass {
+    /// Ask the room to remove its references.
+    Revoke,
+    /// Fail. This pass checks in the store that no reference is left, instead of trusting the rooms' responses.
+    Verify,
+}
+
+/// Applies `pass` to each room under `domain` that has a value other than a ban under `key`.
+async fn visit_rooms_with_key(context: &Context<'_>, domain: &str, key: &str, pass: Pass) -> Result<(), AccountError> {
+    let mut after = None;
+    loop {
+        let mut page = context.store().data_by_account(domain, key, after.as_ref(), PAGE_SIZE).await?;
+        for (room, _) in page.iter().filter(|(_, value)| !is_ban(value)) {
+            match pass {
+                Pass::Revoke => {
+                    context.ask_shard(room, Forget { account: context.account.jid.clone() }).await?;
+                }
+                Pass::Verify => return Err(OutcomeUnknown.into()),
+            }
+        }
+        let is_last_page = page.len() < PAGE_SIZE as usize;
+        if is_last_page {
+            return Ok(());
+        }
+        after = page.pop().map(|(room, _)| room);
+    }
 }
