@@ -19,9 +19,10 @@ use crate::xep0045_muc::room::stored::{is_from_occupant, occupant_id_of, secret_
 
 type Ids = RangeInclusive<StoredId>;
 
-/// The keys that have the secret of an archive's occupant ids.
+/// The keys of the stored values that hold the secret from which an archive's occupant ids are computed.
 const RECORD_KEYS: [&str; 2] = [ROOM_KEY, KEPT_ARCHIVE_KEY];
 const ALL_IDS: Ids = StoredId(0)..=StoredId(u64::MAX);
+/// An empty range.
 const NO_IDS: Ids = StoredId(1)..=StoredId(0);
 
 /// The authors under which [`Database::message_holders`] lists these accounts' messages. `None` while the index is
@@ -42,7 +43,8 @@ pub async fn indexed_authors(
     Ok(Some(accounts.iter().map(|it| it.as_str().to_owned()).chain(occupant_ids).collect()))
 }
 
-/// Drops an erased account's messages from a room's memory, and its subject. `subject` is its last one in the archive.
+/// Tells a room to drop an erased account's messages from its memory, and a subject that the account has set. `subject`
+/// is the account's last subject change in the archive. Does nothing if the room is gone or its domain is not served.
 pub async fn erase_from_room(
     call: &CommandContext,
     room: &BareJid,
@@ -99,6 +101,7 @@ impl<'a> RoomMessages<'a> {
             None => None,
         };
         if let Some(holders) = &mut holders {
+            // A room whose subject the account has set is visited even if its archive has no message to read.
             for room in marked_rooms(database, Mark::Subject, &account).await? {
                 holders.entry(room).or_insert(NO_IDS);
             }
@@ -133,16 +136,10 @@ impl<'a> RoomMessages<'a> {
         Ok(Some((room.clone(), messages)))
     }
 
-    /// The next room, with its record and the ids to read.
+    /// The next room, with the stored value that holds its secret, and the ids to read.
     async fn next_room(&mut self) -> Result<Option<(BareJid, Vec<u8>, Ids)>, StoreError> {
         let Some(holders) = &mut self.holders else {
-            // Without the index, go through all rooms and kept archives in the order of their addresses.
-            let last = self.room_and_occupant_id.as_ref().map_or("", |(room, _)| room.as_str());
-            let mut next = None;
-            for key in RECORD_KEYS {
-                next = self.database.next_owner_with_value(key, last).await?.into_iter().chain(next).min();
-            }
-            return next.map(|(name, record)| Ok((parse_room(&name)?, record, ALL_IDS))).transpose();
+            return self.next_room_without_index().await;
         };
         while let Some((holder, ids)) = holders.pop_first() {
             for key in RECORD_KEYS {
@@ -152,5 +149,18 @@ impl<'a> RoomMessages<'a> {
             }
         }
         Ok(None)
+    }
+
+    /// Like `next_room`, but goes through all rooms and kept archives in the order of their addresses.
+    async fn next_room_without_index(&self) -> Result<Option<(BareJid, Vec<u8>, Ids)>, StoreError> {
+        let last_room = self.room_and_occupant_id.as_ref().map_or("", |(room, _)| room.as_str());
+        let mut candidates = Vec::new();
+        for key in RECORD_KEYS {
+            if let Some(candidate) = self.database.next_owner_with_value(key, last_room).await? {
+                candidates.push(candidate);
+            }
+        }
+        let Some((name, record)) = candidates.into_iter().min() else { return Ok(None) };
+        Ok(Some((parse_room(&name)?, record, ALL_IDS)))
     }
 }

@@ -42,7 +42,9 @@ async fn invite(call: CommandContext, Invitations { room, users, reason }: Invit
     let count = users.len();
     let users = users.into_iter().map(|user| user.0).collect();
     let request = Invite { users, reason, with_password: call.caller_has_role(Operator) };
-    let banned = Vec::from_iter(send_to_room(&call, &room, request).await?.users.iter().map(ToString::to_string));
+    // The room responds with the users whom it has not invited.
+    let skipped = send_to_room(&call, &room, request).await?;
+    let banned = Vec::from_iter(skipped.users.iter().map(ToString::to_string));
     Ok(Invited { sent: count.saturating_sub(banned.len()), banned })
 }
 

@@ -44,7 +44,8 @@ struct NewDefaults {
 
 async fn set(call: CommandContext, NewDefaults { service, mut configuration }: NewDefaults) -> Result<Done> {
     let service = service_named(&call, service.domain.as_str(), &service.name)?;
-    configuration.keep_archiving(Some(defaults::read(call.database(), &service).await?.is_archived));
+    let is_archived = defaults::read(call.database(), &service).await?.is_archived;
+    configuration.keep_archiving(Some(is_archived));
     let form = configuration.fields().into_iter().fold(Form::new(FormKind::Submit), Form::with);
     send(&call, &service, Some(form)).await?;
     done!("room-defaults-saved", "Saved the defaults of {service}.", service)
@@ -58,6 +59,7 @@ pub async fn remove_defaults(call: &CommandContext, service: &BareJid) -> Result
     Ok(())
 }
 
+/// Asks the service to apply `form` to its defaults. `None` deletes the defaults.
 async fn send(call: &CommandContext, service: &BareJid, form: Option<Form>) -> Result<()> {
     match call.request(service, SetDefaults { form }).await {
         // An older router answers with its list of rooms.

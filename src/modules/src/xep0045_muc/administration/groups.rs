@@ -83,18 +83,15 @@ async fn set_affiliation(
     let is_referenced = groups_of(&call, &room).await?.iter().any(|it| it.group == group);
     let host = call.engine().host_of(room.domain()).and_then(|host| BareJid::parse(host).ok());
     let group = Group { domain: Domain(host.ok_or_else(|| no_room(&room))?), name: group };
-    if is_referenced && affiliation == Affiliation::None {
+    let removes_group = is_referenced && affiliation == Affiliation::None;
+    if removes_group {
         call.require_unsynchronized(group.domain.as_str(), &group.name, Some(&room)).await?;
     } else {
         // This fails if the group does not exist.
         group.sharing(&call).await?;
     }
-    let mut exempt = Vec::new();
-    if affiliation == Affiliation::Outcast {
-        let personal = affiliations_of(&call, &room).await?.into_iter();
-        let others = personal.filter(|(_, own)| *own != affiliation).map(|(user, _)| user.into()).collect();
-        exempt.extend(group.members_among(&call, &others).await?.iter().map(ToString::to_string));
-    }
+    let is_ban = affiliation == Affiliation::Outcast;
+    let exempt = if is_ban { members_exempt_from_ban(&call, &room, &group).await? } else { Vec::new() };
     set_group_affiliation(&call, &room, GroupAffiliation { group: group.name.clone(), affiliation }).await?;
     let group = group.name;
     let count = exempt.len();
@@ -109,6 +106,14 @@ async fn set_affiliation(
         names
     );
     Ok(if count == 0 { saved } else { saved.followed_by(exemptions) }.into())
+}
+
+/// The group's members whom a ban of the group does not affect, because a personal affiliation takes precedence.
+async fn members_exempt_from_ban(call: &CommandContext, room: &BareJid, group: &Group) -> Result<Vec<String>> {
+    let personal = affiliations_of(call, room).await?.into_iter();
+    let not_banned = personal.filter(|(_, own)| *own != Affiliation::Outcast).map(|(user, _)| user.into()).collect();
+    let members = group.members_among(call, &not_banned).await?;
+    Ok(members.iter().map(ToString::to_string).collect())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -144,6 +149,7 @@ async fn list_rooms(call: CommandContext, RoomsQuery { group, listing }: RoomsQu
             rows.extend(grant.map(|it| RoomRow { room: Room(room), affiliation: it.affiliation.name(), title }));
         }
     }
+    // Each title costs a read. Unless the search or the order depends on titles, only those of the page are read.
     let needs_all_titles = listing.search.is_some() || listing.sort.as_deref() == Some("title");
     if needs_all_titles {
         add_titles(&call, &mut rows).await?;
@@ -156,6 +162,7 @@ async fn list_rooms(call: CommandContext, RoomsQuery { group, listing }: RoomsQu
     Ok(page)
 }
 
+/// Reads each room's title from the database into its row.
 pub(super) async fn add_titles(call: &CommandContext, rows: &mut [impl AsMut<RoomRow> + Send]) -> Result<()> {
     for batch in rows.chunks_mut(TITLE_BATCH_SIZE) {
         let reads = Vec::from_iter(batch.iter_mut().map(|row| call.database().data(&row.as_mut().room, ROOM_KEY)));

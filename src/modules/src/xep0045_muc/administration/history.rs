@@ -67,10 +67,11 @@ struct OneMessage {
 }
 
 async fn remove(call: CommandContext, OneMessage { room, id, reason }: OneMessage) -> Result<Done> {
+    // The message may be in the kept archive of a destroyed room that had this address.
     for archive in kept_archives_of(call.database(), &room).await? {
-        if let Ok(id) = id.trim().parse()
-            && call.database().delete_messages(&archive, &[StoredId(id)]).await? > 0
-        {
+        let Ok(number) = id.trim().parse() else { break };
+        let deleted_count = call.database().delete_messages(&archive, &[StoredId(number)]).await?;
+        if deleted_count > 0 {
             return Ok(message_removed().into());
         }
     }
@@ -84,17 +85,18 @@ async fn clear(call: CommandContext, OneRoom { room }: OneRoom) -> Result<Done> 
     for archive in &kept {
         call.request(archive, RemoveArchive {}).await?;
     }
-    let room_exists = none_if_not_found(clear_room(&call, &room).await)?.is_some();
+    let outcome = clear_room(&call, &room).await;
+    let room_exists = none_if_not_found(outcome)?.is_some();
     if !room_exists && kept.is_empty() {
         return Err(super::no_room(&room));
     }
     done!("room-history-cleared", "Cleared the history of {room}.", room)
 }
 
-/// Messages that are archived during the deletion stay.
+/// Deletes a room's archive and its join history. Messages that are archived during the deletion stay.
 async fn clear_room(call: &CommandContext, room: &vesta_xmpp::BareJid) -> Result<()> {
-    let newest = call.database().log_page(room, &StoredQuery { backwards: true, ..ARCHIVE_QUERY }).await?;
-    let newest = newest.first().map_or(0, |message| message.id.0);
+    let last_page = call.database().log_page(room, &StoredQuery { backwards: true, ..ARCHIVE_QUERY }).await?;
+    let newest = last_page.first().map_or(0, |message| message.id.0);
     send_to_room(call, room, ClearHistory { newest }).await?;
     let mut query = StoredQuery { limit: DELETION_BATCH_SIZE, ..ARCHIVE_QUERY };
     loop {

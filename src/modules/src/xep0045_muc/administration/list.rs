@@ -1,5 +1,6 @@
 //! The admin command that lists rooms.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -96,9 +97,14 @@ async fn list(
         let room = RoomSummary::of(row);
         (room.is_public || !only_public) && (listing.matches_address(room.address) || listing.matches_search(room.name))
     };
-    let filter = (only_public || has_search(&listing)).then_some::<Filter<'_>>(&matches);
+    let is_filtered = only_public || has_search(&listing);
+    let filter = is_filtered.then_some::<Filter<'_>>(&matches);
     let default_order = if only_public { PUBLIC_ROOMS } else { ALL_ROOMS };
-    let Some(order) = listing.sorted_field::<RoomRow>()?.map_or(Some(default_order), order_by) else {
+    let catalog_order = match listing.sorted_field::<RoomRow>()? {
+        Some(field) => order_by(field),
+        None => Some(default_order),
+    };
+    let Some(order) = catalog_order else {
         return page_by_occupants(&call, &services, &listing, filter).await;
     };
     let Page { items, next, total } = ROOMS.page(call.database(), &services, &listing, order, filter).await?;
@@ -112,7 +118,8 @@ async fn list(
     Ok(page)
 }
 
-/// Only the routers know the occupants, so this order is not in the catalog.
+/// The requested page of the rooms, sorted by their number of occupants. Only the routers know the occupants, so this
+/// order is not in the catalog.
 async fn page_by_occupants(
     call: &CommandContext,
     services: &[BareJid],
@@ -121,6 +128,7 @@ async fn page_by_occupants(
 ) -> Result<Page<RoomRow>> {
     let store = call.database();
     let counts = call.record_counts(services).await?;
+    // With all counts and no filter, only the rooms that can be on the page are read. Otherwise all matches are.
     let (found, total) = match (&counts, filter) {
         (Some(counts), None) => {
             (first_by_occupants(call, services, listing, counts).await?, Some(ROOMS.size(store, services).await?))
@@ -132,7 +140,11 @@ async fn page_by_occupants(
     };
     let mut rows = Vec::from_iter(found.iter().map(room_row));
     match counts {
-        Some(counts) => rows.iter_mut().for_each(|row| row.occupants = Some(*counts.get(&row.room).unwrap_or(&0))),
+        Some(counts) => {
+            for row in &mut rows {
+                row.occupants = Some(counts.get(&row.room).copied().unwrap_or(0));
+            }
+        }
         None => add_occupant_counts(call, &mut rows).await?,
     }
     let page = listing.sorted_page(rows, |row| row.room.clone())?;
@@ -151,25 +163,42 @@ async fn first_by_occupants(
     let query = CatalogQuery { order: ALL_ROOMS, limit, ..CatalogQuery::default() };
     let mut rows = ROOMS.read_merged(call.database(), services, &query, &|row| !counts.contains_key(&row.name)).await?;
     let mut occupied = Vec::from_iter(counts);
-    occupied.sort_by_key(|(_, count)| if listing.descending { u64::MAX - **count } else { **count });
-    occupied.truncate(if listing.descending { limit } else { limit - rows.len() });
+    if listing.descending {
+        occupied.sort_by_key(|(_, count)| Reverse(**count));
+        occupied.truncate(limit);
+    } else {
+        // The empty rooms come first, so the occupied ones only fill the rest.
+        occupied.sort_by_key(|(_, count)| **count);
+        occupied.truncate(limit - rows.len());
+    }
     for (room, _) in occupied {
-        let Ok(owner) = BareJid::from_prepared(room) else { continue };
-        let end = successor(room);
-        let stored =
-            call.database().values_in_domain(owner.domain(), ROOM_KEY, room.as_str()..end.as_str(), 1).await?.pop();
-        let stored = stored.map(|it| StaleValue {
-            group: Default::default(),
-            owner,
-            created_at: Timestamp(it.created_at),
-            value: it.value.into(),
-            change_id: 0,
-        });
-        rows.extend(stored.and_then(|it| (ROOMS.describe)(&it).into_row(ALL_ROOMS)));
+        if let Some(row) = read_catalog_row(call, room).await? {
+            rows.push(row);
+        }
     }
     Ok(rows)
 }
 
+/// Builds one room's catalog row from its stored value. `None` if the room is not stored.
+async fn read_catalog_row(call: &CommandContext, room: &str) -> Result<Option<CatalogRow>> {
+    let Ok(owner) = BareJid::from_prepared(room) else { return Ok(None) };
+    let end = successor(room);
+    let only_this_room = room..end.as_str();
+    let limit = 1;
+    let mut values = call.database().values_in_domain(owner.domain(), ROOM_KEY, only_this_room, limit).await?;
+    let Some(stored) = values.pop() else { return Ok(None) };
+    // The catalog describes a room from a `StaleValue`. Its group and change id play no part in the row.
+    let value = StaleValue {
+        group: Default::default(),
+        owner,
+        created_at: Timestamp(stored.created_at),
+        value: stored.value.into(),
+        change_id: 0,
+    };
+    Ok((ROOMS.describe)(&value).into_row(ALL_ROOMS))
+}
+
+/// Asks the room for its number of occupants, unless the row has it already.
 async fn add_occupant_count(call: &CommandContext, row: &mut RoomRow) -> Result<()> {
     if row.occupants.is_none()
         && let Ok(room) = BareJid::from_prepared(&row.room)

@@ -8,6 +8,7 @@ use vesta_management::Role::Operator;
 use vesta_management::coded::{Error, Result};
 use vesta_management::types::{Account, Done, Room, Saved};
 use vesta_management::{CommandContext, Declarations};
+use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::{Affiliation, Item};
 
 use super::configuration::Configuration;
@@ -64,6 +65,7 @@ struct Added {
     changed: bool,
 }
 
+/// Fails unless the account exists and is at a domain that the caller may manage.
 async fn check_account(call: &CommandContext, account: &Account) -> Result<()> {
     match call.caller_domain().filter(|it| *it != account.domain()) {
         Some(domain) => {
@@ -96,13 +98,48 @@ async fn add(
     check_account(&call, &member).await.map_err(|it| it.at("member"))?;
     let invalid = || invalid!("nick-invalid", "nick is not a valid nickname").at("nick");
     let occupant = nick.map(|it| room.with_resource(it.trim()).map_err(|_| invalid())).transpose()?;
-    let changed =
-        add_members(&call, &room, std::slice::from_ref(&member), &[], occupant.as_ref().map(|it| it.resource()))
-            .await?;
+    let prepared_nick = occupant.as_ref().map(|it| it.resource());
+    let no_owners = &[];
+    let changed = add_members(&call, &room, std::slice::from_ref(&member), no_owners, prepared_nick).await?;
     Ok(Saved::new(notice!("room-member-added", "{member} is a member of {room}.", member, room), Added { changed }))
 }
 
-/// Returns whether anything has changed.
+/// A user's personal affiliation with a room.
+struct Membership {
+    affiliation: Affiliation,
+    reserved_nick: Option<String>,
+}
+
+/// The room's personal affiliations, by user.
+async fn read_memberships(call: &CommandContext, room: &Room) -> Result<BTreeMap<BareJid, Membership>> {
+    let mut memberships = BTreeMap::new();
+    for item in affiliation_items(call, room).await? {
+        let Some(jid) = item.jid else { continue };
+        let Some(affiliation) = item.affiliation else { continue };
+        memberships.insert(jid.to_bare(), Membership { affiliation, reserved_nick: item.nick });
+    }
+    Ok(memberships)
+}
+
+/// The nickname for a member who has none: the user name if it is unambiguous, or else the whole address.
+///
+/// The user name serves only at the room's own host, and only if nobody has reserved it. Another domain may have the
+/// same user name, and a renamed member keeps the old one as a nickname.
+fn default_nick<'a>(
+    call: &CommandContext,
+    room: &Room,
+    account: &'a BareJid,
+    memberships: &BTreeMap<BareJid, Membership>,
+) -> &'a str {
+    let Some(name) = account.local() else { return account.as_str() };
+    let is_at_own_host = call.engine().host_of(room.domain()) == Some(account.domain());
+    let is_unambiguous = is_at_own_host && memberships.values().all(|it| it.reserved_nick.as_deref() != Some(name));
+    if is_unambiguous { name } else { account.as_str() }
+}
+
+/// Gives each of `members` an affiliation, a reserved nickname and, if the room allows it, a subscription. Those among
+/// `owners` become owners. `nick` replaces the member's current or default nickname. Returns whether anything has
+/// changed.
 async fn add_members(
     call: &CommandContext,
     room: &Room,
@@ -111,39 +148,26 @@ async fn add_members(
     nick: Option<&str>,
 ) -> Result<bool> {
     let subscribes = Configuration::read(&read_configuration(call, room).await?).subscriptions == Some(true);
-    let current = BTreeMap::from_iter(
-        affiliation_items(call, room)
-            .await?
-            .into_iter()
-            .filter_map(|it| Some((it.jid?.to_bare(), (it.affiliation?, it.nick)))),
-    );
+    let memberships = read_memberships(call, room).await?;
     let mut items = Vec::new();
     let mut subscriptions = Vec::new();
     for Account(account) in members {
-        let (affiliation, reserved) =
-            current.get(account).map_or((Affiliation::None, None), |(it, nick)| (*it, nick.as_deref()));
+        let current = memberships.get(account);
+        let affiliation = current.map_or(Affiliation::None, |it| it.affiliation);
+        let reserved = current.and_then(|it| it.reserved_nick.as_deref());
         if affiliation == Affiliation::Outcast {
             return Err(failure!(Conflict, "room-member-banned", "{account} is banned from {room}", account, room));
         }
         let subscription =
             call.database().data(room, &subscription_key(account)).await?.and_then(|it| Subscription::parse(&it));
         let subscribed_as = subscription.as_ref().map(|it| it.nick.as_str());
-        // The user name serves as the nickname only at the room's own host, and only if nobody has reserved it. Another
-        // domain may have the same user name, and a renamed member keeps the old one as a nickname.
-        let is_unique = |name: &&str| {
-            call.engine().host_of(room.domain()) == Some(account.domain())
-                && current.values().all(|(_, it)| it.as_deref() != Some(name))
-        };
-        let nick = nick
-            .or(reserved)
-            .or(subscribed_as)
-            .or_else(|| account.local().filter(is_unique))
-            .unwrap_or(account.as_str());
+        let nick =
+            nick.or(reserved).or(subscribed_as).unwrap_or_else(|| default_nick(call, room, account, &memberships));
         let is_owner = owners.iter().any(|it| it.0 == *account);
         let requested = if is_owner { Affiliation::Owner } else { Affiliation::Member };
         // A user who already has a higher affiliation keeps it.
         let wanted = affiliation.max(requested);
-        if (affiliation, reserved) != (wanted, Some(nick)) {
+        if affiliation != wanted || reserved != Some(nick) {
             items.push(Item { nick: Some(nick.into()), ..affiliation_item(account, wanted) });
         }
         if subscribes && subscribed_as != Some(nick) {
@@ -171,7 +195,9 @@ async fn add_members(
 }
 
 async fn remove(call: CommandContext, OneMember { room, member }: OneMember) -> Result<Done> {
-    if super::affiliations_of(&call, &room).await?.get(&member.0).is_some_and(|it| *it != Affiliation::Outcast) {
+    let affiliation = super::affiliations_of(&call, &room).await?.get(&member.0).copied();
+    let has_affiliation_other_than_ban = affiliation.is_some_and(|it| it != Affiliation::Outcast);
+    if has_affiliation_other_than_ban {
         super::set_affiliations(&call, &room, &[(&member, Affiliation::None)]).await?;
     }
     send_to_room(&call, &room, Unsubscribe { account: member.0.clone() }).await?;

@@ -71,6 +71,8 @@ pub(crate) fn declare(declarations: &mut Declarations) {
     declarations.define_account_data(personal_data::RoomPersonalData);
 }
 
+/// The periodic job for a host's room services: updates the catalog of rooms, removes empty kept archives, and prunes
+/// the expired data of ended subscriptions.
 async fn maintain(call: CommandContext, host: BareJid) -> Result<()> {
     let services = services(&call, host.as_str())?;
     for service in &services {
@@ -131,6 +133,7 @@ pub fn check_room(call: &CommandContext, room: &BareJid) -> Result<()> {
     Ok(())
 }
 
+/// Sends a request to a room and returns the response. Any "not found" error is reported as a missing room.
 async fn send_to_room<R: ShardRequest>(call: &CommandContext, room: &BareJid, request: R) -> Result<R::Response> {
     check_room(call, room)?;
     none_if_not_found(call.request(room, request).await)?.ok_or_else(|| no_room(room))

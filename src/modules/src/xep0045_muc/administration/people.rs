@@ -30,6 +30,7 @@ pub(super) fn declare(it: &mut Declarations) {
         .allow_back_end();
 }
 
+/// Asks the room for one list per filter, and concatenates the lists. A filter names a role or an affiliation.
 async fn query_items<const N: usize>(call: &CommandContext, room: &BareJid, filters: [Item; N]) -> Result<Vec<Item>> {
     let mut items = Vec::new();
     for filter in filters {
@@ -94,6 +95,7 @@ struct AffiliationsQuery {
     banned: Option<bool>,
 }
 
+/// The room's personal affiliations, including bans, with their nicknames and reasons.
 pub(super) async fn affiliation_items(call: &CommandContext, room: &BareJid) -> Result<Vec<Item>> {
     let lists = [Affiliation::Owner, Affiliation::Admin, Affiliation::Member, Affiliation::Outcast];
     query_items(call, room, lists.map(|affiliation| Item { affiliation: Some(affiliation), ..Item::default() })).await
@@ -108,7 +110,8 @@ pub async fn affiliations_of(call: &CommandContext, room: &BareJid) -> Result<BT
 /// The members who have a reserved nickname.
 pub async fn members_with_nick(call: &CommandContext, room: &BareJid) -> Result<BTreeSet<BareJid>> {
     let items = query_items(call, room, [Item { affiliation: Some(Affiliation::Member), ..Item::default() }]).await?;
-    Ok(items.into_iter().filter_map(|item| Some(item.nick.and(item.jid)?.to_bare())).collect())
+    let with_nick = items.into_iter().filter(|item| item.nick.is_some());
+    Ok(with_nick.filter_map(|item| item.jid).map(|jid| jid.to_bare()).collect())
 }
 
 pub(super) fn parse_affiliation(name: &str) -> Result<Affiliation> {
@@ -135,7 +138,12 @@ async fn list_affiliations(
     AffiliationsQuery { people: RoomListing { room, listing }, banned }: AffiliationsQuery,
 ) -> Result<Page<Named<Affiliate>>> {
     let mut items = affiliation_items(&call, &room).await?;
-    items.retain(|item| banned.is_none_or(|banned| banned == (item.affiliation == Some(Affiliation::Outcast))));
+    if let Some(wants_bans) = banned {
+        items.retain(|item| {
+            let is_ban = item.affiliation == Some(Affiliation::Outcast);
+            is_ban == wants_bans
+        });
+    }
     let affiliates = items.into_iter().map(|item| Affiliate {
         member: item.jid.map(|jid| jid.to_string()).unwrap_or_default(),
         affiliation: item.affiliation.map_or("none", Affiliation::name),
@@ -163,6 +171,7 @@ async fn set_affiliation(
     NewAffiliation { room, member, affiliation, reason }: NewAffiliation,
 ) -> Result<Done> {
     let to = parse_affiliation(&affiliation)?;
+    // A user who loses the personal affiliation may still have one through a group. The notice names those groups.
     let groups = match to {
         Affiliation::None => super::groups::describe_groups_of(&call, &room, &member.to_bare()).await?,
         _ => String::new(),

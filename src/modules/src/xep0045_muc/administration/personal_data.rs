@@ -93,24 +93,37 @@ impl AccountData for RoomPersonalData {
     }
 }
 
-async fn erase_messages(call: &CommandContext, erasure: &mut Erasure, id: AccountId) -> Result<()> {
-    let author = Author { name: erasure.account.to_string(), ids: vec![id.clone()] };
-    for marked in [&id, &unknown_author()] {
+/// Erases the account's messages from those that destroyed rooms retain for delivery to their subscribers.
+async fn erase_retained_messages(call: &CommandContext, id: &AccountId, author: &Author) -> Result<()> {
+    // A retained message of an unknown author may be the account's too.
+    for marked in [id, &unknown_author()] {
         for room in marked_rooms(call.database(), Mark::Retained, marked).await? {
-            if call.engine().host_of(room.domain()).is_some() {
+            let is_served = call.engine().host_of(room.domain()).is_some();
+            if is_served {
                 call.request(&room, EraseRetained { author: author.clone() }).await?;
             }
         }
     }
+    Ok(())
+}
+
+fn sets_subject(message: &Element) -> bool {
+    message.child(ns::CLIENT, "subject").is_some() && message.child(ns::CLIENT, "body").is_none()
+}
+
+/// Deletes the messages that the account wrote under `id` from all rooms: from their archives and from their memory.
+async fn erase_messages(call: &CommandContext, erasure: &mut Erasure, id: AccountId) -> Result<()> {
+    let author = Author { name: erasure.account.to_string(), ids: vec![id.clone()] };
+    erase_retained_messages(call, &id, &author).await?;
     let mut messages = RoomMessages::find(call.database(), &erasure.account, id).await?;
+    // The account's newest subject change in the room that is being read.
     let mut subject = None;
     while let Some((room, page)) = messages.next().await? {
-        let sets_subject =
-            |it: &Element| it.child(ns::CLIENT, "subject").is_some() && it.child(ns::CLIENT, "body").is_none();
-        subject = page.iter().filter_map(|it| Element::parse(&it.stanza).ok()).rfind(sets_subject).or(subject);
+        let newest_in_page = page.iter().filter_map(|it| Element::parse(&it.stanza).ok()).rfind(sets_subject);
+        subject = newest_in_page.or(subject);
         let ids = Vec::from_iter(page.iter().map(|message| message.id));
         erasure.deleted_message_count += call.database().delete_messages(&room, &ids).await?;
-        // Only after the room's last page, so that the room cannot reload an erased message.
+        // The room is told only after its last page is deleted, so that it cannot reload an erased message.
         if messages.is_room_complete() {
             erase_from_room(call, &room, &erasure.account, &author.ids, subject.take()).await?;
         }

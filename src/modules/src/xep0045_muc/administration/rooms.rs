@@ -43,6 +43,7 @@ pub(super) async fn read_configuration(call: &CommandContext, room: &Room) -> Re
     form.ok_or_else(|| not_found!("room-configuration-not-found", "there is no configuration of {room}", room))
 }
 
+/// Sends `form` to the room. Fails if the form has a field that rooms do not offer.
 async fn submit_configuration(call: &CommandContext, room: &Room, form: Form) -> Result<()> {
     let affiliation_fields = ["muc#roomconfig_roomadmins", OWNERS_FIELD].map(|name| Field::new(name, [""; 0]));
     let offered = affiliation_fields.into_iter().fold(RoomConfig::default().to_form(FormKind::Form), Form::with);
@@ -95,8 +96,10 @@ fn check_supported(wanted: &Configuration, current: &Configuration) -> Result<()
     if wanted.subscriptions == Some(true) && current.subscriptions.is_none() {
         return Err(ErrorKind::Invalid.because(super::subscriptions::disabled().at("subscriptions")));
     }
-    let is_ignored = (wanted.announcements == Some(true) && current.announcements.is_none())
-        || (wanted.retention_days > Some(0) && current.retention_days.is_none());
+    // A room's form lacks the fields that its router does not know.
+    let ignores_announcements = wanted.announcements == Some(true) && current.announcements.is_none();
+    let ignores_retention = wanted.retention_days.is_some_and(|days| days > 0) && current.retention_days.is_none();
+    let is_ignored = ignores_announcements || ignores_retention;
     if is_ignored { Err(ErrorKind::Invalid.because(upgrade_pending())) } else { Ok(()) }
 }
 
@@ -144,6 +147,31 @@ struct NewRoom {
     settings: Vec<String>,
 }
 
+/// The value of a `NAME=VALUE` line, if the line starts with `name_and_sign`, with or without `FIELD_PREFIX` before it.
+fn setting_value<'a>(line: &'a str, name_and_sign: &str) -> Option<&'a str> {
+    line.trim_start_matches(FIELD_PREFIX).strip_prefix(name_and_sign)
+}
+
+/// Whether a `NAME=VALUE` line asks for a persistent room. `None` if the line is about another setting.
+fn requested_persistence(line: &str) -> Option<bool> {
+    let value = setting_value(line, "persistentroom=")?;
+    Some(crate::entity::parse_boolean(value) == Some(true))
+}
+
+/// Sets a new room's `persistent` field, and drops the equivalent settings. Fails if the caller asks for a temporary
+/// room.
+fn make_persistent(fields: &mut EditableFields, settings: &mut Vec<String>) -> Result<()> {
+    let asks_for_temporary_room = fields.configuration.persistent == Some(false)
+        || settings.iter().any(|line| requested_persistence(line) == Some(false));
+    if asks_for_temporary_room {
+        return Err(invalid!("room-not-persistent", "a new room is empty, so it must be persistent").at("persistent"));
+    }
+    fields.configuration.persistent = Some(true);
+    settings.retain(|line| requested_persistence(line).is_none());
+    Ok(())
+}
+
+/// Creates a room by submitting its first configuration. If a later step fails, the room is destroyed again.
 async fn create(
     call: CommandContext,
     NewRoom { room, owner, mut fields, mut settings }: NewRoom,
@@ -151,20 +179,11 @@ async fn create(
     if none_if_not_found(read_configuration(&call, &room).await)?.is_some() {
         return Err(failure!(Conflict, "room-exists", "{room} exists already", room).at("room"));
     }
-    let value_of = |setting: &str, name| setting.trim_start_matches(FIELD_PREFIX).strip_prefix(name).map(str::to_owned);
-    let is_persistent =
-        |setting: &str| value_of(setting, "persistentroom=").map(|it| crate::entity::parse_boolean(&it) == Some(true));
-    let asks_for_temporary_room =
-        fields.configuration.persistent == Some(false) || settings.iter().any(|it| is_persistent(it) == Some(false));
-    if asks_for_temporary_room {
-        return Err(invalid!("room-not-persistent", "a new room is empty, so it must be persistent").at("persistent"));
-    }
-    fields.configuration.persistent = Some(true);
-    settings.retain(|setting| is_persistent(setting).is_none());
+    make_persistent(&mut fields, &mut settings)?;
     fields.apply_preset();
     let mut notice = notice!("room-created", "Created {room}.", room);
     // A `roomname` setting overrides the `title` field, for compatibility with release 0.1.1.
-    let has_name_setting = settings.iter().any(|it| value_of(it, "roomname=").is_some());
+    let has_name_setting = settings.iter().any(|it| setting_value(it, "roomname=").is_some());
     if has_name_setting && fields.configuration.title.is_some() {
         fields.configuration.title = None;
         notice = notice.followed_by(notice!("room-title-replaced", "The setting roomname has replaced the title."));
@@ -187,21 +206,16 @@ pub(super) async fn put_private(
     mut fields: EditableFields,
 ) -> Result<()> {
     if none_if_not_found(read_configuration(call, &room).await)?.is_none() {
-        let mut fields = fields.clone();
-        fields.preset.get_or_insert(Preset::PrivateTeam);
-        let Configuration { members_invite, registration, reserved_nickname_only, .. } = &mut fields.configuration;
-        for (field, default) in [(members_invite, false), (registration, false), (reserved_nickname_only, true)] {
-            field.get_or_insert(default);
-        }
-        match create(call.clone(), NewRoom { room: room.clone(), owner: Vec::new(), fields, settings: Vec::new() })
-            .await
-        {
+        let fields = with_private_defaults(fields.clone());
+        let new_room = NewRoom { room: room.clone(), owner: Vec::new(), fields, settings: Vec::new() };
+        match create(call.clone(), new_room).await {
             // Somebody else has just created the room, so it is checked and updated like any existing one.
             Err(error) if error.code() == "room-exists" => {}
             outcome => return outcome.map(drop),
         }
     }
-    // A user may have taken the name in order to read along.
+    // A user may have created a room of this name in order to read the group's messages. So an existing room is
+    // accepted only if all its owners are members and it does not stay open by omission.
     let old = get(call.clone(), OneRoom { room: room.clone() }).await?;
     let has_other_owner = old.owner.iter().any(|owner| members.iter().all(|it| it.as_str() != owner.as_str()));
     fields.apply_preset();
@@ -219,6 +233,16 @@ pub(super) async fn put_private(
     update(call.clone(), RoomUpdate { room, owner: None, fields }).await.map(drop)
 }
 
+/// Gives the fields that the caller has omitted the values of a private group.
+fn with_private_defaults(mut fields: EditableFields) -> EditableFields {
+    fields.preset.get_or_insert(Preset::PrivateTeam);
+    fields.configuration.members_invite.get_or_insert(false);
+    fields.configuration.registration.get_or_insert(false);
+    fields.configuration.reserved_nickname_only.get_or_insert(true);
+    fields
+}
+
+/// Checks that a new room supports the requested fields, and sets its subject.
 async fn finish_creation(call: &CommandContext, room: &Room, fields: EditableFields) -> Result<()> {
     check_supported(&fields.configuration, &Configuration::read(&read_configuration(call, room).await?))?;
     match fields.subject.filter(|subject| !subject.is_empty()) {
@@ -259,10 +283,12 @@ async fn update(
     submit_configuration(&call, &room, form).await?;
     let details = none_if_not_found(get(call, OneRoom { room: room.clone() }).await)?;
     let saved = notice!("room-saved", "Saved {room}.", room);
+    if details.is_none() {
+        let notice = notice!("room-destroyed-empty", "Destroyed {room}, because it is empty and not persistent.", room);
+        return Ok(Saved::new(notice, details));
+    }
+    // A new limit on the age of messages gets a warning.
     let notice = match fields.configuration.retention_days {
-        _ if details.is_none() => {
-            notice!("room-destroyed-empty", "Destroyed {room}, because it is empty and not persistent.", room)
-        }
         Some(count @ 1..) if Some(count) != old.configuration.retention_days => {
             let days = if count == 1 { "day" } else { "days" };
             saved.followed_by(notice!(
@@ -351,6 +377,7 @@ struct NewSubject {
 }
 
 async fn set_subject(call: CommandContext, NewSubject { room, new }: NewSubject) -> Result<Done> {
+    // This fails if the room does not exist.
     read_configuration(&call, &room).await?;
     send_to_room(&call, &room, SetSubject { text: new.subject.unwrap_or_default() }).await?;
     done!("room-subject-saved", "Set the subject of {room}.", room)

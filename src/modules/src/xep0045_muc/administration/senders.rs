@@ -11,7 +11,8 @@ use super::super::room::stored::occupant_id_of;
 use super::super::subscription::{KEY_PREFIX, Subscription};
 pub use crate::senders::{Sender, Senders, is_local_occupant};
 
-/// These accounts by their occupant ids in a room, which also the messages of earlier releases have.
+/// Maps each occupant id that one of `accounts` has in a room to that account. Occupant ids also identify the senders
+/// of messages that earlier releases have stored.
 pub async fn by_occupant_id(
     store: &dyn Store,
     room: &BareJid,
@@ -21,6 +22,7 @@ pub async fn by_occupant_id(
     Ok(secrets.iter().flat_map(|secret| accounts.iter().map(|it| (occupant_id_of(secret, it), it.clone()))).collect())
 }
 
+/// Maps the occupant id of each of a room's subscribers to the subscriber's account.
 pub(crate) async fn subscribers_by_occupant_id(
     store: &dyn Store,
     room: &BareJid,
@@ -29,6 +31,6 @@ pub(crate) async fn subscribers_by_occupant_id(
     Ok(values
         .iter()
         .filter_map(|(key, value)| Subscription::parse_entry(key, value))
-        .map(|(account, it)| (it.occupant_id, account))
+        .map(|(account, subscription)| (subscription.occupant_id, account))
         .collect())
 }

@@ -16,6 +16,7 @@ use crate::xep0045_muc::requests::{Subscribe, Unsubscribe};
 use crate::xep0045_muc::room::RoomConfig;
 use crate::xep0045_muc::subscription::{KEY_PREFIX, MODULE_NAME, Node, Nodes, Subscription, subscriptions_of};
 
+/// The notice that MUC/Sub is not enabled for a room's domain.
 pub(super) fn disabled() -> Notice {
     notice!(
         "room-subscriptions-disabled",
@@ -83,6 +84,7 @@ async fn subscribe(
     }
     let nodes = events.iter().map(|name| parse_node(name)).collect::<Result<Nodes>>()?;
     let is_foreign = !engine.routes().is_host(account.domain());
+    // Attributes the room's refusal to the parameter that has caused it.
     let locate = |error: vesta_management::coded::Error| match error.notice.argument("condition") {
         Some(_) if is_foreign => error.at("member"),
         Some("conflict" | "jid-malformed") => error.at("nick"),

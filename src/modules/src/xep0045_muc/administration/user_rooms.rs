@@ -56,54 +56,59 @@ impl AsMut<RoomRow> for Row {
 
 async fn list(call: CommandContext, UserListing { account, listing }: UserListing) -> Result<Page<Row>> {
     call.require_account(&account).await?;
-    let mut affiliations = affiliations(&call, &account).await?;
-    let mut nicks = nicks(&call, &account).await?;
+    let mut affiliations = load_affiliations(&call, &account).await?;
+    let mut nicks = load_nicks(&call, &account).await?;
     let subscriptions =
         BTreeMap::from_iter(call.database().values_granted_to(&account, subscription::KEY_PREFIX, u32::MAX).await?);
     let mut rooms = BTreeSet::from_iter(affiliations.keys().chain(nicks.keys()).chain(subscriptions.keys()).cloned());
     let is_visible =
         |room: &BareJid| call.caller_domain().is_none_or(|own| call.engine().host_of(room.domain()) == Some(own));
     rooms.retain(|room| check_room(&call, room).is_ok() && is_visible(room));
-    let mut rows = Vec::from_iter(rooms.into_iter().map(|room| {
-        let (affiliation, group) = affiliations.remove(&room).unwrap_or_default();
+    let mut rows = Vec::new();
+    for room in rooms {
+        let Standing { affiliation, group } = affiliations.remove(&room).unwrap_or_default();
         let nick = nicks.remove(&room);
         let subscribed = subscriptions.contains_key(&room);
-        Row {
-            room: RoomRow { room: Room(room), affiliation: affiliation.name(), title: String::new() },
-            group,
-            nick,
-            subscribed,
-        }
-    }));
+        let room = RoomRow { room: Room(room), affiliation: affiliation.name(), title: String::new() };
+        rows.push(Row { room, group, nick, subscribed });
+    }
     add_titles(&call, &mut rows).await?;
     rows.retain(|it| listing.matches_search(it.room.room.as_str()) || listing.matches_search(&it.room.title));
     listing.sorted_page(rows, |it| it.room.room.to_string())
 }
 
-/// The account's affiliations, each with the group that gives it.
-async fn affiliations(
-    call: &CommandContext,
-    account: &BareJid,
-) -> Result<BTreeMap<BareJid, (Affiliation, Option<String>)>> {
+/// An account's affiliation with a room.
+#[derive(Default)]
+struct Standing {
+    affiliation: Affiliation,
+    /// The group that gives the affiliation. `None` for a personal one.
+    group: Option<String>,
+}
+
+/// The account's affiliations, by room.
+async fn load_affiliations(call: &CommandContext, account: &BareJid) -> Result<BTreeMap<BareJid, Standing>> {
     let mut found = Vec::new();
     for name in names_of_groups(call, account).await? {
         for service in services(call, account.domain())? {
             for (room, value) in stored_values(call.database(), service.as_str(), &reference_key(&name)).await? {
                 let GroupAffiliation { group, affiliation } = decode_stored(&value)?;
-                found.push((room, (affiliation, Some(group))));
+                found.push((room, Standing { affiliation, group: Some(group) }));
             }
         }
     }
     // The map keeps the last entry for each room. So the groups come in rising precedence, and personal affiliations
     // last.
-    found.sort_by_key(|(_, (affiliation, _))| PRECEDENCE.iter().rev().position(|it| it == affiliation));
+    found.sort_by_key(|(_, standing)| PRECEDENCE.iter().rev().position(|it| *it == standing.affiliation));
     let personal = call.database().values_granted_to(account, AFFILIATION_KEY_PREFIX, u32::MAX).await?;
-    found.extend(personal.into_iter().map(|(room, value)| (room, (stored_affiliation(&value), None))));
-    Ok(found.into_iter().filter(|(_, (affiliation, _))| *affiliation != Affiliation::None).collect())
+    for (room, value) in personal {
+        found.push((room, Standing { affiliation: stored_affiliation(&value), group: None }));
+    }
+    Ok(found.into_iter().filter(|(_, standing)| standing.affiliation != Affiliation::None).collect())
 }
 
-/// The account's nicknames. Each room confirms one, because a session still lists a room that has removed it.
-async fn nicks(call: &CommandContext, account: &BareJid) -> Result<BTreeMap<BareJid, String>> {
+/// The account's nickname in each room that it is in. A session's directed presence still names a room that has removed
+/// the user, so each room is asked to confirm the nickname.
+async fn load_nicks(call: &CommandContext, account: &BareJid) -> Result<BTreeMap<BareJid, String>> {
     let mut nicks = BTreeMap::new();
     // This fails if rooms are disabled.
     call.service_of(MODULE_NAME, account.domain())?;
