@@ -25,19 +25,8 @@ pub(crate) async fn handle(
 ) -> Result<(Effects, Option<Element>), StanzaError> {
     match (payload.name(), is_set) {
         ("subscribe", true) => {
-            let request = Request::parse(from, payload)?;
-            let account_id = context.account_id(&request.account).await?;
-            let mut subscription = room.authorize_subscription(&request, account_id, context.now())?;
-            if room.subscribers.get(&request.account).is_none() {
-                let is_imposed = !request.is_own() && consent::is_waived(context, room, &request).await?;
-                check_new_subscriber(context, room, &request, is_imposed).await?;
-                if !request.is_own() && !is_imposed {
-                    subscription.added_by = Some(context.account_id(&from.to_bare()).await?);
-                }
-                context.count_event(MODULE_NAME, "subscribed", 1);
-            }
-            let result = element("subscribe", None, Some(&subscription.nick), subscription.nodes);
-            Ok((room.subscribe(request.account, subscription), Some(result)))
+            let (effects, result) = subscribe(context, room, from, payload).await?;
+            Ok((effects, Some(result)))
         }
         ("unsubscribe", true) => {
             let request = Request::parse(from, payload)?;
@@ -50,6 +39,31 @@ pub(crate) async fn handle(
         _ => Err(StanzaError::new(Condition::BadRequest)
             .with_text("Send subscribe or unsubscribe with the type set, or subscriptions with the type get.")),
     }
+}
+
+/// Adds a subscriber or changes a subscription. Returns the effects and the payload of the result.
+async fn subscribe(
+    context: &Context<'_>,
+    room: &mut Room,
+    from: &Jid,
+    payload: &Element,
+) -> Result<(Effects, Element), StanzaError> {
+    let request = Request::parse(from, payload)?;
+    let account_id = context.account_id(&request.account).await?;
+    let mut subscription = room.authorize_subscription(&request, account_id, context.now())?;
+    let is_new_subscriber = room.subscribers.get(&request.account).is_none();
+    if is_new_subscriber {
+        let is_imposed = !request.is_own() && consent::is_waived(context, room, &request).await?;
+        check_new_subscriber(context, room, &request, is_imposed).await?;
+        // The subscription records the moderator, so that the user can end it by blocking that moderator.
+        let is_by_moderator = !request.is_own() && !is_imposed;
+        if is_by_moderator {
+            subscription.added_by = Some(context.account_id(&from.to_bare()).await?);
+        }
+        context.count_event(MODULE_NAME, "subscribed", 1);
+    }
+    let result = element("subscribe", None, Some(&subscription.nick), subscription.nodes);
+    Ok((room.subscribe(request.account, subscription), result))
 }
 
 /// Checks the address, consent and limits of a new subscriber. `is_imposed` means that an administrator subscribes
@@ -71,13 +85,17 @@ async fn check_new_subscriber(
     match context.domain_kind(request.account.domain()) {
         None => return refused("This server has no route to the subscriber's domain."),
         Some(DomainKind::Service) => return refused("A room or another service cannot be a subscriber."),
-        kind => room.check_subscriber_limit(&request.account, kind == Some(DomainKind::Remote))?,
+        Some(kind) => {
+            let is_remote = kind == DomainKind::Remote;
+            room.check_subscriber_limit(&request.account, is_remote)?;
+        }
     }
     let settings = room.subscribers.settings;
     let own_limit = context.limits_of(&request.account).await?.room_subscriptions;
     let mut limit = u64::from(own_limit.unwrap_or(settings.subscriptions_per_account));
 
-    if !request.is_own() && !is_imposed {
+    let is_by_moderator = !request.is_own() && !is_imposed;
+    if is_by_moderator {
         consent::check(context, settings.subscribe_others, request).await?;
         // Other users must not be able to use up an account's quota.
         limit = limit.div_ceil(2);
@@ -85,6 +103,7 @@ async fn check_new_subscriber(
     if !is_imposed {
         check_rules_allow_join(context, &request.account)?;
     }
+    // A limit of 0 means that there is none.
     if limit > 0 && context.store().data_count(room.jid.domain(), &subscription_key(&request.account)).await? >= limit {
         let text = format!("{} has reached the limit of {limit} subscriptions.", request.account);
         return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
@@ -124,9 +143,10 @@ pub(crate) async fn list_own(
 /// Applies the changes of affiliations that were made outside the room: in its groups, or in the service's
 /// configuration.
 pub(crate) async fn review(context: &Context<'_>, room: &mut Room, effects: &mut Effects) -> Result<(), StanzaError> {
-    if !std::mem::take(&mut room.subscribers.needs_review) {
+    if !room.subscribers.needs_review {
         return Ok(());
     }
+    room.subscribers.needs_review = false;
     let outdated = room.outdated_subscribers();
     if !outdated.is_empty() {
         // A rename reaches a room and its groups in any order, and counts as a pending removal of the old address
@@ -137,7 +157,8 @@ pub(crate) async fn review(context: &Context<'_>, room: &mut Room, effects: &mut
     Ok(())
 }
 
-/// The changes of subscriptions among a room's store changes.
+/// The changes of subscriptions among a room's store changes: each account with its subscription's new stored value,
+/// or with `None` if it has unsubscribed.
 pub(crate) fn changed_subscriptions(changes: &[Change]) -> Vec<(BareJid, Option<bytes::Bytes>)> {
     let account = |key: &str| BareJid::from_prepared(key.strip_prefix(KEY_PREFIX)?).ok();
     let parse = |change: &Change| match change {
@@ -151,8 +172,9 @@ pub(crate) fn changed_subscriptions(changes: &[Change]) -> Vec<(BareJid, Option<
 /// Tells accounts that their subscriptions have changed. Call it once the changes are durable.
 pub(crate) fn signal_changes(context: &Context<'_>, changes: Vec<(BareJid, Option<bytes::Bytes>)>) {
     for (account, value) in changes {
-        let topic = if value.is_some() { "subscribed" } else { "unsubscribed" };
-        context.count_event(MODULE_NAME, "unsubscribed", usize::from(value.is_none()));
+        let has_unsubscribed = value.is_none();
+        let topic = if has_unsubscribed { "unsubscribed" } else { "subscribed" };
+        context.count_event(MODULE_NAME, "unsubscribed", usize::from(has_unsubscribed));
         context.signal(CHANGED_SIGNAL, topic, value.unwrap_or_default(), &[account.into()]);
     }
 }

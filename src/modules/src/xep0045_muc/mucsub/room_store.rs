@@ -32,12 +32,13 @@ pub(crate) struct WrappedMessage {
 }
 
 impl SubscribedRoom {
+    /// `None` if the subscription does not include messages, or is not in force.
     fn new(context: &Context<'_>, jid: BareJid, Subscription { since, nodes, .. }: Subscription) -> Option<Self> {
         let gets_messages = nodes.contains(Node::Messages) && is_in_force(context, &jid);
         gets_messages.then_some(Self { jid, since, nodes, ended_id: None })
     }
 
-    /// All such rooms, sorted by JID.
+    /// All rooms whose messages the account subscribes to, sorted by JID.
     pub(crate) async fn load_all(context: &Context<'_>) -> Result<Vec<Self>, StoreError> {
         let all = subscriptions_of(context.store(), &context.account.jid).await?;
         Ok(all.into_iter().filter_map(|(room, subscription)| Self::new(context, room, subscription)).collect())
@@ -49,7 +50,8 @@ impl SubscribedRoom {
             return None;
         }
         let first = periods.first()?;
-        let unexpired = StoredId::first_at_or_after(retention_cutoff(first.retention_days.unwrap_or(0), context.now()));
+        let retention_days = first.retention_days.unwrap_or(0);
+        let unexpired = StoredId::first_at_or_after(retention_cutoff(retention_days, context.now()));
         let ended_id = periods.last().map(Period::last_id);
         Some(Self { jid: jid.clone(), since: first.since.max(unexpired), nodes: first.nodes, ended_id })
     }
@@ -61,14 +63,18 @@ impl SubscribedRoom {
         let ended = Period::load_all(context).await?;
         let ended = ended.iter().filter_map(|(room, periods)| Self::from_periods(context, room, periods));
         // For a room that is in both lists, the map keeps the entry of the ended subscriptions.
-        Ok(BTreeMap::from_iter(current.into_iter().chain(ended).map(|it| (it.jid.clone(), it))).into_values().collect())
+        let by_jid = BTreeMap::from_iter(current.into_iter().chain(ended).map(|room| (room.jid.clone(), room)));
+        Ok(by_jid.into_values().collect())
     }
 
+    /// Like `load_all_with_ended`, for one room.
     pub(super) async fn load_with_ended(context: &Context<'_>, room: &BareJid) -> Result<Option<Self>, StoreError> {
         let current = Self::load(context, room).await?;
-        Ok(Self::from_periods(context, room, &Period::load(context, room, &context.account.jid).await?).or(current))
+        let periods = Period::load(context, room, &context.account.jid).await?;
+        Ok(Self::from_periods(context, room, &periods).or(current))
     }
 
+    /// `None` if the account has no current subscription to the room's messages.
     pub(super) async fn load(context: &Context<'_>, room: &BareJid) -> Result<Option<Self>, StoreError> {
         let value = context.store().data(room, &subscription_key(&context.account.jid)).await?;
         Ok(value.and_then(|value| Self::new(context, room.clone(), Subscription::parse(&value)?)))
@@ -77,10 +83,12 @@ impl SubscribedRoom {
     /// Leaves out the messages that are past the room's retention, which the store may still be deleting.
     pub(crate) async fn skip_expired(&mut self, context: &Context<'_>) -> Result<(), StoreError> {
         let days = context.store().data(&self.jid, RETENTION_DAYS_KEY).await?.and_then(|it| parse_retention_days(&it));
-        self.since = self.since.max(StoredId::first_at_or_after(retention_cutoff(days.unwrap_or(0), context.now())));
+        let cutoff = retention_cutoff(days.unwrap_or(0), context.now());
+        self.since = self.since.max(StoredId::first_at_or_after(cutoff));
         Ok(())
     }
 
+    /// Wraps a stored message in the event that carries it to the subscriber.
     /// Returns `None` if the subscription does not cover the message, or the account blocks its sender.
     pub(crate) fn wrap(
         &self,

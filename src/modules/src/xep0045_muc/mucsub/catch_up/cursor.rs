@@ -48,24 +48,27 @@ impl Cursor {
         if page.is_empty() && !self.may_have_ended {
             return Ok(true);
         }
-        // Read after the page, so that a removed subscriber gets no message from after the removal.
+        // The subscription is read after the page, so that a removed subscriber gets no message from after the removal.
         let current = SubscribedRoom::load(context, room).await?;
         for period in Period::load(context, room, &context.account.jid).await? {
             self.may_have_ended = true;
-            if !self.deliver_period(context, session, room, &period, before, backlog_max).await? {
+            let is_period_done = self.deliver_period(context, session, room, &period, before, backlog_max).await?;
+            if !is_period_done {
                 return Ok(false);
             }
         }
         if page.is_empty() {
             return Ok(true);
         }
-        let Some(mut room) = current else { return Ok(true) };
-        self.bound_backlog(context, &mut room, page.len(), before, backlog_max).await?;
+        let Some(mut subscribed) = current else { return Ok(true) };
+        self.bound_backlog(context, &mut subscribed, page.len(), before, backlog_max).await?;
         let is_last_page = page.len() < PAGE_MESSAGES as usize;
-        Ok(self.deliver(context, session, &room, &page).await? && is_last_page)
+        let is_page_delivered = self.deliver(context, session, &subscribed, &page).await?;
+        Ok(is_page_delivered && is_last_page)
     }
 
-    /// Like [`Cursor::deliver_page`], for an ended subscription.
+    /// Like [`Cursor::deliver_page`], for an ended subscription: delivers its next messages and, after the last of
+    /// them, the notice of its end. Returns whether none is left.
     async fn deliver_period(
         &mut self,
         context: &Context<'_>,
@@ -76,6 +79,7 @@ impl Cursor {
         backlog_max: u32,
     ) -> Result<bool, StoreError> {
         let before = before.unwrap_or(StoredId(u64::MAX));
+        // `end` is exclusive, whereas `period.until` is the last id that the subscription covers.
         let end = before.min(StoredId(period.until.0 + 1));
         let has_unread_ids = self.id.0 + 1 < end.0;
         if has_unread_ids
@@ -84,28 +88,45 @@ impl Cursor {
             let query = StoredQuery { after: Some(self.id), before: Some(end), limit: PAGE_MESSAGES, ..ARCHIVE_QUERY };
             let mut page = context.store().log_page(jid, &query).await?;
             let is_last_page = page.len() < PAGE_MESSAGES as usize;
-            match page.len() {
+            if page.is_empty() {
                 // The room may have been destroyed, and then keeps the messages outside its archive.
-                0 => page = retained::read(context, jid, period, self.id, end, backlog_max).await?,
-                count => self.bound_backlog(context, &mut room, count, Some(end), backlog_max).await?,
+                page = retained::read(context, jid, period, self.id, end, backlog_max).await?;
+            } else {
+                self.bound_backlog(context, &mut room, page.len(), Some(end), backlog_max).await?;
             }
-            if !(self.deliver(context, session, &room, &page).await? && is_last_page) {
+            let is_page_delivered = self.deliver(context, session, &room, &page).await?;
+            if !is_page_delivered || !is_last_page {
                 return Ok(false);
             }
+            // The cursor moves to the last id before `end`. The messages after it form a new backlog with its own
+            // limit.
             self.id = StoredId(end.0 - 1);
             self.is_backlog_bounded = false;
         }
-        if let Some((node, notice)) = &period.notice
-            && self.id < period.last_id()
-            && period.last_id() < before
-        {
-            self.id = period.last_id();
-            let inner = Envelope { logged: self.id.0, ..Envelope::clone(notice) };
-            if context.may_receive(&inner) {
-                context.deliver_missed(session, jid, &inner, wrap(jid, *node, &context.random_id(), &inner));
-            }
-        }
+        self.deliver_end_notice(context, session, jid, period, before);
         Ok(true)
+    }
+
+    /// Delivers the notice that a subscription has ended, if it has one whose id is between the cursor and `before`.
+    fn deliver_end_notice(
+        &mut self,
+        context: &Context<'_>,
+        session: &Session,
+        jid: &BareJid,
+        period: &Period,
+        before: StoredId,
+    ) {
+        let Some((node, notice)) = &period.notice else { return };
+        let notice_id = period.last_id();
+        let is_due = self.id < notice_id && notice_id < before;
+        if !is_due {
+            return;
+        }
+        self.id = notice_id;
+        let inner = Envelope { logged: notice_id.0, ..Envelope::clone(notice) };
+        if context.may_receive(&inner) {
+            context.deliver_missed(session, jid, &inner, wrap(jid, *node, &context.random_id(), &inner));
+        }
     }
 
     /// Skips the messages that precede the subscription, have expired, or exceed the limit. The next page has `count`
@@ -137,7 +158,8 @@ impl Cursor {
         page: &[StoredMessage],
     ) -> Result<bool, StoreError> {
         let ids = context.load_archive_ids().await?;
-        for message in &page[page.partition_point(|it| it.id <= self.id)..] {
+        let first_unread = page.partition_point(|it| it.id <= self.id);
+        for message in &page[first_unread..] {
             if !context.has_capacity(session.key) {
                 return Ok(false);
             }
@@ -158,12 +180,14 @@ impl Cursor {
         mut before: Option<StoredId>,
         count: u32,
     ) -> Result<(), StoreError> {
+        // One more message is read, because the cursor must rest on the newest message that is skipped.
         let mut remaining = count.saturating_add(1);
         while remaining > 0 {
             let limit = remaining.min(PAGE_MESSAGES);
             let query = StoredQuery { after: Some(self.id), before, limit, backwards: true, ..ARCHIVE_QUERY };
             let page = context.store().log_page(room, &query).await?;
             if page.len() < limit as usize {
+                // The backlog has at most `count` messages, so none is skipped.
                 return Ok(());
             }
             before = page.first().map(|it| it.id);

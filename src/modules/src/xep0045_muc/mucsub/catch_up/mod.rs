@@ -70,6 +70,7 @@ fn take_state(context: &mut Context<'_>) -> State {
 }
 
 impl CatchUp {
+    /// The session's progress, which is created on first use.
     fn progress<'a>(self, state: &'a mut State, session: &Session) -> &'a mut Progress {
         state.by_session_number.entry(session.key.number).or_insert_with(|| Progress::new(self.offline_messages_max))
     }
@@ -85,9 +86,10 @@ impl CatchUp {
                 && context.activity(session) != Activity::Detached
         };
         if !state.has_timer && context.sessions().iter().any(is_behind) {
+            let delay = if outcome.is_ok() { STEP_DELAY } else { RETRY_DELAY };
             // If the account has too many timers, its next room message tries again.
-            state.has_timer =
-                context.call_after(if outcome.is_ok() { STEP_DELAY } else { RETRY_DELAY }, Arc::new(self)).is_ok();
+            let scheduled = context.call_after(delay, Arc::new(self));
+            state.has_timer = scheduled.is_ok();
         }
         if !state.by_session_number.is_empty() {
             context.account.cache(state);
@@ -98,11 +100,13 @@ impl CatchUp {
     /// Starts the catch-up of a session that has begun to accept messages.
     async fn start(self, context: &mut Context<'_>, state: &mut State, session: &Session) -> Result<(), StoreError> {
         if self.offline_messages_max == 0 {
+            // Offline messages are disabled, so a login has no backlog.
             self.progress(state, session).scan = Scan::Done;
             return Ok(());
         }
         self.progress(state, session).scan = Scan::Due;
         if context.store().is_away() {
+            // The scan stays due, so the timer performs it once the database is back.
             return Ok(());
         }
         let rooms = SubscribedRoom::load_all_with_ended(context).await?;
@@ -136,7 +140,7 @@ impl CatchUp {
 }
 
 /// Advances the stored positions to the messages that these sessions' clients have, and releases the ended
-/// subscriptions that they complete.
+/// subscriptions that they complete. Returns the new positions.
 async fn update_positions(
     context: &mut Context<'_>,
     state: &State,
@@ -144,34 +148,60 @@ async fn update_positions(
     sessions: &[Arc<Session>],
 ) -> Result<Positions, StoreError> {
     let stored = positions::load(context).await?;
-    let sessions = Vec::from_iter(
-        sessions.iter().filter_map(|it| Some((context.feed_marks(it)?, state.by_session_number.get(&it.key.number)))),
-    );
-    let mut positions = Positions::from_iter(rooms.iter().filter_map(|SubscribedRoom { jid, since, .. }| {
-        let confirmed = sessions.iter().filter_map(|(marks, progress)| match progress {
-            Some(progress) => progress.confirmed_id(marks, jid),
-            None => marks.newest_confirmed(jid),
-        });
-        let newest = confirmed.chain(stored.get(jid).copied()).max()?;
-        // A position that is not past the subscription's start need not be stored.
-        if newest > *since { Some((jid.clone(), newest)) } else { None }
-    }));
+    let mut positions = advanced_positions(context, state, rooms, sessions, &stored);
+    // `rooms` omits the subscriptions that are not in force. They keep their positions.
     let suspended = stored.iter().filter(|(room, _)| !is_in_force(context, room));
     positions.extend(suspended.map(|(room, id)| (room.clone(), *id)));
     if positions != stored {
         positions::save(context, &positions).await?;
     }
-    for (room, end) in rooms.iter().filter_map(|it| Some((&it.jid, it.ended_id?))) {
+    release_completed_subscriptions(context, rooms, &positions);
+    Ok(positions)
+}
+
+/// For each room, the newest of the stored position and the ids that the sessions' clients have confirmed.
+fn advanced_positions(
+    context: &Context<'_>,
+    state: &State,
+    rooms: &[SubscribedRoom],
+    sessions: &[Arc<Session>],
+    stored: &Positions,
+) -> Positions {
+    let mut marks_and_progress = Vec::new();
+    for session in sessions {
+        let Some(marks) = context.feed_marks(session) else { continue };
+        marks_and_progress.push((marks, state.by_session_number.get(&session.key.number)));
+    }
+    let mut positions = Positions::new();
+    for room in rooms {
+        let confirmed = marks_and_progress.iter().filter_map(|(marks, progress)| match progress {
+            Some(progress) => progress.confirmed_id(marks, &room.jid),
+            None => marks.newest_confirmed(&room.jid),
+        });
+        let Some(newest) = confirmed.chain(stored.get(&room.jid).copied()).max() else { continue };
+        // A position that is not past the subscription's start need not be stored.
+        if newest > room.since {
+            positions.insert(room.jid.clone(), newest);
+        }
+    }
+    positions
+}
+
+/// Tells each room with ended subscriptions that it may delete them, once the account's position has reached their end
+/// and no session from before the end still lacks their messages.
+fn release_completed_subscriptions(context: &Context<'_>, rooms: &[SubscribedRoom], positions: &Positions) {
+    for room in rooms {
+        let Some(end) = room.ended_id else { continue };
         let is_behind = |session: &Arc<Session>| {
             session.accepts_messages()
                 && session.bound_at <= end.arrival_time()
-                && context.feed_marks(session).and_then(|marks| marks.newest_confirmed(room)) < Some(end)
+                && context.feed_marks(session).and_then(|marks| marks.newest_confirmed(&room.jid)) < Some(end)
         };
-        if positions.get(room) >= Some(&end) && !context.sessions().iter().any(is_behind) {
-            super::ended::report_received(context, room, end);
+        let has_reached_end = positions.get(&room.jid).is_some_and(|position| *position >= end);
+        if has_reached_end && !context.sessions().iter().any(is_behind) {
+            super::ended::report_received(context, &room.jid, end);
         }
     }
-    Ok(positions)
 }
 
 #[async_trait]
@@ -183,9 +213,9 @@ impl FeedReader for CatchUp {
         if outcome.is_err() {
             progress.scan = Scan::Due;
         }
-        let is_due = outcome == Ok(true);
+        let may_deliver_stanza = outcome == Ok(true);
         self.finish(context, state, outcome.map(drop));
-        is_due
+        may_deliver_stanza
     }
 }
 
@@ -258,7 +288,9 @@ impl Hook<Timer> for CatchUp {
         for session in context.sessions() {
             // A query would block the account's live traffic until the database is back.
             if session.accepts_messages() && !context.store().is_away() {
-                outcome = outcome.and(self.progress(&mut state, &session).step(context, &session).await);
+                let stepped = self.progress(&mut state, &session).step(context, &session).await;
+                // The first error is kept, and the other sessions still take their step.
+                outcome = outcome.and(stepped);
             }
         }
         self.finish(context, state, outcome)

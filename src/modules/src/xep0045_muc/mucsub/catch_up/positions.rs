@@ -17,6 +17,7 @@ pub(super) async fn load(context: &mut Context<'_>) -> Result<Positions, StoreEr
     load_from(context, STORAGE_KEY).await
 }
 
+/// Reads positions from the account's value under `key`.
 /// A line that cannot be parsed is left out, so its room's messages are delivered again.
 pub(super) async fn load_from(context: &mut Context<'_>, key: &str) -> Result<Positions, StoreError> {
     let value = context.read_value(key).await?.unwrap_or_default();
@@ -31,11 +32,11 @@ pub(super) async fn save(context: &Context<'_>, positions: &Positions) -> Result
     save_as(context, STORAGE_KEY, positions).await
 }
 
+/// Writes positions to the account's value under `key`. Without any, it removes the value.
 pub(super) async fn save_as(context: &Context<'_>, key: &str, positions: &Positions) -> Result<(), StoreError> {
     let lines = Vec::from_iter(positions.iter().map(|(room, id)| format!("{} {room}", id.0)));
     let key = key.to_owned();
     let value = lines.join("\n").into();
-    context
-        .write(vec![if lines.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } }])
-        .await
+    let change = if lines.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } };
+    context.write(vec![change]).await
 }

@@ -26,6 +26,7 @@ pub(super) enum Scan {
     Done,
 }
 
+/// How far one session has got in each of its account's subscribed rooms.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
     pub(super) scan: Scan,
@@ -49,7 +50,8 @@ impl Progress {
         !self.cursors.is_empty()
     }
 
-    /// The id up to which the client has a room's messages, or was not to get them.
+    /// The id up to which each of a room's messages was either confirmed by the client or skipped. The cursor counts
+    /// only if no queued message is still unconfirmed.
     pub(super) fn confirmed_id(&self, marks: &FeedMarks, room: &BareJid) -> Option<StoredId> {
         let confirmed = marks.newest_confirmed(room);
         let is_all_confirmed = confirmed == marks.newest_queued(room);
@@ -60,10 +62,9 @@ impl Progress {
     /// Starts a session that has just become available at the account's positions.
     pub(super) fn start_at(&mut self, rooms: Vec<SubscribedRoom>, positions: &Positions) {
         for SubscribedRoom { jid, since, ended_id, .. } in rooms {
-            self.cursors.insert(
-                jid.clone(),
-                Cursor::new(since.max(positions.get(&jid).copied().unwrap_or_default()), ended_id.is_some()),
-            );
+            let position = positions.get(&jid).copied().unwrap_or_default();
+            let may_have_ended = ended_id.is_some();
+            self.cursors.insert(jid.clone(), Cursor::new(since.max(position), may_have_ended));
             self.pending_rooms.insert(jid);
         }
         self.scan = Scan::Done;
@@ -73,17 +74,7 @@ impl Progress {
     pub(super) async fn step(&mut self, context: &mut Context<'_>, session: &Session) -> Result<(), StoreError> {
         if self.scan == Scan::Due {
             let Some(marks) = context.feed_marks(session) else { return Ok(()) };
-            let positions = positions::load(context).await?;
-            for room in SubscribedRoom::load_all_with_ended(context).await? {
-                if !self.pending_rooms.contains(&room.jid) {
-                    let cursor = match self.known_id(&marks, &room.jid) {
-                        Some(known) => Cursor { may_have_ended: room.ended_id.is_some(), ..Cursor::continuing(known) },
-                        None => Cursor::new(self.first_id(session, &room, &positions), room.ended_id.is_some()),
-                    };
-                    self.cursors.insert(room.jid.clone(), cursor);
-                    self.pending_rooms.insert(room.jid);
-                }
-            }
+            self.mark_all_rooms_pending(context, session, &marks).await?;
             self.scan = Scan::Done;
         }
         for _ in 0..PAGES_PER_STEP {
@@ -98,6 +89,33 @@ impl Progress {
         Ok(())
     }
 
+    /// Makes each of the account's rooms pending, with a cursor where the session left off. Rooms that are already
+    /// pending keep their cursors.
+    async fn mark_all_rooms_pending(
+        &mut self,
+        context: &mut Context<'_>,
+        session: &Session,
+        marks: &FeedMarks,
+    ) -> Result<(), StoreError> {
+        let positions = positions::load(context).await?;
+        for room in SubscribedRoom::load_all_with_ended(context).await? {
+            if self.pending_rooms.contains(&room.jid) {
+                continue;
+            }
+            let may_have_ended = room.ended_id.is_some();
+            let cursor = match self.known_id(marks, &room.jid) {
+                Some(known) => Cursor { may_have_ended, ..Cursor::continuing(known) },
+                None => Cursor::new(self.first_id(session, &room, &positions), may_have_ended),
+            };
+            self.cursors.insert(room.jid.clone(), cursor);
+            self.pending_rooms.insert(room.jid);
+        }
+        Ok(())
+    }
+
+    /// Delivers the stored messages that the session lacks before the live `stanza`. Returns `true` if the session may
+    /// now get the stanza, and `false` if it has the stanza already or the stanza is left to the catch-up.
+    ///
     /// See [`FeedReader::fill_gap`](vesta_engine::feed::FeedReader::fill_gap).
     pub(super) async fn fill_gap(
         &mut self,
@@ -107,10 +125,15 @@ impl Progress {
     ) -> Result<bool, StoreError> {
         let Some(room) = stanza.sender_bare_jid() else { return Ok(false) };
         if self.pending_rooms.contains(&room) {
-            self.cursors.entry(room).and_modify(|cursor| cursor.may_have_ended = true);
+            // The catch-up delivers the stanza in its turn. The stanza may be the notice of an ended subscription,
+            // which is not in the room's store, so the cursor must look for those too.
+            if let Some(cursor) = self.cursors.get_mut(&room) {
+                cursor.may_have_ended = true;
+            }
             return Ok(false);
         }
         let Some(marks) = context.feed_marks(session) else {
+            // Without the session's high-water marks the gap is unknown, so all rooms are checked later.
             self.scan = Scan::Due;
             return Ok(false);
         };
@@ -121,16 +144,23 @@ impl Progress {
             Some(known) if known >= id => return Ok(false),
             Some(known) => known,
             None => match SubscribedRoom::load_with_ended(context, &room).await? {
-                Some(room) => self.first_id(session, &room, &positions::load(context).await?),
+                Some(subscribed) => {
+                    let positions = positions::load(context).await?;
+                    self.first_id(session, &subscribed, &positions)
+                }
+                // The account does not subscribe to the room's messages, so it has missed none.
                 None => return Ok(true),
             },
         };
         if known < needed || !context.has_capacity(session.key) {
             self.cursors.insert(room.clone(), Cursor::continuing(known));
             self.pending_rooms.insert(room.clone());
+            if !context.has_capacity(session.key) {
+                return Ok(false);
+            }
+            // `before` is exclusive, and the message `needed` must be delivered too.
             let before = Some(StoredId(needed.0 + 1));
-            let is_gap_filled =
-                context.has_capacity(session.key) && self.deliver_page(context, session, &room, before).await?;
+            let is_gap_filled = self.deliver_page(context, session, &room, before).await?;
             if !is_gap_filled {
                 return Ok(false);
             }
@@ -140,7 +170,8 @@ impl Progress {
         Ok(true)
     }
 
-    /// Returns whether the session has caught up with the room.
+    /// Delivers a page of a pending room's messages. Returns whether the session has caught up with the room, which is
+    /// then no longer pending.
     async fn deliver_page(
         &mut self,
         context: &Context<'_>,
@@ -149,10 +180,11 @@ impl Progress {
         before: Option<StoredId>,
     ) -> Result<bool, StoreError> {
         let backlog_max = if self.offline_messages_max == 0 { GAP_MESSAGES_MAX } else { self.offline_messages_max };
-        if let Some(cursor) = self.cursors.get_mut(room)
-            && !cursor.deliver_page(context, session, room, before, backlog_max).await?
-        {
-            return Ok(false);
+        if let Some(cursor) = self.cursors.get_mut(room) {
+            let has_caught_up = cursor.deliver_page(context, session, room, before, backlog_max).await?;
+            if !has_caught_up {
+                return Ok(false);
+            }
         }
         self.pending_rooms.remove(room);
         Ok(true)
@@ -164,11 +196,15 @@ impl Progress {
     }
 
     /// Where a session starts in a room from which it has no message. Another device may have advanced the account's
-    /// position since the session was bound.
+    /// position since the session was bound, so the session starts no later than at the time of its binding.
     fn first_id(&self, session: &Session, room: &SubscribedRoom, positions: &Positions) -> StoredId {
-        let bound = StoredId(StoredId::first_at_or_after(session.bound_at).0.saturating_sub(1));
-        let position =
-            if self.offline_messages_max == 0 { bound } else { positions.get(&room.jid).copied().unwrap_or_default() };
-        room.since.max(position.min(bound))
+        let StoredId(first_after_binding) = StoredId::first_at_or_after(session.bound_at);
+        let last_before_binding = StoredId(first_after_binding.saturating_sub(1));
+        let has_offline_messages = self.offline_messages_max > 0;
+        if !has_offline_messages {
+            return room.since.max(last_before_binding);
+        }
+        let position = positions.get(&room.jid).copied().unwrap_or_default();
+        room.since.max(position.min(last_before_binding))
     }
 }

@@ -1,7 +1,8 @@
 //! Ended subscriptions, whose accounts still get the messages up to the end, and the reason for it.
 //!
-//! The write that ends a subscription adds a [`Period`] to a grant in the room. It stays until the account reports that
-//! a client has it all, or until it expires.
+//! A [`Period`] is the range of a room's messages that an ended subscription covered. The write that ends a
+//! subscription adds its period to a grant in the room. The period stays until the account reports that a client has
+//! all of its messages, or until it expires.
 //!
 //! Copying the messages to offline storage instead would cost a write per subscriber and message, and could not be
 //! atomic with the end.
@@ -69,33 +70,41 @@ pub(crate) fn register(hooks: &mut Hooks) {
 pub(crate) async fn record(context: &Context<'_>, effects: &mut Effects) -> Result<(), StoreError> {
     let room = &context.account.jid;
     let stored = Summary::load(context).await?;
-    let has_earlier = stored.is_some();
+    let has_earlier_periods = stored.is_some();
     let mut summary = stored.unwrap_or(Summary { count: 0, first_expiry: Timestamp(u64::MAX) });
     let mut notice_ids = BTreeMap::new();
     for (account, mut period) in std::mem::take(&mut effects.ended_subscriptions) {
         period.ended_at = context.now();
-        // A period and its notification share one `Arc`, so its address finds the notification below.
+        // A period and its notification share one `Arc`, so the `Arc`'s address identifies the notification.
         if let Some((_, stanza)) = &period.notice {
             notice_ids.insert(Arc::as_ptr(stanza).addr(), period.last_id());
         }
         if context.routes.is_host(account.domain()) {
-            let mut periods = if has_earlier { Period::load(context, room, &account).await? } else { Vec::new() };
-            summary = Summary { count: summary.count + 1, first_expiry: summary.first_expiry.min(period.expiry()) };
+            let mut periods =
+                if has_earlier_periods { Period::load(context, room, &account).await? } else { Vec::new() };
+            summary.count += 1;
+            summary.first_expiry = summary.first_expiry.min(period.expiry());
             periods.push(period);
-            effects
-                .store_changes
-                .push(period::save(period::key(&account), &periods[periods.len().saturating_sub(PERIODS_MAX)..]));
+            let newest_periods = &periods[periods.len().saturating_sub(PERIODS_MAX)..];
+            effects.store_changes.push(period::save(period::key(&account), newest_periods));
         }
     }
     if summary.count > 0 {
         effects.store_changes.push(summary.to_change());
     }
+    assign_notice_ids(effects, &notice_ids);
+    Ok(())
+}
+
+/// Gives each notification that announces the end of a subscription its id. The keys of `notice_ids` are the memory
+/// addresses of the notices.
+fn assign_notice_ids(effects: &mut Effects, notice_ids: &BTreeMap<usize, StoredId>) {
     for notification in &mut effects.notifications {
-        if let Some(id) = notice_ids.get(&Arc::as_ptr(&notification.stanza).addr()) {
+        let address = Arc::as_ptr(&notification.stanza).addr();
+        if let Some(id) = notice_ids.get(&address) {
             Arc::make_mut(&mut notification.stanza).logged = id.0;
         }
     }
-    Ok(())
 }
 
 /// Whether this is the data of a room that exists only for its former subscribers.
@@ -118,7 +127,8 @@ pub(crate) async fn remove_room(
     data.retain(|(key, _)| key.starts_with(period::KEY_PREFIX));
     let periods = Vec::from_iter(data.iter().flat_map(|(_, value)| Period::parse_all(value)));
     let mut changes = retained::copy(context, &periods, messages_max).await?;
-    changes.extend(data.into_iter().map(|(key, value)| Change::DataPut { key, value }).chain([summary.to_change()]));
+    changes.extend(data.into_iter().map(|(key, value)| Change::DataPut { key, value }));
+    changes.push(summary.to_change());
     kept_archives::keep(context, archive).await?;
     context.replace_entity(changes).await
 }
@@ -128,24 +138,27 @@ pub(super) fn report_received(context: &Context<'_>, room: &BareJid, id: StoredI
     context.signal(RECEIVED_SIGNAL, &id.0.to_string(), Default::default(), &[room.clone().into()]);
 }
 
+/// Handles `RECEIVED_SIGNAL` on the room's shard.
 struct Release;
 
 #[async_trait]
 impl Hook<Signal> for Release {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
-        if let Ok(id) = signal.topic.parse()
-            && let Err(error) = release(context, &signal.from, StoredId(id)).await
-        {
+        let Ok(id) = signal.topic.parse() else { return Flow::Continue };
+        if let Err(error) = release(context, &signal.from, StoredId(id)).await {
             tracing::warn!(room = %context.account.jid, %error, "cannot delete an ended subscription yet; check the database");
         }
         Flow::Continue
     }
 }
 
+/// Deletes the account's periods that end at or before `up_to`. After the room's last period, it prunes the room.
 async fn release(context: &mut Context<'_>, account: &BareJid, up_to: StoredId) -> Result<(), StoreError> {
     let Some(mut summary) = Summary::load(context).await? else { return Ok(()) };
     let mut periods = Period::load(context, &context.account.jid, account).await?;
-    let released = periods.extract_if(.., |it| it.last_id() <= up_to).count();
+    let count_before = periods.len();
+    periods.retain(|it| it.last_id() > up_to);
+    let released = count_before - periods.len();
     summary.count = summary.count.saturating_sub(released);
     context.write(vec![period::save(period::key(account), &periods), summary.to_change()]).await?;
     if summary.count == 0 { prune(context).await } else { Ok(()) }
@@ -167,17 +180,22 @@ async fn prune(context: &mut Context<'_>) -> Result<(), StoreError> {
     let mut remaining = Vec::new();
     for (key, value) in data.iter().filter(|(key, _)| key.starts_with(period::KEY_PREFIX)) {
         let mut periods = Period::parse_all(value);
-        if periods.extract_if(.., |it| it.expiry() <= context.now()).count() > 0 {
+        let count_before = periods.len();
+        periods.retain(|it| it.expiry() > context.now());
+        if periods.len() < count_before {
             changes.push(period::save(key.clone(), &periods));
         }
         remaining.extend(periods);
     }
     changes.extend(retained::drop_unneeded(&remaining));
-    changes.push(match remaining.iter().map(Period::expiry).min() {
-        Some(first_expiry) => Summary { count: remaining.len(), first_expiry }.to_change(),
-        None if is_destroyed_room(&data) => return context.remove_entity().await,
-        None => Change::DataRemove { key: SUMMARY_KEY.into() },
-    });
+    if let Some(first_expiry) = remaining.iter().map(Period::expiry).min() {
+        changes.push(Summary { count: remaining.len(), first_expiry }.to_change());
+    } else if is_destroyed_room(&data) {
+        // The room existed only for its periods, and none is left.
+        return context.remove_entity().await;
+    } else {
+        changes.push(Change::DataRemove { key: SUMMARY_KEY.into() });
+    }
     context.write(changes).await
 }
 
@@ -193,7 +211,8 @@ fn describe(stored: &StaleValue) -> CatalogEntry {
 /// once an hour.
 pub(crate) async fn prune_expired(call: &CommandContext, services: &[BareJid]) -> vesta_management::coded::Result<()> {
     const HOUR_MS: u64 = 3_600_000;
-    let bound = Some(number_key(call.now().0 / HOUR_MS * HOUR_MS));
+    let start_of_hour_ms = call.now().0 / HOUR_MS * HOUR_MS;
+    let bound = Some(number_key(start_of_hour_ms));
     let due = CatalogQuery { descending: true, bound, limit: usize::MAX, ..Default::default() };
     for service in services {
         EXPIRIES.update(call.database(), service).await?;

@@ -23,17 +23,23 @@ const COLLECTION: &str = "undelivered";
 /// The value has the secrets of the destroyed rooms of this name, one per line.
 const SECRETS_KEY: &str = "undelivered-secrets";
 
+/// No further page of the archive is copied once the retained messages have this size.
 const BYTES_MAX: usize = 8 << 20;
 const PAGE_MESSAGES: u32 = 64;
 
-/// The ids that a period may read. The first subscriber of an empty room has a `since` of at most 1, which is below the
-/// messages of an earlier room. Such a period therefore starts at the time of the subscription.
+/// The ids of the retained messages that a period may read.
+///
+/// A period normally starts after its `since`. But the first subscriber of an empty room has a `since` of at most 1,
+/// which would also cover the retained messages of an earlier room of the same name. Such a period therefore starts at
+/// the time of the subscription.
 fn readable_ids(period: &Period) -> RangeInclusive<u64> {
+    let began_in_empty_room = period.since.0 <= 1;
     let first =
-        if period.since.0 > 1 { period.since.0 + 1 } else { StoredId::first_at_or_after(period.subscribed_at).0 };
+        if began_in_empty_room { StoredId::first_at_or_after(period.subscribed_at).0 } else { period.since.0 + 1 };
     first..=period.until.0
 }
 
+/// The newest `limit` retained messages with these ids.
 async fn read_range(
     context: &Context<'_>,
     room: &BareJid,
@@ -44,7 +50,7 @@ async fn read_range(
     Ok(items.map(|(entry, stanza)| StoredMessage { id: StoredId(entry.position), archived: true, stanza }).collect())
 }
 
-/// The newest `limit` messages of a period between two ids.
+/// The newest `limit` messages of a period between two ids, both of which are exclusive.
 pub(crate) async fn read(
     context: &Context<'_>,
     room: &BareJid,
@@ -53,13 +59,19 @@ pub(crate) async fn read(
     before: StoredId,
     limit: u32,
 ) -> Result<Vec<StoredMessage>, StoreError> {
-    let ids = (after.0 + 1).max(*readable_ids(period).start())..=before.0 - 1;
+    let first = (after.0 + 1).max(*readable_ids(period).start());
+    let last = before.0 - 1;
+    let ids = first..=last;
     if ids.is_empty() { Ok(Vec::new()) } else { read_range(context, room, ids, limit).await }
 }
 
-/// The changes that keep the newest `count` messages of these periods, from the room's archive and from earlier rooms
-/// of its name.
-pub(super) async fn copy(context: &Context<'_>, periods: &[Period], count: u32) -> Result<Vec<Change>, StoreError> {
+/// The newest `count` messages of these periods. They come from the room's archive and, if that has too few, from the
+/// retained messages of earlier rooms of its name.
+async fn newest_messages(
+    context: &Context<'_>,
+    periods: &[Period],
+    count: u32,
+) -> Result<Vec<StoredMessage>, StoreError> {
     let store = context.store();
     let room = &context.account.jid;
     let until = periods.iter().map(|it| it.until.0).max().unwrap_or(0);
@@ -69,24 +81,32 @@ pub(super) async fn copy(context: &Context<'_>, periods: &[Period], count: u32) 
     let mut messages = Vec::new();
     let mut bytes = 0;
     while messages.len() < count as usize && bytes < BYTES_MAX {
-        query.limit = PAGE_MESSAGES.min(count - messages.len() as u32);
+        let missing = count - messages.len() as u32;
+        query.limit = PAGE_MESSAGES.min(missing);
         let page = store.log_page(room, &query).await?;
         let Some(oldest) = page.first() else {
-            messages.extend(read_range(context, room, 0..=until, count - messages.len() as u32).await?);
+            messages.extend(read_range(context, room, 0..=until, missing).await?);
             break;
         };
         query.before = Some(oldest.id);
         bytes += page.iter().map(|it| it.stanza.len()).sum::<usize>();
         messages.extend(page);
     }
+    Ok(messages)
+}
+
+/// The changes that retain the newest `count` messages of these periods, together with the secrets and the marks by
+/// which an erasure finds their authors.
+pub(super) async fn copy(context: &Context<'_>, periods: &[Period], count: u32) -> Result<Vec<Change>, StoreError> {
+    let messages = newest_messages(context, periods, count).await?;
     if messages.is_empty() {
         return Ok(Vec::new());
     }
-    let secrets = load_secrets(store, room).await?;
-    let secrets = Change::DataPut { key: SECRETS_KEY.into(), value: secrets.join("\n").into() };
+    let secrets = load_secrets(context.store(), &context.account.jid).await?;
+    let put_secrets = Change::DataPut { key: SECRETS_KEY.into(), value: secrets.join("\n").into() };
     let authors = BTreeMap::from_iter(messages.iter().filter_map(author));
     let marks = authors.iter().map(|(id, occupant_id)| Mark::Retained.put(id, occupant_id));
-    Ok(messages.into_iter().map(put).chain([secrets]).chain(marks).collect())
+    Ok(messages.into_iter().map(put).chain([put_secrets]).chain(marks).collect())
 }
 
 /// Stands for the authors and moderators of whom only the occupant id is known. Every erasure asks the rooms that have
@@ -102,10 +122,14 @@ fn author(stored: &StoredMessage) -> Option<(AccountId, String)> {
         return None;
     }
     let message = Element::parse(&stored.stanza).ok()?;
-    Some(match audit::author(&message) {
-        Some(id) if !contains(ns::MODERATION) => (id, retraction::author(&message).1.to_owned()),
-        _ => (unknown_author(), String::new()),
-    })
+    // A moderated message also involves its moderator, whose account is not known.
+    if let Some(id) = audit::author(&message)
+        && !contains(ns::MODERATION)
+    {
+        let (_room, occupant_id) = retraction::author(&message);
+        return Some((id, occupant_id.to_owned()));
+    }
+    Some((unknown_author(), String::new()))
 }
 
 /// The secrets of the occupant ids in a room, and in the destroyed rooms of its name that have left messages.
@@ -131,14 +155,17 @@ pub(super) fn drop_unneeded(periods: &[Period]) -> Vec<Change> {
     }
 }
 
+/// Deletes the retained messages of these authors from the context's room, and removes their marks.
 pub(super) async fn erase(context: &Context<'_>, authors: &[AccountId]) -> Result<(), StoreError> {
     let room = &context.account.jid;
     let secrets = load_secrets(context.store(), room).await?;
     let messages = read_range(context, room, ALL_POSITIONS, u32::MAX).await?;
-    let erased =
-        messages.iter().filter(|it| Element::parse(&it.stanza).is_ok_and(|it| is_from_any(&it, &secrets, authors)));
+    let erased = messages
+        .iter()
+        .filter(|stored| Element::parse(&stored.stanza).is_ok_and(|message| is_from_any(&message, &secrets, authors)));
     let mut changes = Vec::from_iter(erased.map(|it| remove(it.id.0..=it.id.0)));
     changes.extend(authors.iter().map(|it| Mark::Retained.remove(it)));
+    // Any retained message may be from an unknown author, so that mark stays as long as there are messages.
     if messages.is_empty() {
         changes.push(Mark::Retained.remove(&unknown_author()));
     }
