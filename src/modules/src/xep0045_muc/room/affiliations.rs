@@ -37,6 +37,11 @@ enum Change {
     Affiliation { user: BareJid, new_affiliation: Affiliation, nick: Option<String> },
 }
 
+/// The bytes that one affiliation counts towards `AFFILIATIONS_BYTES_MAX`.
+fn entry_size(user: &BareJid, nick: Option<&str>, reason: Option<&str>) -> usize {
+    user.as_str().len() + nick.map_or(0, str::len) + reason.map_or(0, str::len)
+}
+
 impl Room {
     /// Lists the users with a given role or affiliation.
     ///
@@ -45,42 +50,52 @@ impl Room {
     pub(crate) fn list_admin_items(&self, requester: &Jid, query: &Query) -> Result<Query, StanzaError> {
         let [Item { affiliation, role, .. }] = query.items.as_slice() else { return Err(Condition::BadRequest.into()) };
         let items = match (affiliation, role) {
-            (Some(affiliation), None) => {
-                self.check_list_access(requester, *affiliation)?;
-                // The service's own commands edit the personal affiliations, and list the groups separately.
-                let is_listed = |user: &BareJid| {
-                    requester.as_str() != self.jid.domain() || self.personal_affiliation(user.as_str()) == *affiliation
-                };
-                let listed =
-                    self.listed_affiliations().into_iter().filter(|(user, it)| it == affiliation && is_listed(user));
-                let item = |(user, _): (BareJid, _)| Item {
-                    affiliation: Some(*affiliation),
-                    nick: self.reserved_nick(&user).map(str::to_owned),
-                    reason: self.affiliates.get(&user).and_then(|it| it.reason.clone()),
-                    jid: Some(user.into()),
-                    ..Item::default()
-                };
-                listed.map(item).collect()
-            }
-            (None, Some(role)) => {
-                let is_moderator =
-                    self.participant(requester).is_some_and(|it| has_privilege(it.role, Privilege::Moderate));
-                if !is_moderator && self.affiliation(requester) < Affiliation::Admin {
-                    return Err(Condition::Forbidden.into());
-                }
-                let listed = self.occupants().filter(|it| it.role == *role);
-                let item = |it: &Occupant| Item {
-                    affiliation: Some(self.affiliation(&it.jid.clone().into())),
-                    role: Some(it.role),
-                    jid: it.sessions().last().cloned(),
-                    nick: Some(it.nick().to_owned()),
-                    ..Item::default()
-                };
-                listed.map(item).collect()
-            }
+            (Some(affiliation), None) => self.list_affiliation(requester, *affiliation)?,
+            (None, Some(role)) => self.list_role(requester, *role)?,
             _ => return Err(Condition::BadRequest.into()),
         };
         Ok(Query { items })
+    }
+
+    /// The users who have `affiliation`, if `requester` may read that list.
+    fn list_affiliation(&self, requester: &Jid, affiliation: Affiliation) -> Result<Vec<Item>, StanzaError> {
+        self.check_list_access(requester, affiliation)?;
+        // An admin command sends its request from the service's own address. It gets only the personal affiliations,
+        // because other commands list the groups.
+        let is_admin_command = requester.as_str() == self.jid.domain();
+        let mut items = Vec::new();
+        for (user, listed) in self.listed_affiliations() {
+            if listed != affiliation {
+                continue;
+            }
+            if is_admin_command && self.personal_affiliation(user.as_str()) != affiliation {
+                continue;
+            }
+            items.push(Item {
+                affiliation: Some(affiliation),
+                nick: self.reserved_nick(&user).map(str::to_owned),
+                reason: self.affiliates.get(&user).and_then(|it| it.reason.clone()),
+                jid: Some(user.into()),
+                ..Item::default()
+            });
+        }
+        Ok(items)
+    }
+
+    /// The occupants who have `role`. Only moderators, administrators and owners may read that list.
+    fn list_role(&self, requester: &Jid, role: Role) -> Result<Vec<Item>, StanzaError> {
+        let is_moderator = self.participant(requester).is_some_and(|it| has_privilege(it.role, Privilege::Moderate));
+        if !is_moderator && self.affiliation(requester) < Affiliation::Admin {
+            return Err(Condition::Forbidden.into());
+        }
+        let to_item = |occupant: &Occupant| Item {
+            affiliation: Some(self.affiliation(&occupant.jid.clone().into())),
+            role: Some(occupant.role),
+            jid: occupant.sessions().last().cloned(),
+            nick: Some(occupant.nick().to_owned()),
+            ..Item::default()
+        };
+        Ok(self.occupants().filter(|it| it.role == role).map(to_item).collect())
     }
 
     /// Checks that `requester` may read an affiliation list (§9.2, §9.5, §10.5, §10.8, T35). Administrators may read
@@ -101,7 +116,8 @@ impl Room {
             Affiliation::Owner | Affiliation::Admin => is_non_anonymous && (is_member || role.is_some()),
             Affiliation::None => return Err(Condition::BadRequest.into()),
         };
-        if may_read || (requester_affiliation >= Affiliation::Admin && requester_affiliation >= list) {
+        let administers_list = requester_affiliation >= Affiliation::Admin && requester_affiliation >= list;
+        if may_read || administers_list {
             return Ok(());
         }
         Err(Condition::Forbidden.into())
@@ -118,14 +134,58 @@ impl Room {
         if query.items.is_empty() {
             return Err(Condition::BadRequest.into());
         }
+        self.check_request_limits(query)?;
+        let changes: Vec<_> =
+            query.items.iter().map(|item| self.authorize_change(requester, item)).collect::<Result<_, _>>()?;
+        self.check_owners(&changes)?;
+        self.check_size(&changes, query)?;
+        let actor = self.participant(requester).map(|it| Actor { jid: None, nick: Some(it.nick().to_owned()) });
+        let mut effects = Effects::default();
+        for (change, item) in changes.into_iter().zip(&query.items) {
+            let update =
+                PresenceUpdate { actor: actor.clone(), reason: item.reason.clone(), ..PresenceUpdate::default() };
+            match change {
+                Change::Role { nick, new_role } => self.apply_role_change(&nick, new_role, update, &mut effects),
+                Change::Affiliation { user, new_affiliation, nick } => {
+                    let was_member = self.affiliation(&user.clone().into()) >= Affiliation::Member;
+                    if self.repeats_group_affiliation(requester, &user, new_affiliation) {
+                        // A group gives this affiliation already, so the user's personal entry keeps only the nick.
+                        let nick = nick.or_else(|| self.reserved_nick(&user).map(str::to_owned));
+                        self.set_affiliation(&user, Affiliation::None, nick, &update, &mut effects);
+                    } else {
+                        self.set_affiliation(&user, new_affiliation, nick, &update, &mut effects);
+                    }
+                    if invites && !was_member && new_affiliation == Affiliation::Member {
+                        self.invite_member(&user, requester, &mut effects);
+                    }
+                }
+            }
+        }
+        Ok(effects)
+    }
+
+    /// Gives the occupant or subscriber with this nick a new role. `Role::None` kicks them.
+    fn apply_role_change(&mut self, nick: &str, new_role: Role, update: PresenceUpdate, effects: &mut Effects) {
+        if let Some(account) = self.participant_by_nick(nick).map(|it| it.jid.clone()) {
+            self.set_subscriber_role(&account, new_role, &update, effects);
+        }
+        if new_role == Role::None {
+            let kicked = PresenceUpdate { is_unavailable: true, statuses: vec![Status::Kicked], ..update };
+            self.remove_occupant(nick, &kicked, effects);
+        } else {
+            self.set_role(nick, new_role, update, effects);
+        }
+    }
+
+    /// Refuses a request that has too many changes, adds too many affiliations, or has too long a reason.
+    fn check_request_limits(&self, query: &Query) -> Result<(), Refusal> {
         // Count only new entries, so that a full list can still shrink.
         let is_new = |item: &&Item| {
             item.affiliation.is_some_and(|it| it != Affiliation::None)
                 && item.jid.as_ref().is_none_or(|jid| !self.affiliates.contains_key(&jid.to_bare()))
         };
-        if query.items.len() > CHANGES_PER_REQUEST_MAX
-            || query.items.iter().filter(is_new).count() > AFFILIATIONS_MAX.saturating_sub(self.affiliates.len())
-        {
+        let free_entries = AFFILIATIONS_MAX.saturating_sub(self.affiliates.len());
+        if query.items.len() > CHANGES_PER_REQUEST_MAX || query.items.iter().filter(is_new).count() > free_entries {
             let text = format!(
                 "The limits are {CHANGES_PER_REQUEST_MAX} changes per request and {AFFILIATIONS_MAX} affiliations per room."
             );
@@ -136,57 +196,25 @@ impl Room {
                 notice!("room-reason-too-long", "The reason is longer than {count} bytes.", count = REASON_BYTES_MAX);
             return Err(Refusal::because(Condition::PolicyViolation, notice.at("reason")));
         }
-        let changes: Vec<_> =
-            query.items.iter().map(|item| self.authorize_change(requester, item)).collect::<Result<_, _>>()?;
-        self.check_owners(&changes)?;
-        self.check_size(&changes, query)?;
-        let actor = self.participant(requester).map(|it| Actor { jid: None, nick: Some(it.nick().to_owned()) });
-        let mut effects = Effects::default();
-        for (change, item) in changes.into_iter().zip(&query.items) {
-            let update =
-                PresenceUpdate { actor: actor.clone(), reason: item.reason.clone(), ..PresenceUpdate::default() };
-            if let Change::Role { nick, new_role } = &change
-                && let Some(account) = self.participant_by_nick(nick).map(|it| it.jid.clone())
-            {
-                self.set_subscriber_role(&account, *new_role, &update, &mut effects);
-            }
-            match change {
-                Change::Role { nick, new_role: Role::None } => {
-                    let kicked = PresenceUpdate { is_unavailable: true, statuses: vec![Status::Kicked], ..update };
-                    self.remove_occupant(&nick, &kicked, &mut effects);
-                }
-                Change::Role { nick, new_role: to } => self.set_role(&nick, to, update, &mut effects),
-                Change::Affiliation { user, new_affiliation: to, nick } => {
-                    let is_new = self.affiliation(&user.clone().into()) < Affiliation::Member;
-                    let (personal, nick) = if self.repeats_group_affiliation(requester, &user, to) {
-                        (Affiliation::None, nick.or_else(|| self.reserved_nick(&user).map(str::to_owned)))
-                    } else {
-                        (to, nick)
-                    };
-                    self.set_affiliation(&user, personal, nick, &update, &mut effects);
-                    if invites && is_new && to == Affiliation::Member {
-                        self.invite_member(&user, requester, &mut effects);
-                    }
-                }
-            }
-        }
-        Ok(effects)
+        Ok(())
     }
 
     /// Refuses changes that grow the list of affiliations past [`AFFILIATIONS_BYTES_MAX`].
     fn check_size(&self, changes: &[Change], query: &Query) -> Result<(), StanzaError> {
-        let size = |user: &BareJid, texts: [&Option<String>; 2]| {
-            user.as_str().len() + texts.into_iter().flatten().map(String::len).sum::<usize>()
+        let stored_size = |(user, affiliate): (&BareJid, &Affiliate)| {
+            entry_size(user, affiliate.nick.as_deref(), affiliate.reason.as_deref())
         };
-        let stored = |(user, it): (&BareJid, &Affiliate)| size(user, [&it.nick, &it.reason]);
-        let growth = |(change, item): (&Change, &Item)| match change {
-            Change::Affiliation { user, new_affiliation, nick } if *new_affiliation != Affiliation::None => {
-                size(user, [nick, &item.reason]).saturating_sub(self.affiliates.get_key_value(user).map_or(0, stored))
+        let mut added = 0;
+        for (change, item) in changes.iter().zip(&query.items) {
+            let Change::Affiliation { user, new_affiliation, nick } = change else { continue };
+            if *new_affiliation == Affiliation::None {
+                continue;
             }
-            _ => 0,
-        };
-        let added: usize = changes.iter().zip(&query.items).map(growth).sum();
-        if added > 0 && self.affiliates.iter().map(stored).sum::<usize>() + added > AFFILIATIONS_BYTES_MAX {
+            let old_size = self.affiliates.get_key_value(user).map_or(0, stored_size);
+            let new_size = entry_size(user, nick.as_deref(), item.reason.as_deref());
+            added += new_size.saturating_sub(old_size);
+        }
+        if added > 0 && self.affiliates.iter().map(stored_size).sum::<usize>() + added > AFFILIATIONS_BYTES_MAX {
             let text = "The room's affiliation list would exceed 4 MiB, including nicknames and reasons.";
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
@@ -205,14 +233,15 @@ impl Room {
     ) {
         let was_administrator = self.affiliation(&person.clone().into()) >= Affiliation::Admin;
         let affiliation_versions = self.update_affiliate(person, to, nick, update.reason.clone(), effects);
-        let to = self.listed_affiliation(person);
+        // Without a personal affiliation, the user may still have one through a group.
+        let resulting = self.listed_affiliation(person);
         let update = &PresenceUpdate { affiliation_versions, ..update.clone() };
         self.apply_affiliation_to_subscribers(person, update, effects);
         let affected: Vec<_> = self.occupants().filter(|it| self.affiliation_applies_to(it, person)).cloned().collect();
         if affected.is_empty() {
-            self.announce_non_occupant_affiliation(person, to, update, effects)
+            self.announce_non_occupant_affiliation(person, resulting, update, effects)
         } else {
-            self.apply_affiliation(&affected, (was_administrator, to), update, effects)
+            self.apply_affiliation(&affected, (was_administrator, resulting), update, effects)
         }
     }
 
@@ -221,6 +250,7 @@ impl Room {
     pub(crate) fn revoke_account(&mut self, account: &BareJid) -> Effects {
         let mut effects = Effects::default();
         self.end_subscription(account, &mut effects);
+        // The account is gone, so the room keeps no messages for it.
         effects.ended_subscriptions.clear();
         if let Some(affiliate) = self.affiliates.get_mut(account).filter(|it| it.affiliation != Affiliation::Outcast) {
             affiliate.hats.clear();
@@ -259,45 +289,52 @@ impl Room {
 
     /// The change that `item` requests, if `requester` may make it.
     fn authorize_change(&self, requester: &Jid, item: &Item) -> Result<Change, Refusal> {
-        let requester_affiliation = self.affiliation(requester);
         match (item.affiliation, item.role) {
-            (None, Some(to)) => {
-                let nick = item.nick.as_deref().ok_or(Condition::BadRequest)?;
-                // Administrators need not be in the room.
-                let role_if_absent = if self.is_administrator(requester) { Role::Moderator } else { Role::None };
-                let role = self.participant(requester).map_or(role_if_absent, |it| it.role);
-                let other = self.participant_by_nick(nick).ok_or(Condition::ItemNotFound)?;
-                let target = (self.affiliation(&other.jid.clone().into()), other.role);
-                RoleChange { requester: (requester_affiliation, role), target, new_role: to }.authorize()?;
-                Ok(Change::Role { nick: nick.to_owned(), new_role: to })
-            }
-            (Some(to), None) => {
-                let by_nick = || self.participant_by_nick(item.nick.as_deref()?).map(|it| it.jid.clone());
-                let user = item.jid.as_ref().map(Jid::to_bare).or_else(by_nick).ok_or(Condition::ItemNotFound)?;
-                let target = self.affiliation(&user.clone().into());
-                if to == Affiliation::Outcast && user.as_str() == requester.bare_str() {
-                    return Err(Condition::Conflict.into());
-                }
-                // XEP-0045 §9.2: a ban is the only affiliation that a whole domain can have.
-                if user.local().is_none() && to > Affiliation::None {
-                    let notice = notice!(
-                        "affiliation-of-domain",
-                        "A domain can be banned, but cannot be a member, admin or owner."
-                    );
-                    return Err(Refusal::because(Condition::NotAcceptable, notice.at("member")));
-                }
-                AffiliationChange { requester: requester_affiliation, target, new_affiliation: to }.authorize()?;
-                if to == Affiliation::None {
-                    self.check_not_only_by_group(&user)?;
-                }
-                let nick = if item.jid.is_some() && to != Affiliation::None { item.nick.clone() } else { None };
-                if let Some(nick) = nick.as_deref().filter(|nick| !nick.is_empty()) {
-                    self.check_nick_available(nick, &user)?;
-                }
-                Ok(Change::Affiliation { user, new_affiliation: to, nick })
-            }
+            (None, Some(role)) => self.authorize_item_role(requester, item, role),
+            (Some(affiliation), None) => self.authorize_item_affiliation(requester, item, affiliation),
             _ => Err(Condition::BadRequest.into()),
         }
+    }
+
+    /// Checks that `requester` may give the role `to` to the occupant whom `item` names by nick.
+    fn authorize_item_role(&self, requester: &Jid, item: &Item, to: Role) -> Result<Change, Refusal> {
+        let requester_affiliation = self.affiliation(requester);
+        let nick = item.nick.as_deref().ok_or(Condition::BadRequest)?;
+        // Administrators need not be in the room.
+        let role_if_absent = if self.is_administrator(requester) { Role::Moderator } else { Role::None };
+        let role = self.participant(requester).map_or(role_if_absent, |it| it.role);
+        let other = self.participant_by_nick(nick).ok_or(Condition::ItemNotFound)?;
+        let target = (self.affiliation(&other.jid.clone().into()), other.role);
+        RoleChange { requester: (requester_affiliation, role), target, new_role: to }.authorize()?;
+        Ok(Change::Role { nick: nick.to_owned(), new_role: to })
+    }
+
+    /// Checks that `requester` may give the affiliation `to` to the user whom `item` names, by JID or else by nick.
+    fn authorize_item_affiliation(&self, requester: &Jid, item: &Item, to: Affiliation) -> Result<Change, Refusal> {
+        let requester_affiliation = self.affiliation(requester);
+        let by_nick = || self.participant_by_nick(item.nick.as_deref()?).map(|it| it.jid.clone());
+        let user = item.jid.as_ref().map(Jid::to_bare).or_else(by_nick).ok_or(Condition::ItemNotFound)?;
+        let target = self.affiliation(&user.clone().into());
+        if to == Affiliation::Outcast && user.as_str() == requester.bare_str() {
+            return Err(Condition::Conflict.into());
+        }
+        // XEP-0045 §9.2: a ban is the only affiliation that a whole domain can have.
+        if user.local().is_none() && to > Affiliation::None {
+            let notice =
+                notice!("affiliation-of-domain", "A domain can be banned, but cannot be a member, admin or owner.");
+            return Err(Refusal::because(Condition::NotAcceptable, notice.at("member")));
+        }
+        AffiliationChange { requester: requester_affiliation, target, new_affiliation: to }.authorize()?;
+        if to == Affiliation::None {
+            self.check_not_only_by_group(&user)?;
+        }
+        // Next to a JID, the item's nick is one to reserve. Without a JID, it only names the user.
+        let reserves_nick = item.jid.is_some() && to != Affiliation::None;
+        let nick = if reserves_nick { item.nick.clone() } else { None };
+        if let Some(nick) = nick.as_deref().filter(|nick| !nick.is_empty()) {
+            self.check_nick_available(nick, &user)?;
+        }
+        Ok(Change::Affiliation { user, new_affiliation: to, nick })
     }
 
     /// Refuses to remove an affiliation that comes from a group, because that would have no effect.
@@ -316,10 +353,10 @@ impl Room {
     /// XEP-0045 §10.6: refuses changes that remove the last owner. A room may already have none, if an administrator
     /// created it or the owner's account was removed.
     fn check_owners(&self, changes: &[Change]) -> Result<(), Refusal> {
-        let is_owner =
-            |(user, it): (&BareJid, &Affiliate)| (it.affiliation == Affiliation::Owner).then(|| user.clone());
-        let mut owners: BTreeSet<BareJid> = self.affiliates.iter().filter_map(is_owner).collect();
-        let needs_owner = !owners.is_empty() && !self.groups.affiliations.values().any(|it| *it == Affiliation::Owner);
+        let personal_owners = self.affiliates.iter().filter(|(_, it)| it.affiliation == Affiliation::Owner);
+        let mut owners: BTreeSet<BareJid> = personal_owners.map(|(user, _)| user.clone()).collect();
+        let has_owner_group = self.groups.affiliations.values().any(|it| *it == Affiliation::Owner);
+        let needs_owner = !owners.is_empty() && !has_owner_group;
         for change in changes {
             match change {
                 Change::Affiliation { user, new_affiliation: Affiliation::Owner, .. } => {
@@ -338,7 +375,8 @@ impl Room {
         Ok(())
     }
 
-    /// Stores a user's affiliation.
+    /// Stores a user's personal affiliation. Returns the versions of the affiliation list if the user has thereby moved
+    /// to another list.
     fn update_affiliate(
         &mut self,
         person: &BareJid,
@@ -360,12 +398,13 @@ impl Room {
             self.affiliates.insert(person.clone(), affiliate);
         }
         self.store_affiliate(person, effects);
-        let to = self.listed_affiliation(person);
-        if from != to {
-            effects.membership_events.push((MessageEventKind::Affiliation, person.clone(), to.name()));
+        let resulting = self.listed_affiliation(person);
+        let has_changed = from != resulting;
+        if has_changed {
+            effects.membership_events.push((MessageEventKind::Affiliation, person.clone(), resulting.name()));
         }
-        let versions = self.affiliations_version.record_change(person, from, to);
-        (from != to).then_some(versions)
+        let versions = self.affiliations_version.record_change(person, from, resulting);
+        has_changed.then_some(versions)
     }
 
     /// XEP-0045 §9.3, §10.3 to §10.7: announces an absent user's new affiliation to the occupants who may see it.
@@ -386,10 +425,10 @@ impl Room {
         let user = User { items: vec![item], versions: update.affiliation_versions.clone(), ..User::default() };
         let message = self.message_from_room(MessageType::Normal, &user);
         effects.notifications.extend(self.notification(Node::Affiliations, Audience::WithRealJids, || message.clone()));
-        let to: Vec<Jid> =
+        let recipients: Vec<Jid> =
             self.occupants().filter(|it| self.sees_real_jids(it)).flat_map(Occupant::session_jids).collect();
-        if !to.is_empty() {
-            effects.outgoing_stanzas.push(Outgoing { stanza: message.into(), to });
+        if !recipients.is_empty() {
+            effects.outgoing_stanzas.push(Outgoing { stanza: message.into(), to: recipients });
         }
     }
 

@@ -11,7 +11,8 @@ use vesta_engine::store::Change;
 use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::digest128;
 
-/// A value of a room whose key names an account. The store's backfill of message holders reads these keys too.
+/// A value in a room's data which records that the room holds a text of an account. Its key names the account.
+/// The store's backfill of message holders reads these keys too.
 #[derive(Clone, Copy)]
 pub(crate) enum Mark {
     /// The account has set a subject.
@@ -23,7 +24,8 @@ pub(crate) enum Mark {
 }
 
 impl Mark {
-    /// The key has a digest, because an id may be a JID, and the key would then count as a grant.
+    /// The key of this mark for an account. It has a digest of the id, because an id may be a JID, and a key that ends
+    /// in a JID would count as a grant.
     pub(crate) fn key(self, account: &AccountId) -> String {
         format!("{}{:032x}", self.key_prefix(), digest128(&[account.as_str().as_bytes()]))
     }

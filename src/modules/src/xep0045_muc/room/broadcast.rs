@@ -52,6 +52,8 @@ pub(crate) struct PresenceUpdate {
 /// outbound queue. Beyond it, such presences are sent without their content.
 const LARGE_PRESENCES_BYTES_MAX: usize = 512 << 10;
 const LARGE_PRESENCE_THRESHOLD_BYTES: usize = 1024;
+/// The estimated size of the elements that the room adds to a presence.
+const ROOM_ELEMENTS_BYTES: usize = 384;
 
 impl PresenceUpdate {
     /// The occupant's current available presence.
@@ -75,15 +77,18 @@ impl Room {
         self.send_self_presence(occupant, update, occupant.session_jids().collect(), effects);
     }
 
+    /// Sends an occupant's presence to the subscribers and the other occupants. Only those who may see the real JID get
+    /// it.
     fn broadcast_to_others(&self, occupant: &Occupant, update: &PresenceUpdate, effects: &mut Effects) {
         self.notify_of_presence(occupant, update, effects);
         let others = self.occupants().filter(|other| other.address != occupant.address);
         let (with_jid_access, without_jid_access): (Vec<_>, Vec<_>) =
             others.partition(|other| self.sees_real_jids(other));
+        let is_own = false;
         for (recipients, with_real_jid) in [(with_jid_access, true), (without_jid_access, false)] {
             let to: Vec<Jid> = recipients.into_iter().flat_map(Occupant::session_jids).collect();
             if !to.is_empty() {
-                let stanza = Arc::new(self.presence_of(occupant, update, with_real_jid, false));
+                let stanza = Arc::new(self.presence_of(occupant, update, with_real_jid, is_own));
                 effects.outgoing_stanzas.push(Outgoing { stanza, to });
             }
         }
@@ -108,26 +113,30 @@ impl Room {
         to: Vec<Jid>,
         effects: &mut Effects,
     ) {
-        let stanza = Arc::new(self.presence_of(occupant, update, true, true));
+        let with_real_jid = true;
+        let is_own = true;
+        let stanza = Arc::new(self.presence_of(occupant, update, with_real_jid, is_own));
         effects.outgoing_stanzas.push(Outgoing { stanza, to });
     }
 
-    /// Sends the existing occupants' presence to a joining session (§7.2.2).
+    /// Sends the existing occupants' presence to a joining session (§7.2.2), moderators first. Those beyond the limit
+    /// are recorded in `omitted_nicks`, so that `announce_sender` broadcasts their presence when they speak.
     pub(super) fn send_occupant_list(&mut self, newcomer: &Occupant, session: &Jid, effects: &mut Effects) {
         let with_real_jid = self.sees_real_jids(newcomer);
         let others = || self.occupants().filter(|it| self.is_visible(it) && it.address != newcomer.address);
         let moderators = others().filter(|it| it.role >= Role::Moderator);
         let mut all = moderators.chain(others().filter(|it| it.role < Role::Moderator));
-        let mut bytes = 0;
+        let is_own = false;
+        let mut large_presences_bytes = 0;
         for other in all.by_ref().take(self.occupant_list_max) {
             let mut update = PresenceUpdate::available(other);
             if update.content.len() > LARGE_PRESENCE_THRESHOLD_BYTES {
-                bytes += update.content.len();
-                if bytes > LARGE_PRESENCES_BYTES_MAX {
+                large_presences_bytes += update.content.len();
+                if large_presences_bytes > LARGE_PRESENCES_BYTES_MAX {
                     update.content.clear();
                 }
             }
-            effects.send_to(session, self.presence_of(other, &update, with_real_jid, false));
+            effects.send_to(session, self.presence_of(other, &update, with_real_jid, is_own));
         }
         let omitted: Vec<_> = all.map(|it| it.nick().to_owned()).collect();
         self.omitted_nicks.extend(omitted);
@@ -148,9 +157,11 @@ impl Room {
             }
             Some(other) if self.is_visible(other) => {
                 let with_real_jid = self.sees_real_jids(requester);
-                effects
-                    .send_to(session, self.presence_of(other, &PresenceUpdate::available(other), with_real_jid, false));
+                let is_own = false;
+                let presence = self.presence_of(other, &PresenceUpdate::available(other), with_real_jid, is_own);
+                effects.send_to(session, presence);
             }
+            // A hidden occupant gets the same answer as a nick that nobody has.
             _ => {
                 let item = Item { affiliation: Some(Affiliation::None), role: Some(Role::None), ..Item::default() };
                 effects.send_to(session, unavailable_presence(self.occupant_jid(nick)?.into(), item, Vec::new()));
@@ -182,12 +193,14 @@ impl Room {
     /// Broadcasts a sender's presence ahead of their message if some occupants have not received it yet.
     pub(super) fn announce_sender(&mut self, nick: &str, effects: &mut Effects) {
         let was_omitted = self.omitted_nicks.remove(nick);
-        let Some(sender) = self.occupants.get_mut(nick).filter(|it| was_omitted || !it.is_presence_broadcast) else {
+        let Some(sender) = self.occupants.get_mut(nick) else { return };
+        let is_first_broadcast = !sender.is_presence_broadcast;
+        if !was_omitted && !is_first_broadcast {
             return;
-        };
-        let is_new = !std::mem::replace(&mut sender.is_presence_broadcast, true);
+        }
+        sender.is_presence_broadcast = true;
         let sender = sender.clone();
-        if is_new {
+        if is_first_broadcast {
             effects.records_to_put.push(sender.to_record_change());
         }
         self.broadcast_presence(&sender, &PresenceUpdate::available(&sender), effects);
@@ -205,10 +218,38 @@ impl Room {
         with_real_jid: bool,
         is_own: bool,
     ) -> Envelope {
+        let user = self.presence_user_element(occupant, update, with_real_jid, is_own);
+        let kind = if update.is_unavailable { PresenceType::Unavailable } else { PresenceType::Available };
+        let mut stanza = Envelope::new(StanzaType::Presence(kind)).with_from(occupant.address.clone());
+        let mut content = Vec::with_capacity(update.content.len() + ROOM_ELEMENTS_BYTES);
+        user.to_element().write(&mut content, ns::CLIENT);
+        occupant_id(&occupant.id).write(&mut content, ns::CLIENT);
+        if let Some(hats) = self.hats_of(&occupant.jid)
+            && !update.is_unavailable
+        {
+            hats.write(&mut content, ns::CLIENT);
+        }
+        content.extend_from_slice(&update.content);
+        stanza.payload = Some(Name::new(ns::MUC_USER, "x"));
+        stanza.flags.set(Flags::MUC_USER);
+        stanza.content = content.into();
+        stanza
+    }
+
+    /// The `muc#user` element of an occupant's presence. The arguments are those of `presence_of`.
+    fn presence_user_element(
+        &self,
+        occupant: &Occupant,
+        update: &PresenceUpdate,
+        with_real_jid: bool,
+        is_own: bool,
+    ) -> User {
         let jid = occupant.sessions.last().map(|session| session.jid.clone());
+        // A nick change also sends unavailable presence, but the occupant keeps the role.
+        let is_leaving = update.is_unavailable && update.new_nick.is_none();
         let item = Item {
             affiliation: Some(self.affiliation(&occupant.jid.clone().into())),
-            role: Some(if update.is_unavailable && update.new_nick.is_none() { Role::None } else { occupant.role }),
+            role: Some(if is_leaving { Role::None } else { occupant.role }),
             jid: if with_real_jid { jid } else { None },
             nick: update.new_nick.clone(),
             actor: update.actor.clone(),
@@ -222,22 +263,7 @@ impl Room {
         }
         let own_versions = if is_own { update.self_affiliation_versions.as_ref() } else { None };
         let versions = own_versions.or(update.affiliation_versions.as_ref()).cloned();
-        let user = User { items: vec![item], statuses, destroy: update.destroy.clone(), versions, ..User::default() };
-        let kind = if update.is_unavailable { PresenceType::Unavailable } else { PresenceType::Available };
-        let mut stanza = Envelope::new(StanzaType::Presence(kind)).with_from(occupant.address.clone());
-        let mut content = Vec::with_capacity(update.content.len() + 384);
-        user.to_element().write(&mut content, ns::CLIENT);
-        occupant_id(&occupant.id).write(&mut content, ns::CLIENT);
-        if let Some(hats) = self.hats_of(&occupant.jid)
-            && !update.is_unavailable
-        {
-            hats.write(&mut content, ns::CLIENT);
-        }
-        content.extend_from_slice(&update.content);
-        stanza.payload = Some(Name::new(ns::MUC_USER, "x"));
-        stanza.flags.set(Flags::MUC_USER);
-        stanza.content = content.into();
-        stanza
+        User { items: vec![item], statuses, destroy: update.destroy.clone(), versions, ..User::default() }
     }
 }
 

@@ -28,9 +28,11 @@ const ANNOUNCEMENTS_MAX: usize = 100;
 impl GroupAffiliation {
     /// The change that stores this in a room's data.
     pub fn to_store_change(&self) -> Change {
-        match (self.affiliation, reference_key(&self.group)) {
-            (Affiliation::None, key) => Change::DataRemove { key },
-            (_, key) => Change::DataPut { key, value: self.encode().to_bytes("") },
+        let key = reference_key(&self.group);
+        if self.affiliation == Affiliation::None {
+            Change::DataRemove { key }
+        } else {
+            Change::DataPut { key, value: self.encode().to_bytes("") }
         }
     }
 }
@@ -39,11 +41,13 @@ impl GroupAffiliation {
 #[derive(Debug, Default)]
 pub(crate) struct RoomGroups {
     pub(crate) affiliations: BTreeMap<String, Affiliation>,
-    /// The groups' members, in the order of [`PRECEDENCE`]. `None` until a room that was loaded has been given them.
+    /// The groups' members, in the order of [`PRECEDENCE`]. `None` from the loading of the room until the first call
+    /// of `Room::apply_groups`.
     resolved: Option<Vec<(Affiliation, Arc<Group>)>>,
 }
 
 impl RoomGroups {
+    /// Sets a group's affiliation. `Affiliation::None` removes the group. Fails if the room has too many groups.
     pub(crate) fn set(&mut self, GroupAffiliation { group, affiliation }: &GroupAffiliation) -> Result<(), Refusal> {
         if *affiliation == Affiliation::None {
             self.affiliations.remove(group);
@@ -57,6 +61,7 @@ impl RoomGroups {
         Ok(())
     }
 
+    /// Whether the groups' members may be outdated: they were never resolved, or the room refers to a group.
     pub(crate) fn may_have_changed(&self) -> bool {
         self.resolved.is_none() || !self.affiliations.is_empty()
     }
@@ -71,9 +76,15 @@ impl RoomGroups {
     }
 }
 
+/// The affiliation that the first of `groups` with this member gives.
 fn affiliation_in(groups: &[(Affiliation, Arc<Group>)], user: &Jid) -> Affiliation {
     let first = groups.iter().find(|(_, group)| group.members.contains(user.bare_str()));
     first.map(|(affiliation, _)| *affiliation).unwrap_or_default()
+}
+
+/// Tells resolved groups apart without comparing their members: the same `Arc` always has the same members.
+fn identity((affiliation, group): &(Affiliation, Arc<Group>)) -> (Affiliation, *const Group) {
+    (*affiliation, Arc::as_ptr(group))
 }
 
 impl Room {
@@ -89,8 +100,9 @@ impl Room {
         }
     }
 
-    /// Whether a client grants what a group gives the user already. That is not stored, or it would outlast the user's
-    /// membership: clients cannot tell personal entries from those of groups.
+    /// Whether a client grants an affiliation that the user already has through a group. Clients cannot tell personal
+    /// entries from those of groups, so such a grant is not stored. Otherwise it would outlast the user's membership in
+    /// the group. An admin command, which comes from the service's own address, is taken literally.
     pub(super) fn repeats_group_affiliation(&self, requester: &Jid, user: &Jid, granted: Affiliation) -> bool {
         requester.as_str() != self.jid.domain()
             && granted >= Affiliation::Member
@@ -100,18 +112,25 @@ impl Room {
 
     /// All affiliation lists, with the members of the groups.
     pub(super) fn listed_affiliations(&self) -> BTreeMap<BareJid, Affiliation> {
-        let groups = self.groups.resolved.iter().flatten().rev();
+        // A later insertion replaces an earlier one. So the groups come in rising precedence, and personal entries
+        // last.
         let mut all = BTreeMap::new();
-        all.extend(groups.flat_map(|(affiliation, group)| group.members.iter().map(|it| (it.to_bare(), *affiliation))));
-        let personal = self.affiliates.iter().map(|(user, it)| (user.clone(), it.affiliation));
-        all.extend(personal.filter(|(_, affiliation)| *affiliation != Affiliation::None));
+        for (affiliation, group) in self.groups.resolved.iter().flatten().rev() {
+            for member in &group.members {
+                all.insert(member.to_bare(), *affiliation);
+            }
+        }
+        for (user, affiliate) in self.affiliates.iter() {
+            if affiliate.affiliation != Affiliation::None {
+                all.insert(user.clone(), affiliate.affiliation);
+            }
+        }
         all
     }
 
     /// Replaces the groups' members, and applies the consequences.
     pub(crate) fn apply_groups(&mut self, mut groups: Vec<(Affiliation, Arc<Group>)>) -> Effects {
         groups.sort_by_key(|(affiliation, _)| PRECEDENCE.iter().position(|it| it == affiliation));
-        let identity = |(affiliation, group): &(Affiliation, Arc<Group>)| (*affiliation, Arc::as_ptr(group));
         let mut effects = Effects::default();
         let is_unchanged = self
             .groups
@@ -124,22 +143,35 @@ impl Room {
         self.subscribers.needs_review = true;
         let before = self.groups.resolved.replace(groups.clone());
         self.compute_affiliations_version();
-        if let Some(before) = before
-            && (!self.occupants.is_empty() || !self.subscribers.is_empty())
-        {
-            let old = BTreeSet::from_iter(before.iter().map(identity));
-            let new = BTreeSet::from_iter(groups.iter().map(identity));
-            let changed =
-                before.iter().chain(&groups).filter(|it| old.contains(&identity(it)) != new.contains(&identity(it)));
-            let users = changed
-                .flat_map(|(_, group)| &group.members)
-                .filter(|it| affiliation_in(&before, it) != affiliation_in(&groups, it));
-            self.announce_absent_users(users, &mut effects);
+        let has_audience = !self.occupants.is_empty() || !self.subscribers.is_empty();
+        if has_audience && let Some(before) = before {
+            self.announce_group_changes(&before, &groups, &mut effects);
         }
         self.update_occupants(&mut effects);
         effects
     }
 
+    /// Finds the users to whom the groups `after` give another affiliation than the groups `before`, and announces
+    /// those who are absent.
+    fn announce_group_changes(
+        &self,
+        before: &[(Affiliation, Arc<Group>)],
+        after: &[(Affiliation, Arc<Group>)],
+        effects: &mut Effects,
+    ) {
+        let old = BTreeSet::from_iter(before.iter().map(identity));
+        let new = BTreeSet::from_iter(after.iter().map(identity));
+        // Only the members of a group that is in just one of the two lists can be affected.
+        let changed_groups =
+            before.iter().chain(after).filter(|it| old.contains(&identity(it)) != new.contains(&identity(it)));
+        let users = changed_groups
+            .flat_map(|(_, group)| &group.members)
+            .filter(|user| affiliation_in(before, user) != affiliation_in(after, user));
+        self.announce_absent_users(users, effects);
+    }
+
+    /// Announces the new affiliations of those `changed` users who are not in the room and have no personal
+    /// affiliation. If there are too many, it announces a change of the configuration instead.
     fn announce_absent_users<'a>(&self, changed: impl Iterator<Item = &'a Jid>, effects: &mut Effects) {
         let present = BTreeSet::from_iter(self.occupants().map(|it| it.jid.as_str()));
         let mut users = BTreeSet::new();
@@ -157,12 +189,15 @@ impl Room {
         }
     }
 
+    /// Applies the groups' current affiliations to the occupants for whom they have changed.
+    ///
     /// Each occupant's record has the affiliation that the groups last gave it, so a new leader also finds the changes
     /// that it has missed.
     fn update_occupants(&mut self, effects: &mut Effects) {
         let mut changed = Vec::new();
         for occupant in self.occupants.values_mut() {
-            let before = std::mem::replace(&mut occupant.group_affiliation, self.groups.affiliation(&occupant.jid));
+            let before = occupant.group_affiliation;
+            occupant.group_affiliation = self.groups.affiliation(&occupant.jid);
             if before != occupant.group_affiliation {
                 changed.push((before, occupant.clone()));
             }

@@ -93,50 +93,66 @@ impl Room {
         Ok((command.answer(Status::Completed, None), effects))
     }
 
-    /// The result form of the commands that take no input.
+    /// The result of the command `name` if it is one of the two lists, which take no input. `None` for the other
+    /// commands.
     fn hat_list_form(&self, name: &str) -> Option<Form> {
-        let hat = |uri: &str| {
-            let Hat { title, hue } = self.hats.get(uri).cloned().unwrap_or_default();
-            let hue = hue.map(|hue| Field::new(HUE_FIELD, [hue]));
-            [Field::new(URI_FIELD, [uri]), Field::new(TITLE_FIELD, [title])].into_iter().chain(hue).collect::<Vec<_>>()
-        };
         let items = match name {
-            "list" => self.hats.keys().map(|uri| hat(uri)).collect(),
-            "list-assigned" => {
-                let assigned = |(jid, it): (&BareJid, &Affiliate)| {
-                    let row = |uri: &String| [vec![Field::new(JID_FIELD, [jid.as_str()])], hat(uri)].concat();
-                    it.hats.iter().map(row).collect::<Vec<_>>()
-                };
-                self.affiliates.iter().flat_map(assigned).collect()
-            }
+            "list" => self.hats.keys().map(|uri| self.hat_row(uri)).collect(),
+            "list-assigned" => self.assigned_hat_rows(),
             _ => return None,
         };
         Some(Form { items, ..Form::of_type(FormKind::Result, ns::HATS_COMMANDS) })
     }
 
+    /// The fields that describe a hat in a result form.
+    fn hat_row(&self, uri: &str) -> Vec<Field> {
+        let Hat { title, hue } = self.hats.get(uri).cloned().unwrap_or_default();
+        let mut row = vec![Field::new(URI_FIELD, [uri]), Field::new(TITLE_FIELD, [title])];
+        if let Some(hue) = hue {
+            row.push(Field::new(HUE_FIELD, [hue]));
+        }
+        row
+    }
+
+    /// One row for each hat of each user: the user's JID, followed by the hat's fields.
+    fn assigned_hat_rows(&self) -> Vec<Vec<Field>> {
+        let mut rows = Vec::new();
+        for (jid, affiliate) in self.affiliates.iter() {
+            for uri in &affiliate.hats {
+                let mut row = vec![Field::new(JID_FIELD, [jid.as_str()])];
+                row.extend(self.hat_row(uri));
+                rows.push(row);
+            }
+        }
+        rows
+    }
+
+    /// The form that asks for the input of `create`, `destroy`, `assign` or `unassign`.
     fn hat_input_form(&self, name: &str) -> Form {
-        let field = |name: &str, kind, label: &str, required| Field {
+        let optional = |name: &str, kind, label: &str| Field {
             kind: Some(kind),
             label: Some(label.into()),
-            required,
+            required: false,
             ..Field::new(name, [""; 0])
         };
+        let required = |name: &str, kind, label: &str| Field { required: true, ..optional(name, kind, label) };
         let option = |(uri, hat): (&String, &Hat)| FieldOption { label: Some(hat.title.clone()), value: uri.clone() };
         let hat_field = || Field {
             options: self.hats.iter().map(option).collect(),
-            ..field(URI_FIELD, FieldKind::ListSingle, "Hat", true)
+            ..required(URI_FIELD, FieldKind::ListSingle, "Hat")
         };
         let form = Form::of_type(FormKind::Form, ns::HATS_COMMANDS);
         match name {
             "create" => form
-                .with(field(TITLE_FIELD, FieldKind::TextSingle, "Name", true))
-                .with(field(URI_FIELD, FieldKind::TextSingle, "Unique URI of the hat", true))
-                .with(field(HUE_FIELD, FieldKind::TextSingle, "Hue, from 0 to 360", false)),
+                .with(required(TITLE_FIELD, FieldKind::TextSingle, "Name"))
+                .with(required(URI_FIELD, FieldKind::TextSingle, "Unique URI of the hat"))
+                .with(optional(HUE_FIELD, FieldKind::TextSingle, "Hue, from 0 to 360")),
             "destroy" => form.with(hat_field()),
-            _ => form.with(field(JID_FIELD, FieldKind::JidSingle, "Account", true)).with(hat_field()),
+            _ => form.with(required(JID_FIELD, FieldKind::JidSingle, "Account")).with(hat_field()),
         }
     }
 
+    /// Executes `create`. An invalid hue is ignored.
     fn create_hat(&mut self, form: &Form, effects: &mut Effects) -> Result<(), StanzaError> {
         let text = |name| form.value(name).filter(|text| !text.is_empty() && text.len() <= TEXT_BYTES_MAX);
         let uri = text(URI_FIELD).ok_or(Condition::BadRequest)?;
@@ -158,17 +174,19 @@ impl Room {
         let uri = uri.filter(|uri| self.hats.contains_key(*uri)).ok_or(Condition::ItemNotFound)?;
         let people = match name {
             "destroy" => self.users_with_hat(uri),
-            _ => vec![
-                BareJid::parse(form.value(JID_FIELD).ok_or(Condition::BadRequest)?)
-                    .map_err(|_| Condition::JidMalformed)?,
-            ],
+            _ => {
+                let address = form.value(JID_FIELD).ok_or(Condition::BadRequest)?;
+                vec![BareJid::parse(address).map_err(|_| Condition::JidMalformed)?]
+            }
         };
         for person in &people {
             let affiliate = self.affiliates.entry(person.clone()).or_default();
+            // All three commands first take the hat off, so that `assign` never gives it twice.
             affiliate.hats.retain(|it| it != uri);
             if name == "assign" && affiliate.hats.len() < HATS_MAX {
                 affiliate.hats.push(uri.to_owned());
             }
+            // An entry that existed only for its hats goes with the last of them.
             if *affiliate == Affiliate::default() {
                 self.affiliates.remove(person);
             }

@@ -44,13 +44,30 @@ struct Entry {
     author: Option<AccountId>,
 }
 
+impl Entry {
+    /// Whether the message is in the archive. One that is not has the id 0.
+    fn is_archived(&self) -> bool {
+        self.message.stored_id() > 0
+    }
+
+    /// The message as administrators see it. `None` if it has no body.
+    fn to_history_item(&self) -> Option<HistoryItem> {
+        let id = removal_id(self.at, &self.message);
+        let message = self.message.to_element().ok()?;
+        let from = message.attribute("from").map(str::to_owned);
+        let body = message.child(ns::CLIENT, "body")?.text();
+        let author = self.author.as_ref().map(|it| it.as_str().to_owned());
+        Some(HistoryItem { id: Some(id), time: Some(self.at.0), author, from, body })
+    }
+}
+
 impl History {
+    /// Appends a message, and drops the oldest ones that would exceed the limits on count and size.
     pub(super) fn push(&mut self, message: Arc<Envelope>, at: Timestamp, author: Option<AccountId>) {
         let mut bytes: usize =
             self.0.iter().map(|it| it.message.content_size()).sum::<usize>() + message.content_size();
-        while (self.0.len() == HISTORY_MESSAGES_MAX || bytes > HISTORY_BYTES_MAX)
-            && let Some(oldest) = self.0.pop_front()
-        {
+        while self.0.len() == HISTORY_MESSAGES_MAX || bytes > HISTORY_BYTES_MAX {
+            let Some(oldest) = self.0.pop_front() else { break };
             bytes -= oldest.message.content_size();
         }
         self.0.push_back(Entry { at, message, author });
@@ -77,8 +94,9 @@ impl History {
         self.0.iter().map(|it| &it.message).rfind(|it| is_wanted(it)).cloned()
     }
 
+    /// The messages that exist only in memory, oldest first.
     pub(super) fn unarchived(&self) -> impl DoubleEndedIterator<Item = Element> {
-        self.0.iter().filter(|it| it.message.stored_id() == 0).filter_map(|it| it.message.to_element().ok())
+        self.0.iter().filter(|it| !it.is_archived()).filter_map(|it| it.message.to_element().ok())
     }
 
     pub(super) fn find_by_removal_id(&self, id: &str) -> Option<Arc<Envelope>> {
@@ -87,22 +105,37 @@ impl History {
 
     /// Retransmissions of the archived messages that may not have reached every occupant yet, oldest first.
     pub(super) fn in_flight_messages(&self) -> impl Iterator<Item = Envelope> {
-        let times = || self.0.iter().rev().map(|it| it.at.0);
-        let gaps = times().zip(times().skip(1)).map(|(later, at)| later.saturating_sub(at).min(MESSAGE_GAP_CAP_MS));
-        let ages = gaps.scan(0, |age, gap| {
-            *age += gap;
-            Some(*age)
-        });
-        // The newest message is always in flight, and so are this many before it.
-        let older = ages.take_while(|age| *age <= IN_FLIGHT_WINDOW_MS).count();
-        let newest = self.0.iter().skip(self.0.len().saturating_sub(older + 1));
-        newest.filter(|it| it.message.stored_id() > 0).scan(None, |previous, Entry { message, .. }| {
-            let id = message.stored_id();
-            let mut message = Envelope::clone(message);
-            set_direct_previous_id(&mut message, StoredId(previous.replace(id).unwrap_or(id - 1)));
+        let first_in_flight = self.0.len().saturating_sub(self.in_flight_count());
+        let archived = self.0.iter().skip(first_in_flight).filter(|it| it.is_archived());
+        archived.scan(None, |last_id: &mut Option<u64>, entry| {
+            // Each retransmission names the one before it. The first names the id just below its own.
+            let id = entry.message.stored_id();
+            let previous_id = last_id.unwrap_or(id - 1);
+            *last_id = Some(id);
+            let mut message = Envelope::clone(&entry.message);
+            set_direct_previous_id(&mut message, StoredId(previous_id));
             message.flags.set(Flags::MAYBE_DELIVERED);
             Some(message)
         })
+    }
+
+    /// How many of the newest messages may be in flight: the newest one, and those that are at most
+    /// `IN_FLIGHT_WINDOW_MS` older.
+    fn in_flight_count(&self) -> usize {
+        let mut newest_first = self.0.iter().rev();
+        let Some(mut later) = newest_first.next() else { return 0 };
+        let mut count = 1;
+        let mut age_ms = 0;
+        for entry in newest_first {
+            let gap_ms = later.at.0.saturating_sub(entry.at.0);
+            age_ms += gap_ms.min(MESSAGE_GAP_CAP_MS);
+            if age_ms > IN_FLIGHT_WINDOW_MS {
+                break;
+            }
+            count += 1;
+            later = entry;
+        }
+        count
     }
 
     /// At most `limit` messages that match `request`, oldest first, each stamped with its original time.
@@ -118,17 +151,17 @@ impl History {
         let default_count =
             if *request == HistoryRequest::default() { DEFAULT_STANZA_COUNT } else { HISTORY_MESSAGES_MAX };
         let limit = request.max_stanzas.map_or(default_count, |wanted| wanted as usize).min(limit as usize);
-        let age = request.seconds.map(|seconds| now.0.saturating_sub(seconds.saturating_mul(1_000)));
-        let since = request.since.map(|since| u64::try_from(since.0).unwrap_or(0));
-        let earliest = age.max(since).unwrap_or(0).max(expired_before.0);
-        let mut characters = request.max_characters;
+        let earliest_by_age_ms = request.seconds.map(|seconds| now.0.saturating_sub(seconds.saturating_mul(1_000)));
+        let earliest_by_date_ms = request.since.map(|since| u64::try_from(since.0).unwrap_or(0));
+        let earliest_ms = earliest_by_age_ms.max(earliest_by_date_ms).unwrap_or(0).max(expired_before.0);
+        let mut characters_left = request.max_characters;
         let mut selected = Vec::new();
         // A joining user receives the subject separately.
         let stored = self.0.iter().rev().filter(|it| !sets_subject(&it.message));
-        for Entry { at, message, .. } in stored.take(limit).take_while(|it| it.at.0 >= earliest) {
+        for Entry { at, message, .. } in stored.take(limit).take_while(|it| it.at.0 >= earliest_ms) {
             let message = with_delay(message, room, *at);
             // XEP-0045 §7.2.14: the limit counts the characters of whole stanzas, not only of their bodies.
-            if let Some(left) = &mut characters {
+            if let Some(left) = &mut characters_left {
                 let mut written = Vec::new();
                 message.write_standalone(&mut written);
                 match left.checked_sub(written.len() as u64) {
@@ -154,10 +187,12 @@ impl Room {
         self.history.select(request, self.config.history_messages_max, &self.jid, self.expired_before(now), now)
     }
 
+    /// Records that the history has an unarchived message of this account, so that an erasure finds the room.
     pub(super) fn add_unarchived_author(&mut self, id: &AccountId) {
         if self.unarchived_authors.iter().any(|it| it.id == *id) {
             return;
         }
+        // The list is pruned only once it is twice as long as a full history, so that most messages cause no scan.
         if self.unarchived_authors.len() >= 2 * HISTORY_MESSAGES_MAX {
             self.unarchived_authors
                 .retain(|it| self.history.0.iter().any(|entry| entry.author.as_ref() == Some(&it.id)));
@@ -174,20 +209,12 @@ impl Room {
     pub(crate) fn join_history(&self, now: Timestamp) -> Vec<HistoryItem> {
         let cutoff = self.expired_before(now);
         let messages = self.history.0.iter().rev().filter(|it| it.at >= cutoff && !sets_subject(&it.message));
-        let items =
-            messages.take(self.config.history_messages_max as usize).filter_map(|Entry { at, message, author }| {
-                let id = removal_id(*at, message);
-                let message = message.to_element().ok()?;
-                let from = message.attribute("from").map(str::to_owned);
-                let body = message.child(ns::CLIENT, "body")?.text();
-                let author = author.as_ref().map(|it| it.as_str().to_owned());
-                Some(HistoryItem { id: Some(id), time: Some(at.0), author, from, body })
-            });
-        items.collect()
+        messages.take(self.config.history_messages_max as usize).filter_map(Entry::to_history_item).collect()
     }
 }
 
-/// The id by which administrators name a message.
+/// The id by which administrators name a message: its id in the archive. An unarchived message, whose id is 0, is named
+/// by its time and a digest of its content.
 fn removal_id(at: Timestamp, message: &Envelope) -> String {
     match message.stored_id() {
         0 => format!("{}-{:x}", at.0, digest128(&[&message.content]) as u32),

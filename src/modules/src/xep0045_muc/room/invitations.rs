@@ -35,12 +35,14 @@ impl Room {
             }
         }
         let form = element.child(ns::DATA_FORMS, "x").and_then(|form| Form::parse(form).ok());
-        match form.as_ref().and_then(|form| Some((form, form.form_type()?))) {
-            Some((form, ns::MUC_REGISTRATION_FORM)) => self.handle_registration_approval(stanza, form),
-            Some((form, ns::MUC_REQUEST_FORM)) => match form.field("muc#request_allow") {
-                Some(_) => self.handle_voice_approval(stanza, form),
-                None => self.request_voice(stanza),
-            },
+        let form_type = form.as_ref().and_then(|form| form.form_type());
+        match (form.as_ref(), form_type) {
+            (Some(form), Some(ns::MUC_REGISTRATION_FORM)) => self.handle_registration_approval(stanza, form),
+            (Some(form), Some(ns::MUC_REQUEST_FORM)) => {
+                // A visitor's request and a moderator's answer have the same form type. Only the answer has this field.
+                let is_answer = form.field("muc#request_allow").is_some();
+                if is_answer { self.handle_voice_approval(stanza, form) } else { self.request_voice(stanza) }
+            }
             _ => Err(StanzaError::new(Condition::BadRequest)
                 .with_text("A message to the room must have the type groupchat.")),
         }
@@ -51,10 +53,12 @@ impl Room {
     fn invite(&mut self, stanza: &Envelope, invitations: &[Invitation]) -> Result<Effects, StanzaError> {
         let inviter = self.sending_occupant(stanza)?;
         let affiliation = self.affiliation(&inviter.jid.clone().into());
-        let required = match (self.config.is_members_only, self.config.members_may_invite) {
-            (false, _) => Affiliation::None,
-            (true, true) => Affiliation::Member,
-            (true, false) => Affiliation::Admin,
+        let required = if !self.config.is_members_only {
+            Affiliation::None
+        } else if self.config.members_may_invite {
+            Affiliation::Member
+        } else {
+            Affiliation::Admin
         };
         if affiliation < required {
             return Err(Condition::Forbidden.into());
@@ -62,10 +66,11 @@ impl Room {
         if invitations.len() > INVITEES_MAX {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text("The message has too many invitations."));
         }
-        // The invitee's filters need the real JID. The nickname is left out, so that the two stay unlinked.
+        // The invitee's filters need the inviter's real JID. The inviter's nickname is left out, so that the invitee
+        // cannot link it to that JID.
         let from = Jid::from(inviter.jid.clone());
-        let to = |invitation: &Invitation| invitation.to.clone().ok_or(StanzaError::new(Condition::JidMalformed));
-        let invited: Vec<Jid> = invitations.iter().map(to).collect::<Result<_, _>>()?;
+        let invitee = |invitation: &Invitation| invitation.to.clone().ok_or(StanzaError::new(Condition::JidMalformed));
+        let invited: Vec<Jid> = invitations.iter().map(invitee).collect::<Result<_, _>>()?;
         if invited.iter().any(|to| self.affiliation(to) == Affiliation::Outcast) {
             return Err(StanzaError::new(Condition::Forbidden).with_text("The invited user is banned from this room."));
         }
@@ -99,7 +104,9 @@ impl Room {
     /// XEP-0045 §9.3: invites a new member of a members-only room who is not in the room.
     pub(super) fn invite_member(&self, person: &BareJid, inviter: &Jid, effects: &mut Effects) {
         if self.config.is_members_only && self.occupant_by_account(person.as_str()).is_none() {
-            let from = if inviter.as_str() == self.jid.domain() { self.jid.clone() } else { inviter.to_bare() }.into();
+            // An admin command comes from the service's own address, and invites in the room's name.
+            let is_admin_command = inviter.as_str() == self.jid.domain();
+            let from = Jid::from(if is_admin_command { self.jid.clone() } else { inviter.to_bare() });
             effects.send_to(person, self.invitation_message(&from, &Invitation::default(), self.config.password()));
         }
     }
@@ -125,15 +132,9 @@ impl Room {
     /// XEP-0045 §7.8.2: forwards a decline to the inviter. An absent inviter causes no error, because that would reveal
     /// who is in the room (T35).
     fn decline(&self, stanza: &Envelope, decline: &Invitation) -> Result<Effects, StanzaError> {
-        let (Some(from), Some(to)) = (&stanza.from, &decline.to) else { return Err(Condition::BadRequest.into()) };
-        let is_addressed = |it: &&Occupant| it.address.as_str() == to.as_str() || it.jid.as_str() == to.bare_str();
-        let mut sessions = Vec::from_iter(self.occupants().filter(is_addressed).flat_map(Occupant::session_jids));
-        // An inviter who has left gets the decline only as a subscriber or member.
-        let belongs_to_room = || self.subscribers.get(to).is_some() || self.affiliation(to) >= Affiliation::Member;
-        if sessions.is_empty() && belongs_to_room() && to.local().is_some() {
-            sessions.push(to.to_bare().into());
-        }
-        let to = sessions;
+        let from = stanza.from.as_ref().ok_or(Condition::BadRequest)?;
+        let inviter = decline.to.as_ref().ok_or(Condition::BadRequest)?;
+        let to = self.decline_recipients(inviter);
         if to.is_empty() || self.affiliation(from) == Affiliation::Outcast {
             return Ok(Effects::default());
         }
@@ -141,6 +142,22 @@ impl Room {
         let user = User { decline: Some(decline), ..User::default() };
         let stanza = Envelope { id: stanza.id.clone(), ..self.message_from_room(MessageType::Normal, &user) }.into();
         Ok(Effects { outgoing_stanzas: vec![Outgoing { stanza, to }], ..Effects::default() })
+    }
+
+    /// The addresses that get a decline for `inviter`, which is an occupant JID or a real JID. These are the inviter's
+    /// sessions in the room. An inviter who has left gets the decline at the bare JID, but only as a subscriber or
+    /// member.
+    fn decline_recipients(&self, inviter: &Jid) -> Vec<Jid> {
+        let is_inviter = |occupant: &&Occupant| {
+            occupant.address.as_str() == inviter.as_str() || occupant.jid.as_str() == inviter.bare_str()
+        };
+        let sessions = Vec::from_iter(self.occupants().filter(is_inviter).flat_map(Occupant::session_jids));
+        if !sessions.is_empty() {
+            return sessions;
+        }
+        let belongs_to_room =
+            self.subscribers.get(inviter).is_some() || self.affiliation(inviter) >= Affiliation::Member;
+        if belongs_to_room && inviter.local().is_some() { vec![inviter.to_bare().into()] } else { Vec::new() }
     }
 
     /// XEP-0045 §7.13: forwards a voice request to the moderators.
@@ -170,7 +187,8 @@ impl Room {
         let mut effects = Effects::default();
         let nick = form.value("muc#roomnick").ok_or(Condition::BadRequest)?;
         let Occupant { jid, role, .. } = self.participant_by_nick(nick).ok_or(Condition::ItemNotFound)?.into_owned();
-        if role == Role::Visitor && matches!(form.value("muc#request_allow"), Some("1" | "true")) {
+        let is_approved = matches!(form.value("muc#request_allow"), Some("1" | "true"));
+        if role == Role::Visitor && is_approved {
             self.set_subscriber_role(&jid, Role::Participant, &PresenceUpdate::default(), &mut effects);
             self.set_role(nick, Role::Participant, PresenceUpdate::default(), &mut effects);
         }

@@ -67,13 +67,7 @@ impl Room {
         let is_stored = is_stored(stanza) || stanza.flags.has(Flags::STORE);
         let is_from_user = from.as_str() != self.jid.as_str();
         if is_from_user {
-            let known = self.occupant_by_account(from.bare_str()).cloned().or_else(|| self.subscriber(from));
-            let nick =
-                stanza.to_element().ok().and_then(|it| it.child(submission::NAMESPACE, "nick").map(Element::text));
-            let sender = match known {
-                Some(sender) => sender,
-                None => self.absent_sender(from, sender_id, nick.as_deref())?,
-            };
+            let sender = self.sender_of_post(stanza, from, sender_id)?;
             let mut stanza = stanza.clone();
             stanza
                 .remove_children(|namespace, _| namespace == submission::NAMESPACE)
@@ -87,6 +81,17 @@ impl Room {
         let archive_copy = message.clone();
         let recipients = self.all_sessions();
         Ok((AcceptedMessage { message, archive_copy, author: None, recipients, is_stored }, Effects::default()))
+    }
+
+    /// The occupant in whose name a post from the user `from` appears. A user who is neither an occupant nor a
+    /// subscriber gets a temporary one, for which the post may suggest a nick.
+    fn sender_of_post(&self, stanza: &Envelope, from: &Jid, sender_id: AccountId) -> Result<Occupant, StanzaError> {
+        let known = self.occupant_by_account(from.bare_str()).cloned().or_else(|| self.subscriber(from));
+        if let Some(sender) = known {
+            return Ok(sender);
+        }
+        let nick = stanza.to_element().ok().and_then(|it| it.child(submission::NAMESPACE, "nick").map(Element::text));
+        self.absent_sender(from, sender_id, nick.as_deref())
     }
 
     /// The occupant that a user would be on joining without a password, but without sessions.
@@ -112,6 +117,8 @@ impl Room {
         })
     }
 
+    /// Checks that `sender` may send this groupchat message, applies a change of the subject, and builds the copies for
+    /// the occupants and the archive.
     fn accept_groupchat(
         &mut self,
         sender: Occupant,
@@ -143,8 +150,8 @@ impl Room {
         Ok((AcceptedMessage { message, archive_copy, author, recipients, is_stored }, effects))
     }
 
-    /// Whether a message is only a read marker from a subscriber without voice. The subscriber's account has a use for
-    /// it, so it is dropped without an error.
+    /// Whether a message is only a read marker from a subscriber without voice. Such a marker is still useful to the
+    /// subscriber's own account, so the room drops it without an error.
     pub(crate) fn is_silent_marker(&self, stanza: &Envelope) -> bool {
         let subscriber = || self.subscriber(stanza.from.as_ref()?);
         stanza.flags.has(Flags::MARKER)
@@ -238,6 +245,7 @@ impl Room {
             return Err(Condition::BadRequest.into());
         }
         let recipient = self.participant_by_nick(nick).ok_or(Condition::ItemNotFound)?;
+        // `Role::None` means that nobody may send private messages.
         let required = self.config.private_message_min_role;
         if required == Role::None || sender.role < required {
             return Err(Condition::Forbidden.into());
@@ -245,6 +253,7 @@ impl Room {
         let mut message = relayed_message(&sender, stanza)?;
         message.append(&Element::new(ns::MUC_USER, "x"));
         message.flags.set(Flags::MUC_USER);
+        // Only the room may name the author, and it does so only if the recipient's clients will not see the id.
         message.remove_children(|namespace, _| namespace == audit::NAMESPACE).map_err(|_| Condition::BadRequest)?;
         if hides_author(&recipient.jid) {
             audit::add_author(&mut message, &sender.account_id);
@@ -265,9 +274,10 @@ impl Room {
         Ok(Effects { outgoing_stanzas: vec![outgoing], ..Effects::default() })
     }
 
-    /// Drops an account's messages from the history in memory, and the subject if the account has set it. An earlier
-    /// release's rename has left the subject with the old occupant id, so it is also compared with the account's last
-    /// `archived_subject`.
+    /// Drops an account's messages from the history in memory, and the subject if the account has set it.
+    ///
+    /// If an earlier release has renamed the account, the subject still has the old occupant id. So the subject also
+    /// counts as the account's if it equals `archived_subject`, the account's last subject change in the archive.
     pub(crate) fn erase_messages(&mut self, accounts: &[AccountId], archived_subject: Option<&Element>) -> Effects {
         let ids = Vec::from_iter(accounts.iter().map(|it| self.occupant_id(it)));
         let mut effects = Effects::default();
@@ -275,15 +285,15 @@ impl Room {
             message.to_element().is_ok_and(|it| ids.iter().any(|id| super::stored::is_from_occupant(&it, id)))
         };
         self.history.erase(is_from_account);
-        effects
-            .store_changes
-            .extend(accounts.iter().flat_map(|it| [Mark::Subject.remove(it), Mark::Moderation.remove(it)]));
-        let content = |it: &Element| {
-            (it.attribute("from").map(str::to_owned), it.child(ns::CLIENT, "subject").map(Element::text))
-        };
-        let is_archived =
-            |it: &Envelope| it.to_element().is_ok_and(|it| archived_subject.map(content) == Some(content(&it)));
-        if self.subject.take_if(|subject| is_from_account(subject) || is_archived(subject)).is_some() {
+        for account in accounts {
+            effects.store_changes.push(Mark::Subject.remove(account));
+            effects.store_changes.push(Mark::Moderation.remove(account));
+        }
+        let has_set_subject = self.subject.as_ref().is_some_and(|subject| {
+            is_from_account(subject) || archived_subject.is_some_and(|archived| is_same_subject(subject, archived))
+        });
+        if has_set_subject {
+            self.subject = None;
             effects
                 .store_changes
                 .push(vesta_engine::store::Change::DataRemove { key: super::records::SUBJECT_KEY.into() });
@@ -302,6 +312,13 @@ impl Room {
         let occupant = stanza.from.as_ref().and_then(|from| self.participant(from));
         occupant.ok_or_else(|| StanzaError::new(Condition::NotAcceptable).with_text("You are not in this room."))
     }
+}
+
+/// Whether two messages set the same subject, from the same address.
+fn is_same_subject(current: &Envelope, archived: &Element) -> bool {
+    let Ok(current) = current.to_element() else { return false };
+    let text_of = |message: &Element| message.child(ns::CLIENT, "subject").map(Element::text);
+    current.attribute("from") == archived.attribute("from") && text_of(&current) == text_of(archived)
 }
 
 /// Whether a groupchat message belongs in the history and the archive.

@@ -183,7 +183,7 @@ struct OccupantSession {
 pub(crate) struct Effects {
     /// First, these changes are written durably.
     pub(super) store_changes: Vec<Change>,
-    /// These are written with them.
+    /// The subscriptions that have ended, which are written together with `store_changes`.
     pub(super) ended_subscriptions: Vec<(BareJid, Period)>,
     /// Webhooks learn of these changes once they are written: the user, and the new affiliation or state.
     pub(super) membership_events: Vec<(MessageEventKind, BareJid, &'static str)>,
@@ -245,6 +245,7 @@ impl Occupant {
         self.sessions.iter().map(|session| session.jid.clone())
     }
 
+    /// The children of the presence that is broadcast for the occupant.
     fn presence(&self) -> Bytes {
         self.sessions.last().map(|session| session.presence.clone()).unwrap_or_default()
     }
@@ -255,17 +256,25 @@ pub(super) fn owns_every_room(jid: &Jid, administrators: &[BareJid], domain: &st
     jid.as_str() == domain || administrators.iter().any(|it| it.as_str() == jid.bare_str())
 }
 
+/// Whether a message has an entry in the room's archive. The stored id of a message without one is 0.
+fn is_archived(message: &Envelope) -> bool {
+    message.stored_id() != 0
+}
+
 impl Room {
     /// Creates a room, which is locked until it is configured. `secret` must be random.
     pub(super) fn new(jid: BareJid, owner: Option<&BareJid>, secret: String, environment: RoomEnvironment) -> Self {
-        let affiliate = || Affiliate { affiliation: Affiliation::Owner, ..Affiliate::default() };
-        let affiliates = owner.map(|owner| (owner.clone(), affiliate())).into_iter().collect();
+        let mut affiliates = BTreeMap::new();
+        if let Some(owner) = owner {
+            affiliates.insert(owner.clone(), Affiliate { affiliation: Affiliation::Owner, ..Affiliate::default() });
+        }
         let empty = Self::empty(jid, RoomConfig::default(), secret, environment);
         let mut room = Self { affiliates, is_locked: true, creator: owner.cloned(), ..empty };
         room.compute_affiliations_version();
         room
     }
 
+    /// An unlocked room without affiliates, occupants or history.
     fn empty(jid: BareJid, config: RoomConfig, occupant_id_secret: String, environment: RoomEnvironment) -> Self {
         let rate_limiter = RateLimiter::new(jid.clone(), environment.limits);
         Self {
@@ -378,7 +387,7 @@ impl Room {
     pub(super) fn add_to_history(&mut self, message: Arc<Envelope>, at: Timestamp, author: Option<AccountId>) {
         self.newest_archive_id = self.newest_archive_id.max(message.stored_id());
         if let Some(author) = author.as_ref()
-            && message.stored_id() == 0
+            && !is_archived(&message)
         {
             self.add_unarchived_author(author);
         }
@@ -389,8 +398,11 @@ impl Room {
     /// leader.
     pub(super) fn retransmit_in_flight(&self) -> Vec<Outgoing> {
         let all_sessions = self.all_sessions();
+        if all_sessions.is_empty() {
+            return Vec::new();
+        }
         let retransmit = |message: Envelope| Outgoing { stanza: message.into(), to: all_sessions.clone() };
-        if all_sessions.is_empty() { Vec::new() } else { self.history.in_flight_messages().map(retransmit).collect() }
+        self.history.in_flight_messages().map(retransmit).collect()
     }
 
     /// All sessions in the room.
@@ -412,7 +424,7 @@ impl Room {
         (self.config.is_persistent && !self.is_locked) || !self.subscribers.is_empty()
     }
 
-    /// The room's approximate memory use. The cost does not depend on the number of its users.
+    /// The room's approximate memory use. The time to compute it does not depend on the number of users.
     pub(super) fn size_bytes(&self) -> usize {
         const AFFILIATE_BYTES: usize = 160;
         const OCCUPANT_BYTES: usize = 512;

@@ -15,10 +15,10 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
-use super::Room;
 use super::authors::Mark;
 use super::broadcast::occupant_id;
 use super::privileges::{Privilege, has_privilege};
+use super::{Room, is_archived};
 use crate::retraction::{Corrections, Tombstone, first_version};
 
 /// The namespace of XEP-0425 version 0.2.
@@ -27,6 +27,9 @@ pub(crate) const LEGACY_MODERATION_NAMESPACE: &str = "urn:xmpp:message-moderate:
 /// The disco feature for tombstones in the archive (XEP-0424 §5).
 pub(crate) const TOMBSTONE_FEATURE: &str = "urn:xmpp:message-retract:1#tombstone";
 
+/// The value of `Retraction::since` that excludes no message.
+const NO_TIME_LIMIT: Timestamp = Timestamp(0);
+
 /// A request to retract a message.
 #[derive(Debug)]
 pub(crate) struct Retraction {
@@ -34,7 +37,8 @@ pub(crate) struct Retraction {
     target: String,
     /// The message in the history, if it is known by other means than its stanza id.
     recent: Option<Arc<Envelope>>,
-    /// Earlier messages are those of a former owner of the sender's name.
+    /// An author cannot retract messages from before this time, because an earlier account with the same name sent
+    /// them.
     pub(crate) since: Timestamp,
     /// The id of the message that announces the retraction.
     id: String,
@@ -44,6 +48,24 @@ pub(crate) struct Retraction {
     moderated_element: Option<Element>,
     /// The human-readable reason.
     reason: Option<String>,
+}
+
+/// The `<moderate/>` element of a request in either version of XEP-0425. `None` if the request asks for no retraction.
+fn moderate_element(request: &Element) -> Option<&Element> {
+    let (moderate, retract_namespace) = match (request.namespace(), request.name()) {
+        (ns::MODERATION, "moderate") => (request, ns::RETRACTION),
+        (FASTENING_NAMESPACE, "apply-to") => {
+            (request.child(LEGACY_MODERATION_NAMESPACE, "moderate")?, LEGACY_NAMESPACE)
+        }
+        _ => return None,
+    };
+    let asks_for_retraction = moderate.child(retract_namespace, "retract").is_some();
+    asks_for_retraction.then_some(moderate)
+}
+
+/// Whether `id` is one of the ids that the sender gave to `message`.
+fn has_sender_assigned_id(message: &Element, id: &str) -> bool {
+    sender_assigned_ids(message).any(|assigned| assigned == id)
 }
 
 impl Room {
@@ -59,23 +81,17 @@ impl Room {
     ) -> Result<Retraction, StanzaError> {
         let moderator = self.participant(moderator).filter(|it| has_privilege(it.role, Privilege::Moderate));
         let moderator = moderator.ok_or(Condition::Forbidden)?;
-        let (moderate, retraction) = match (request.namespace(), request.name()) {
-            (ns::MODERATION, "moderate") => (Some(request), ns::RETRACTION),
-            (FASTENING_NAMESPACE, "apply-to") => {
-                (request.child(LEGACY_MODERATION_NAMESPACE, "moderate"), LEGACY_NAMESPACE)
-            }
-            _ => (None, ""),
-        };
-        let moderate = moderate.filter(|it| it.child(retraction, "retract").is_some()).ok_or(Condition::BadRequest)?;
+        let moderate = moderate_element(request).ok_or(Condition::BadRequest)?;
         let id = request.attribute("id").ok_or(Condition::BadRequest)?;
         let moderated = Element::new(ns::MODERATION, "moderated").with("by", moderator.address.as_str());
+        // An unarchived message has no stanza id, so the moderator names it by an id that its sender gave it.
+        let recent = self.history.newest(|message| {
+            !is_archived(message) && message.to_element().is_ok_and(|element| has_sender_assigned_id(&element, id))
+        });
         Ok(Retraction {
-            since: Timestamp(0),
+            since: NO_TIME_LIMIT,
             target: id.into(),
-            // An unarchived message has no stanza id.
-            recent: self.history.newest(|it| {
-                it.stored_id() == 0 && it.to_element().is_ok_and(|it| sender_assigned_ids(&it).any(|it| it == id))
-            }),
+            recent,
             id: announcement_id,
             author: None,
             moderated_element: Some(moderated.with_child(occupant_id(&moderator.id))),
@@ -90,7 +106,8 @@ impl Room {
 
     /// An administrator's removal of the message with this `id` in the history.
     pub(crate) fn removal(&self, id: &str, reason: Option<&str>, announcement_id: String) -> Retraction {
-        let recent = self.history.find_by_removal_id(id).filter(|it| it.stored_id() == 0);
+        let recent = self.history.find_by_removal_id(id).filter(|it| !is_archived(it));
+        // The target is the stanza id of an archived message, or the id that the sender gave to an unarchived one.
         let target = match &recent {
             Some(message) => {
                 message.to_element().ok().and_then(|it| sender_assigned_ids(&it).last().map(str::to_owned))
@@ -100,7 +117,7 @@ impl Room {
         let moderated_element = Some(Element::new(ns::MODERATION, "moderated").with("by", self.jid.as_str()));
         Retraction {
             target: target.unwrap_or_default(),
-            since: Timestamp(0),
+            since: NO_TIME_LIMIT,
             recent,
             id: announcement_id,
             author: None,
@@ -116,15 +133,22 @@ impl Room {
             return None;
         }
         let (element, target) = retraction::parse(stanza)?;
-        // Up to version 0.3, XEP-0424 names the message by its origin id. That is also the only id that a back end gets
-        // on sending.
-        let is_target =
-            |it: Element| author(&it) == author(&element) && sender_assigned_ids(&it).any(|id| id == target);
-        let is_target = |it: &Envelope| it.to_element().is_ok_and(is_target);
+        // Up to version 0.3, XEP-0424 names the message by its origin id. A back end that sends a message learns no
+        // other id either.
+        let is_target = |message: &Envelope| {
+            let Ok(candidate) = message.to_element() else { return false };
+            author(&candidate) == author(&element) && has_sender_assigned_id(&candidate, &target)
+        };
         let recent = self.history.newest(is_target).or_else(|| self.subject.clone().filter(is_target).map(Arc::new));
-        let author = stanza.from.as_ref()?.is_full().then(|| author(&element).1.to_owned());
+        let is_from_occupant = stanza.from.as_ref()?.is_full();
+        let author = if is_from_occupant {
+            let (_, author_occupant_id) = author(&element);
+            Some(author_occupant_id.to_owned())
+        } else {
+            None
+        };
         let id = stanza.id.as_deref().unwrap_or(&target).into();
-        Some(Retraction { target, since: Timestamp(0), recent, id, author, moderated_element: None, reason: None })
+        Some(Retraction { target, since: NO_TIME_LIMIT, recent, id, author, moderated_element: None, reason: None })
     }
 
     /// Removes a retracted message from the history and the subject. `tombstones` are its archive entry and those of
@@ -137,16 +161,35 @@ impl Room {
         }
         // An unarchived message has no tombstone. Its first version and all corrections are erased from the history.
         let earlier = self.history.unarchived().rev().skip_while(|it| it != original).skip(1);
+        // `first_version` takes each candidate with a key, which is not needed here.
         let first = first_version(original, earlier.map(|it| ((), it)));
         let original = first.as_ref().map_or(original, |((), it)| it);
+        self.erase_unarchived_versions(original);
+        self.clear_subject_set_by(original)
+    }
+
+    /// Erases an unarchived message and its corrections from the history.
+    fn erase_unarchived_versions(&mut self, original: &Element) {
         let mut corrections = Corrections::of(original);
-        self.history.erase(|it| {
-            it.stored_id() == 0 && it.to_element().is_ok_and(|it| it == *original || corrections.include(&it))
+        self.history.erase(|message| {
+            if is_archived(message) {
+                return false;
+            }
+            message.to_element().is_ok_and(|element| element == *original || corrections.include(&element))
         });
-        let text = |it: &Element| it.child(ns::CLIENT, "subject").map(Element::text);
-        let is_retracted = |it: Element| author(&it) == author(original) && text(&it) == text(original);
-        let subject = self.subject.take_if(|it| it.to_element().is_ok_and(is_retracted));
-        Vec::from_iter(subject.map(|_| Change::DataRemove { key: super::records::SUBJECT_KEY.into() }))
+    }
+
+    /// Clears the subject if it has the author and the text of `retracted`. Returns the changes to store.
+    fn clear_subject_set_by(&mut self, retracted: &Element) -> Vec<Change> {
+        let text = |message: &Element| message.child(ns::CLIENT, "subject").map(Element::text);
+        let is_retracted =
+            |subject: Element| author(&subject) == author(retracted) && text(&subject) == text(retracted);
+        let Some(subject) = &self.subject else { return Vec::new() };
+        if !subject.to_element().is_ok_and(is_retracted) {
+            return Vec::new();
+        }
+        self.subject = None;
+        vec![Change::DataRemove { key: super::records::SUBJECT_KEY.into() }]
     }
 }
 
@@ -154,15 +197,17 @@ impl Retraction {
     /// The archive entry that the retraction names.
     pub(crate) fn archive_id(&self, room: &Room) -> Option<StoredId> {
         match &self.recent {
-            Some(message) => (message.stored_id() > 0).then(|| StoredId(message.stored_id())),
+            Some(message) => is_archived(message).then(|| StoredId(message.stored_id())),
             None => room.archive_ids.parse(&room.jid, &self.target),
         }
     }
 
     /// The retracted message, which is `stored` if it is archived. `None` if there is none, or it is another author's.
     pub(crate) fn original(&self, stored: Option<&StoredMessage>) -> Option<Element> {
-        let original =
-            stored.map_or_else(|| self.recent.as_ref()?.to_element().ok(), |it| Element::parse(&it.stanza).ok())?;
+        let original = match stored {
+            Some(stored) => Element::parse(&stored.stanza).ok()?,
+            None => self.recent.as_ref()?.to_element().ok()?,
+        };
         let occupant_id = original.child(ns::OCCUPANT_ID, "occupant-id").and_then(|it| it.attribute("id"));
         let is_of_current_owner = stored.is_none_or(|it| it.id.arrival_time() >= self.since);
         let may_retract = self.author.as_deref().is_none_or(|id| occupant_id == Some(id) && is_of_current_owner);

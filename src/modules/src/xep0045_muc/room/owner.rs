@@ -43,7 +43,9 @@ impl Room {
     /// The configuration form for an owner (§10.2).
     pub(crate) fn configuration_form(&self) -> Form {
         let mut form = self.config.to_form(FormKind::Form);
-        form.fields.retain(|it| self.subscribers.settings.enabled || it.name.as_deref() != Some(SUBSCRIPTION_FIELD));
+        if !self.subscribers.settings.enabled {
+            form.fields.retain(|field| field.name.as_deref() != Some(SUBSCRIPTION_FIELD));
+        }
         for (name, label, affiliation) in AFFILIATION_FIELDS {
             let kind = Some(FieldKind::JidMulti);
             let label = Some(label.into());
@@ -68,6 +70,7 @@ impl Room {
             FormKind::Form | FormKind::Result => return Err(Condition::BadRequest.into()),
         }
         let mut config = self.config.with_form(form)?;
+        // While the service has subscriptions disabled, the form cannot change the room's option for them.
         if !self.subscribers.settings.enabled {
             config.allows_subscription = self.config.allows_subscription;
         }
@@ -79,33 +82,44 @@ impl Room {
             self.apply_changes(requester, &admin::Query { items }, invites)?
         };
         let before = std::mem::replace(&mut self.config, config);
-        let old_days = before.retention_days;
-        let new_days = self.config.retention_days;
-        if old_days != new_days {
-            tracing::info!(room = %self.jid, by = requester.bare_str(), old_days, new_days, "a room's retention changes");
-        }
-        let was_locked = std::mem::replace(&mut self.is_locked, false);
+        self.log_retention_change(requester, &before);
+        let was_locked = self.is_locked;
+        self.is_locked = false;
         self.store_config(&mut effects);
         self.reconfigure_subscribers(&before, &mut effects);
-        if before.broadcast_roles != self.config.broadcast_roles {
-            for occupant in self.occupants() {
-                let was_visible = occupant.is_presence_broadcast && before.broadcast_roles.contains(&occupant.role);
-                self.broadcast_visibility_change(occupant, was_visible, &mut effects);
-            }
-        }
-        if self.config.is_members_only {
-            self.remove_non_members(&mut effects);
-        }
-        if before.is_for_announcements != self.config.is_for_announcements {
-            self.reset_voice(&mut effects);
-        } else if before.restricts_voice() && !self.config.restricts_voice() {
-            self.grant_voice_to_all(&mut effects);
-        }
+        self.reconfigure_occupants(&before, &mut effects);
         if !was_locked && before != self.config {
             self.broadcast_statuses(self.config_change_statuses(&before), &mut effects);
         }
         effects.destroys_room = self.is_empty_and_temporary();
         Ok(effects)
+    }
+
+    fn log_retention_change(&self, requester: &Jid, before: &RoomConfig) {
+        let old_days = before.retention_days;
+        let new_days = self.config.retention_days;
+        if old_days != new_days {
+            tracing::info!(room = %self.jid, by = requester.bare_str(), old_days, new_days, "a room's retention changes");
+        }
+    }
+
+    /// Applies the configuration that has replaced `before` to the occupants: who is visible, who may stay, and who
+    /// has voice.
+    fn reconfigure_occupants(&mut self, before: &RoomConfig, effects: &mut Effects) {
+        if before.broadcast_roles != self.config.broadcast_roles {
+            for occupant in self.occupants() {
+                let was_visible = occupant.is_presence_broadcast && before.broadcast_roles.contains(&occupant.role);
+                self.broadcast_visibility_change(occupant, was_visible, effects);
+            }
+        }
+        if self.config.is_members_only {
+            self.remove_non_members(effects);
+        }
+        if before.is_for_announcements != self.config.is_for_announcements {
+            self.reset_voice(effects);
+        } else if before.restricts_voice() && !self.config.restricts_voice() {
+            self.grant_voice_to_all(effects);
+        }
     }
 
     /// Notifies occupants and subscribers of changes to the room itself.
@@ -124,17 +138,23 @@ impl Room {
             let requested: BTreeSet<_> = requested.collect::<Result<_, _>>().map_err(|_| Condition::NotAcceptable)?;
             let has_affiliation =
                 |person: &BareJid| self.affiliates.get(person).is_some_and(|it| it.affiliation == affiliation);
-            for person in
-                self.affiliates.keys().filter(|person| has_affiliation(person) && !requested.contains(*person))
-            {
-                changes.entry(person.clone()).or_insert(Affiliation::None);
+            // A user who is dropped from this list loses the affiliation, unless the other list grants a new one.
+            for person in self.affiliates.keys() {
+                if has_affiliation(person) && !requested.contains(person) {
+                    changes.entry(person.clone()).or_insert(Affiliation::None);
+                }
             }
-            changes.extend(
-                requested.into_iter().filter(|person| !has_affiliation(person)).map(|person| (person, affiliation)),
-            );
+            for person in requested {
+                if !has_affiliation(&person) {
+                    changes.insert(person, affiliation);
+                }
+            }
         }
-        let item =
-            |(person, to): (BareJid, _)| Item { affiliation: Some(to), jid: Some(person.into()), ..Item::default() };
+        let item = |(person, affiliation): (BareJid, Affiliation)| Item {
+            affiliation: Some(affiliation),
+            jid: Some(person.into()),
+            ..Item::default()
+        };
         Ok(changes.into_iter().map(item).collect())
     }
 
@@ -158,7 +178,8 @@ impl Room {
 
     /// Gives each participant and visitor the role that they would get on joining now.
     fn reset_voice(&mut self, effects: &mut Effects) {
-        for occupant in Vec::from_iter(self.occupants().filter(|it| it.role < Role::Moderator).cloned()) {
+        let non_moderators: Vec<_> = self.occupants().filter(|it| it.role < Role::Moderator).cloned().collect();
+        for occupant in non_moderators {
             let role = initial_role(self.affiliation(&occupant.jid.clone().into()), &self.config);
             if role != occupant.role {
                 self.set_role(occupant.nick(), role, PresenceUpdate::default(), effects);
@@ -167,8 +188,9 @@ impl Room {
     }
 
     fn remove_non_members(&mut self, effects: &mut Effects) {
-        let others = self.occupants().filter(|it| self.affiliation(&it.jid.clone().into()) < Affiliation::Member);
-        for nick in others.map(|it| it.nick().to_owned()).collect::<Vec<_>>() {
+        let non_members = self.occupants().filter(|it| self.affiliation(&it.jid.clone().into()) < Affiliation::Member);
+        let nicks: Vec<_> = non_members.map(|it| it.nick().to_owned()).collect();
+        for nick in nicks {
             self.remove_occupant(&nick, &PresenceUpdate::unavailable(&[Status::MembersOnly]), effects);
         }
     }

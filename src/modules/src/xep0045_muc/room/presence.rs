@@ -96,28 +96,13 @@ impl Room {
         Ok(changed.merge(self.admit_occupant(request)?))
     }
 
+    /// Adds the session to the room, and sends it the join sequence of §7.1.
     fn admit_occupant(&mut self, request: &JoinRequest<'_>) -> Result<Effects, StanzaError> {
-        let JoinRequest { session, nick, presence, now, options: join, account_id } = request;
+        let JoinRequest { session, nick, now, options: join, .. } = request;
         self.check_join(request)?;
-        let address = self.occupant_jid(nick)?;
-        let role = self
-            .subscriber(session)
-            .map_or_else(|| initial_role(self.affiliation(session), &self.config), |it| it.role);
         let is_join = self.occupant_by_nick(nick).is_none();
-        let is_presence_broadcast = role >= Role::Moderator || self.occupants.len() < self.occupant_list_max;
-        let mut occupant = self.take_occupant(nick).unwrap_or_else(|| Occupant {
-            address,
-            id: self.occupant_id(account_id),
-            account_id: account_id.clone(),
-            jid: session.to_bare(),
-            role,
-            group_affiliation: self.groups.affiliation(session),
-            is_presence_broadcast,
-            sessions: Vec::new(),
-        });
-        occupant.set_presence(session, presence);
+        let occupant = self.add_joining_session(request)?;
         let mut effects = Effects { records_to_put: vec![occupant.to_record_change()], ..Effects::default() };
-        self.put_occupant(occupant.clone());
         // XEP-0463 §5.2.1: the affiliation list is sent before any presence.
         let mut versions = None;
         if let Some(known) = &join.versions {
@@ -127,16 +112,9 @@ impl Room {
             versions = self.current_version();
         }
         self.send_occupant_list(&occupant, session, &mut effects);
-        let room_statuses = [
-            (self.config.is_non_anonymous, Status::RealAddressesSeen),
-            (self.config.is_logged, Status::LoggingOn),
-            (self.is_locked, Status::Created),
-        ];
-        let self_presence_statuses =
-            room_statuses.into_iter().filter_map(|(applies, status)| applies.then_some(status)).collect();
         let update = PresenceUpdate {
             is_join,
-            self_presence_statuses,
+            self_presence_statuses: self.statuses_for_newcomers(),
             self_affiliation_versions: versions,
             ..PresenceUpdate::available(&occupant)
         };
@@ -152,6 +130,46 @@ impl Room {
         Ok(effects)
     }
 
+    /// Adds the session to the occupant with the requested nick, who is created if the nick is free. Returns a copy of
+    /// that occupant.
+    fn add_joining_session(&mut self, request: &JoinRequest<'_>) -> Result<Occupant, StanzaError> {
+        let JoinRequest { session, nick, presence, account_id, .. } = request;
+        let address = self.occupant_jid(nick)?;
+        let role = match self.subscriber(session) {
+            Some(subscriber) => subscriber.role,
+            None => initial_role(self.affiliation(session), &self.config),
+        };
+        let is_presence_broadcast = role >= Role::Moderator || self.occupants.len() < self.occupant_list_max;
+        let mut occupant = self.take_occupant(nick).unwrap_or_else(|| Occupant {
+            address,
+            id: self.occupant_id(account_id),
+            account_id: account_id.clone(),
+            jid: session.to_bare(),
+            role,
+            group_affiliation: self.groups.affiliation(session),
+            is_presence_broadcast,
+            sessions: Vec::new(),
+        });
+        occupant.set_presence(session, presence);
+        self.put_occupant(occupant.clone());
+        Ok(occupant)
+    }
+
+    /// The status codes that describe the room in a joining user's own presence.
+    fn statuses_for_newcomers(&self) -> Vec<Status> {
+        let mut statuses = Vec::new();
+        if self.config.is_non_anonymous {
+            statuses.push(Status::RealAddressesSeen);
+        }
+        if self.config.is_logged {
+            statuses.push(Status::LoggingOn);
+        }
+        if self.is_locked {
+            statuses.push(Status::Created);
+        }
+        statuses
+    }
+
     /// §7.2.5 to §7.2.10, and §10.1.3: checks that the session may join with this nick.
     fn check_join(&self, request: &JoinRequest<'_>) -> Result<(), StanzaError> {
         let affiliation = self.affiliation(request.session);
@@ -160,7 +178,8 @@ impl Room {
             self.config.password().is_some_and(|it| request.options.password.as_deref() != Some(it));
         let holder = self.occupant_by_nick(request.nick);
         let is_occupant = self.occupant(request.session).is_some();
-        let limit = Some(self.config.occupants_max as usize).filter(|limit| *limit > 0).unwrap_or(OCCUPANTS_MAX);
+        let has_own_limit = self.config.occupants_max > 0;
+        let limit = if has_own_limit { self.config.occupants_max as usize } else { OCCUPANTS_MAX };
         // §7.2.7
         if affiliation == Affiliation::Outcast {
             return Err(Condition::Forbidden.into());
@@ -216,7 +235,8 @@ impl Room {
                 it.nick.as_deref() == Some(nick) && self.affiliation(owner) >= Affiliation::Member
             })
         };
-        // There are two if one of them was out of the room's groups when the other reserved the nick.
+        // A nick can have two holders: one user was outside the room's groups, and so no member, when the other
+        // reserved it. Each holder may use the nick.
         holders().next().is_some() && holders().all(|(owner, _)| owner.as_str() != account)
     }
 
@@ -237,8 +257,8 @@ impl Room {
             return Err(Condition::Conflict.into());
         }
         let address = self.occupant_jid(nick)?;
-        let old = self.nicks_by_session.get(session).cloned().and_then(|old| self.take_occupant(&old));
-        let Some(old) = old else { return Err(Condition::NotAcceptable.into()) };
+        let old_nick = self.nicks_by_session.get(session).cloned().ok_or(Condition::NotAcceptable)?;
+        let old = self.take_occupant(&old_nick).ok_or(Condition::NotAcceptable)?;
         let mut effects = Effects::default();
         let mut occupant = match self.occupant_by_nick(nick) {
             Some(own) => Occupant { sessions: [&own.sessions[..], &old.sessions].concat(), ..own.clone() },
@@ -282,6 +302,7 @@ impl Room {
         Ok(effects)
     }
 
+    /// Tells a session that it is not an occupant (§7.2.18).
     pub(super) fn reply_not_in_room(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
         let kick = not_in_room_presence(self.occupant_jid(nick)?.into(), self.affiliation(session));
         Ok(Effects { outgoing_stanzas: vec![Outgoing::to(session.clone(), kick)], ..Effects::default() })
@@ -293,7 +314,8 @@ impl Room {
         for session in self.all_sessions().iter().filter(|it| !is_admitted(it)) {
             effects = effects.merge(self.leave(session, Bytes::new(), &[Status::Kicked]));
         }
-        for account in Vec::from_iter(self.subscribers.accounts().filter(|it| !is_admitted(it)).cloned()) {
+        let refused_subscribers = Vec::from_iter(self.subscribers.accounts().filter(|it| !is_admitted(it)).cloned());
+        for account in refused_subscribers {
             self.end_subscription(&account, &mut effects);
         }
         effects
@@ -318,6 +340,7 @@ impl Room {
         self.send_self_presence(&leaving, &update, vec![session.clone()], &mut effects);
         let was_broadcast_session = occupant.sessions.last().is_some_and(|last| last.jid == *session);
         occupant.sessions.retain(|it| it.jid != *session);
+        // The shortened record removes the session, so it is replicated last, like the removal of a whole record.
         effects.records_to_remove.push(occupant.to_record_change());
         self.put_occupant(occupant.clone());
         if was_broadcast_session {
@@ -378,6 +401,7 @@ impl Room {
             none.content = Bytes::from_static(b"<subject/>");
             none
         });
+        // The id tells the session which archived message precedes the next one that it receives.
         let mut subject = Envelope { logged: self.newest_archive_id, ..subject };
         subject.flags.set(Flags::SESSION_COPY);
         subject

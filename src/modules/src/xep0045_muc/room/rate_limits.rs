@@ -17,6 +17,9 @@ const MICROS_PER_MINUTE: u64 = 60_000_000;
 /// The burst allowance for all occupants' large messages together, as the time it takes to drain at 256 KiB per second.
 /// That is 3 MiB, which fits into a session's outbox.
 const LARGE_MESSAGES_BURST_MICROS: u64 = 12_000_000;
+/// A message of this size or more is large, and is charged once for each full unit.
+const SIZE_UNIT_BYTES: u64 = 4096;
+/// The time that one size unit takes to drain at 256 KiB per second.
 const COST_MICROS_PER_4_KIB: u64 = 1_000_000 / 64;
 
 /// A room's rate limit state.
@@ -24,7 +27,9 @@ const COST_MICROS_PER_4_KIB: u64 = 1_000_000 / 64;
 pub(super) struct RateLimiter {
     limits: Limits,
     clock: MonotonicClock,
+    /// The groupchat messages of all senders together.
     messages: LeakyBucket,
+    /// The presences of all senders together.
     presences: LeakyBucket,
     buckets_by_account: HashMap<BareJid, SenderBuckets>,
     large_messages: LeakyBucket,
@@ -54,8 +59,10 @@ struct MonotonicClock {
 }
 
 impl MonotonicClock {
+    /// Takes a reading of the wall clock, and returns the monotonic time.
     fn advance(&mut self, now: Timestamp) -> Timestamp {
-        self.offset_ms += self.last_reading.0.saturating_sub(now.0);
+        let set_back_ms = self.last_reading.0.saturating_sub(now.0);
+        self.offset_ms += set_back_ms;
         self.last_reading = now;
         Timestamp(now.0 + self.offset_ms)
     }
@@ -63,13 +70,17 @@ impl MonotonicClock {
 
 /// A leaky bucket, stored as the time at which it will be empty, in microseconds of [`MonotonicClock`] time.
 #[derive(Clone, Copy, Debug, Default)]
-struct LeakyBucket(u64);
+struct LeakyBucket {
+    empty_at_us: u64,
+}
 
 impl LeakyBucket {
+    /// Counts one stanza against a limit of `per_minute`.
     fn take(&mut self, per_minute: u32, now: Timestamp) -> Result<(), StanzaError> {
         self.take_many(1, per_minute, now)
     }
 
+    /// Counts `count` stanzas against a limit of `per_minute`, or none if they do not all fit.
     fn take_many(&mut self, count: u64, per_minute: u32, now: Timestamp) -> Result<(), StanzaError> {
         // A limit of 0 means no limit, so the stanza then costs nothing.
         let cost = count * MICROS_PER_MINUTE.checked_div(per_minute.into()).unwrap_or(0);
@@ -83,11 +94,12 @@ impl LeakyBucket {
     /// Adds a load that takes `cost_us` to drain. Returns `false` and adds nothing if the bucket would then take more
     /// than `burst_us` to drain.
     fn try_add(&mut self, cost_us: u64, burst_us: u64, now: Timestamp) -> bool {
-        let now_us = now.0.saturating_mul(1_000);
-        let empty_at = self.0.max(now_us) + cost_us;
+        let Timestamp(now_ms) = now;
+        let now_us = now_ms.saturating_mul(1_000);
+        let empty_at = self.empty_at_us.max(now_us) + cost_us;
         let fits = empty_at <= now_us + burst_us;
         if fits {
-            self.0 = empty_at;
+            self.empty_at_us = empty_at;
         }
         fits
     }
@@ -186,13 +198,16 @@ impl RateLimiter {
     pub(super) fn check_size(&mut self, account: &BareJid, bytes: usize, now: Timestamp) -> Result<(), StanzaError> {
         let now = self.clock.advance(now);
         let per_minute = self.limits.messages_per_minute;
+        let size_units = bytes as u64 / SIZE_UNIT_BYTES;
         // Cap the extra charge at half a minute's quota, so that the message itself still fits into the bucket.
-        let count = (bytes as u64 / 4096).min(u64::from(per_minute) / 2);
+        let count = size_units.min(u64::from(per_minute) / 2);
         self.account_buckets(account).messages.take_many(count, per_minute, now)?;
-        if bytes < 4096 || self.limits.room_messages_per_minute == 0 {
+        let is_large = size_units > 0;
+        let is_room_limited = self.limits.room_messages_per_minute > 0;
+        if !is_large || !is_room_limited {
             return Ok(());
         }
-        let cost_us = (bytes as u64 / 4096 * COST_MICROS_PER_4_KIB).min(LARGE_MESSAGES_BURST_MICROS);
+        let cost_us = (size_units * COST_MICROS_PER_4_KIB).min(LARGE_MESSAGES_BURST_MICROS);
         let is_admitted = self.large_messages.try_add(cost_us, LARGE_MESSAGES_BURST_MICROS, now);
         if !is_admitted {
             return Err(rate_limit_error("Too many large messages in this room. Try again later.".into()));
@@ -212,7 +227,9 @@ impl RateLimiter {
     ) -> Result<(), StanzaError> {
         let now = self.clock.advance(now);
         let last_message_at = &mut self.account_buckets(account).last_message_at;
-        if last_message_at.is_some_and(|at| now.0 < at.0 + u64::from(seconds) * 1_000) {
+        let interval_ms = u64::from(seconds) * 1_000;
+        let is_too_soon = last_message_at.is_some_and(|at| now.0 < at.0 + interval_ms);
+        if is_too_soon {
             return Err(rate_limit_error(format!(
                 "This room is in slow mode. Wait {seconds} seconds between messages."
             )));

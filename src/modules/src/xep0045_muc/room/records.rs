@@ -100,6 +100,9 @@ impl DirectoryEntry {
 
 impl Room {
     /// Restores a room from its stored state. Returns `None` if the store has no room with this JID.
+    ///
+    /// `data` holds the room's values in the store, `records` its occupant records in the shard, and `newest` the
+    /// newest messages in its archive.
     pub(crate) fn load(
         jid: &BareJid,
         data: &[(String, Bytes)],
@@ -111,7 +114,7 @@ impl Room {
         let stored = Element::parse(value(ROOM_KEY)?).ok()?;
         let config = Form::parse(stored.child(ns::DATA_FORMS, "x")?).ok()?;
         let mut config = RoomConfig::default().with_form(&config).ok()?;
-        // An earlier release drops the field from the stored form, but leaves the key.
+        // The retention is read from its own key, because an earlier release that rewrites the form drops that field.
         config.retention_days = value(RETENTION_DAYS_KEY).and_then(|it| parse_retention_days(it)).unwrap_or(0);
         let engine_limits = environment.engine_limits;
         let mut room = Self::empty(jid.clone(), config, stored.attribute("secret")?.to_owned(), environment);
@@ -123,61 +126,67 @@ impl Room {
             .and_then(|card| Element::parse(card).ok())
             .map(|it| avatar_hashes(&it))
             .unwrap_or_default();
-        for (name, value) in data {
-            if let Some(person) =
-                name.strip_prefix(AFFILIATION_KEY_PREFIX).and_then(|jid| BareJid::from_prepared(jid).ok())
-            {
+        for (key, value) in data {
+            let person = key.strip_prefix(AFFILIATION_KEY_PREFIX).and_then(|jid| BareJid::from_prepared(jid).ok());
+            if let Some(person) = person {
                 room.affiliates.insert(person, Affiliate::parse(value)?);
-            } else if name.starts_with(subscription::KEY_PREFIX) {
-                match Subscription::parse_entry(name, value) {
-                    Some((account, subscription)) => room.subscribers.insert(account, subscription),
-                    None => {
-                        tracing::error!(room = %jid, "skipping a corrupt subscription; the user has to subscribe again")
-                    }
-                }
-            } else if name.starts_with(REFERENCE_KEY_PREFIX) {
-                match Element::parse(value).ok().as_ref().and_then(GroupAffiliation::decode) {
-                    Some(it) => {
-                        room.groups.affiliations.insert(it.group, it.affiliation);
-                    }
-                    None => {
-                        tracing::error!(room = %jid, "skipping a corrupt reference to a group; add the group again")
-                    }
-                }
+            } else if key.starts_with(subscription::KEY_PREFIX) {
+                room.restore_subscription(key, value);
+            } else if key.starts_with(REFERENCE_KEY_PREFIX) {
+                room.restore_group_affiliation(value);
             }
         }
         room.compute_affiliations_version();
-        for (nick, value) in records {
-            match room.read_occupant(nick, value) {
-                Some(occupant) => room.put_occupant(occupant),
-                None => {
-                    tracing::error!(room = %jid, nick, "skipping a corrupt occupant record; the occupant has to rejoin")
-                }
-            }
-        }
-        for message in newest {
-            if let Some(stanza) =
-                message.parse_with_size_limit(jid, room.archive_ids, engine_limits).and_then(without_muc_user)
-            {
-                let author = Element::parse(&message.stanza).ok().and_then(|it| vesta_engine::audit::author(&it));
-                room.add_to_history(Arc::new(stanza), message.arrival_time(), author);
-            }
-        }
+        room.restore_occupants(records);
+        room.restore_history(newest, engine_limits);
         Some(room)
+    }
+
+    fn restore_subscription(&mut self, key: &str, value: &Bytes) {
+        let Some((account, subscription)) = Subscription::parse_entry(key, value) else {
+            tracing::error!(room = %self.jid, "skipping a corrupt subscription; the user has to subscribe again");
+            return;
+        };
+        self.subscribers.insert(account, subscription);
+    }
+
+    fn restore_group_affiliation(&mut self, value: &[u8]) {
+        let Some(reference) = Element::parse(value).ok().as_ref().and_then(GroupAffiliation::decode) else {
+            tracing::error!(room = %self.jid, "skipping a corrupt reference to a group; add the group again");
+            return;
+        };
+        self.groups.affiliations.insert(reference.group, reference.affiliation);
+    }
+
+    fn restore_occupants(&mut self, records: &[(String, Bytes)]) {
+        for (nick, value) in records {
+            let Some(occupant) = self.read_occupant(nick, value) else {
+                tracing::error!(room = %self.jid, nick, "skipping a corrupt occupant record; the occupant has to rejoin");
+                continue;
+            };
+            self.put_occupant(occupant);
+        }
+    }
+
+    /// Fills the history with archived messages. A message that cannot be parsed is left out.
+    fn restore_history(&mut self, messages: &[StoredMessage], limits: vesta_engine::engine::Limits) {
+        for message in messages {
+            let stanza = message.parse_with_size_limit(&self.jid, self.archive_ids, limits);
+            let Some(stanza) = stanza.and_then(without_muc_user) else { continue };
+            let author = Element::parse(&message.stanza).ok().and_then(|it| vesta_engine::audit::author(&it));
+            self.add_to_history(Arc::new(stanza), message.arrival_time(), author);
+        }
     }
 
     /// Stores the configuration and the room's listings.
     pub(super) fn store_config(&self, effects: &mut Effects) {
-        let temporary_room_generation =
-            (!self.config.is_persistent && self.subscribers.is_empty()).then_some(self.cluster_generation);
+        let is_temporary = !self.config.is_persistent && self.subscribers.is_empty();
+        let temporary_room_generation = is_temporary.then_some(self.cluster_generation);
         let room = room_record(&self.occupant_id_secret, &self.config)
             .with_optional("generation", temporary_room_generation.map(|it| it.to_string()))
             .with_optional("locked", self.is_locked.then_some("true"))
             .with_optional("maker", self.creator.as_ref().map(|creator| creator.as_str()))
-            .with_children(self.hats.iter().map(|(uri, hat)| {
-                let element = Element::new(ns::HATS, "hat").with("uri", uri).with("title", &hat.title);
-                element.with_optional("hue", hat.hue.as_deref())
-            }));
+            .with_children(self.hats.iter().map(|(uri, hat)| hat_element(uri, hat)));
         effects.store_changes.push(Change::DataPut { key: ROOM_KEY.into(), value: room.to_bytes("") });
         let listing = DirectoryEntry { name: self.config.name.clone(), temporary_room_generation };
         if let Some(creator) = &self.creator {
@@ -188,9 +197,8 @@ impl Room {
         } else {
             Change::DataRemove { key: DIRECTORY_KEY.into() }
         });
-        effects
-            .store_changes
-            .push(retention_record(&self.config).unwrap_or(Change::DataRemove { key: RETENTION_DAYS_KEY.into() }));
+        let retention = retention_record(&self.config).unwrap_or(Change::DataRemove { key: RETENTION_DAYS_KEY.into() });
+        effects.store_changes.push(retention);
         effects.store_changes.push(if self.persists_when_empty() {
             Change::DataRemove { key: REMOVE_WHEN_EMPTY_KEY.into() }
         } else {
@@ -242,20 +250,14 @@ impl Room {
         Some(occupant)
     }
 
+    /// Parses an occupant record. `None` if it is corrupt.
     fn read_occupant(&self, nick: &str, value: &[u8]) -> Option<Occupant> {
         let stored = Element::parse(value).ok()?;
         let jid = BareJid::from_prepared(stored.attribute("jid")?).ok()?;
-        let sessions = stored.children().map(|session| {
-            let mut presence = Vec::new();
-            for child in session.children() {
-                child.write(&mut presence, ns::CLIENT);
-            }
-            Some(OccupantSession {
-                jid: Jid::from_prepared(session.attribute("jid")?).ok()?,
-                presence: presence.into(),
-            })
-        });
-        let sessions: Vec<_> = sessions.collect::<Option<_>>()?;
+        let sessions: Vec<_> = stored.children().map(read_session).collect::<Option<_>>()?;
+        if sessions.is_empty() {
+            return None;
+        }
         let account_id = AccountId::new(stored.attribute("account-id").unwrap_or(jid.as_str()));
         Some(Occupant {
             address: self.jid.with_resource(nick).ok()?,
@@ -265,7 +267,7 @@ impl Room {
             role: Role::from_name(stored.attribute("role")?)?,
             group_affiliation: stored.attribute("by-group").and_then(Affiliation::from_name).unwrap_or_default(),
             is_presence_broadcast: stored.attribute("unheard").is_none(),
-            sessions: Some(sessions).filter(|sessions| !sessions.is_empty())?,
+            sessions,
         })
     }
 }
@@ -282,35 +284,60 @@ pub(super) fn retention_record(config: &RoomConfig) -> Option<Change> {
     (days > 0).then(|| Change::DataPut { key: RETENTION_DAYS_KEY.into(), value: days.to_string().into() })
 }
 
+fn hat_element(uri: &str, hat: &Hat) -> Element {
+    let element = Element::new(ns::HATS, "hat").with("uri", uri).with("title", &hat.title);
+    element.with_optional("hue", hat.hue.as_deref())
+}
+
+/// Parses a stored hat, and returns it with its URI.
 fn read_hat(stored: &Element) -> Option<(String, Hat)> {
     let hat = Hat { title: stored.attribute("title")?.to_owned(), hue: stored.attribute("hue").map(str::to_owned) };
     Some((stored.attribute("uri")?.to_owned(), hat))
+}
+
+/// Parses a session in an occupant record. Its children are those of the session's presence.
+fn read_session(stored: &Element) -> Option<OccupantSession> {
+    let mut presence = Vec::new();
+    for child in stored.children() {
+        child.write(&mut presence, ns::CLIENT);
+    }
+    let jid = Jid::from_prepared(stored.attribute("jid")?).ok()?;
+    Some(OccupantSession { jid, presence: presence.into() })
+}
+
+/// Writes the start tag of an element without children, so that the caller can append raw content.
+fn write_start_tag(element: &Element, output: &mut Vec<u8>) {
+    let empty_tag = element.to_bytes("");
+    output.extend_from_slice(empty_tag.strip_suffix(b"/>").unwrap_or(&empty_tag));
+    output.push(b'>');
 }
 
 impl Occupant {
     /// The change that writes this occupant to the shard's replicated state.
     pub(super) fn to_record_change(&self) -> RecordChange {
         let mut value = Vec::with_capacity(256);
-        let head = Element::new("", "occupant").with("jid", self.jid.as_str()).with("role", self.role.name());
-        let head =
-            head.with_optional("account-id", Some(self.account_id.as_str()).filter(|id| *id != self.jid.as_str()));
-        let head = head.with_optional("unheard", (!self.is_presence_broadcast).then_some("true"));
-        let by_group = (self.group_affiliation != Affiliation::None).then(|| self.group_affiliation.name());
-        let head = head.with_optional("by-group", by_group);
-        // The presence is copied as raw bytes, because parsing it would cost more than building the rest of the
-        // occupant's record.
-        let head = head.to_bytes("");
-        value.extend_from_slice(head.strip_suffix(b"/>").unwrap_or(&head));
-        value.push(b'>');
+        write_start_tag(&self.record_attributes(), &mut value);
         for session in &self.sessions {
-            let start = Element::new(ns::CLIENT, "session").with("jid", session.jid.as_str()).to_bytes("");
-            value.extend_from_slice(start.strip_suffix(b"/>").unwrap_or(&start));
-            value.push(b'>');
+            write_start_tag(&Element::new(ns::CLIENT, "session").with("jid", session.jid.as_str()), &mut value);
+            // The presence is copied as raw bytes, because parsing it would cost more than building the rest of the
+            // occupant's record.
             value.extend_from_slice(&session.presence);
             value.extend_from_slice(b"</session>");
         }
         value.extend_from_slice(b"</occupant>");
         RecordChange { name: self.nick().to_owned(), value: Some(value.into()) }
+    }
+
+    /// The root element of the occupant's record, without its sessions. Attributes with default values are left out.
+    fn record_attributes(&self) -> Element {
+        let has_own_account_id = self.account_id.as_str() != self.jid.as_str();
+        let by_group = (self.group_affiliation != Affiliation::None).then(|| self.group_affiliation.name());
+        Element::new("", "occupant")
+            .with("jid", self.jid.as_str())
+            .with("role", self.role.name())
+            .with_optional("account-id", has_own_account_id.then_some(self.account_id.as_str()))
+            .with_optional("unheard", (!self.is_presence_broadcast).then_some("true"))
+            .with_optional("by-group", by_group)
     }
 
     /// The change that removes this occupant from the shard's replicated state.

@@ -61,34 +61,24 @@ impl Room {
         let affiliation = self.affiliation(requester);
         let person = requester.to_bare();
         self.rate_limiter.check_request(&person, now)?;
-        let mut effects = Effects::default();
         // A member can cancel even while registration is off.
         let is_request_allowed = self.config.allows_registration || request.remove;
         if affiliation == Affiliation::Outcast || !is_request_allowed {
             return Err(Condition::NotAllowed.into());
         }
         if request.remove {
-            return match affiliation {
-                Affiliation::Outcast | Affiliation::None => Err(Condition::RegistrationRequired.into()),
-                Affiliation::Member => {
-                    self.check_not_only_by_group(&person)?;
-                    self.set_affiliation(&person, Affiliation::None, None, &PresenceUpdate::default(), &mut effects);
-                    Ok(effects)
-                }
-                Affiliation::Admin | Affiliation::Owner => {
-                    self.reserve_nick(&person, None, &mut effects);
-                    Ok(effects)
-                }
-            };
+            return self.cancel_registration(&person, affiliation);
         }
         let form = request.form.as_ref().filter(|form| form.form_type() == Some(ns::MUC_REGISTRATION_FORM));
         let nick = form.and_then(|form| form.value(NICK_FIELD)).ok_or(Condition::BadRequest)?;
-        // A conflict would tell an outsider who is in a closed room (T35). The approval checks the nick again.
+        // A `conflict` error would tell an outsider which nicks a closed room has (T35). An outsider's nick is
+        // therefore only checked for its syntax here, and for availability when an administrator approves.
         if self.may_read_archive(requester) {
             self.check_nick_available(nick, &person)?;
         } else {
             self.jid.with_resource(nick).map_err(|_| Condition::BadRequest)?;
         }
+        let mut effects = Effects::default();
         let is_open = !self.config.is_members_only && !self.config.has_password && !self.config.is_moderated;
         if affiliation >= Affiliation::Member {
             self.reserve_nick(&person, Some(nick.to_owned()), &mut effects);
@@ -97,6 +87,22 @@ impl Room {
             self.set_affiliation(&person, Affiliation::Member, Some(nick.to_owned()), &update, &mut effects);
         } else {
             effects.outgoing_stanzas.push(self.approval_request(&person, nick));
+        }
+        Ok(effects)
+    }
+
+    /// Ends a member's membership. An administrator or owner keeps the affiliation, and only gives up the reserved
+    /// nick.
+    fn cancel_registration(&mut self, person: &BareJid, affiliation: Affiliation) -> Result<Effects, StanzaError> {
+        let mut effects = Effects::default();
+        let no_nick = None;
+        match affiliation {
+            Affiliation::Outcast | Affiliation::None => return Err(Condition::RegistrationRequired.into()),
+            Affiliation::Member => {
+                self.check_not_only_by_group(person)?;
+                self.set_affiliation(person, Affiliation::None, no_nick, &PresenceUpdate::default(), &mut effects);
+            }
+            Affiliation::Admin | Affiliation::Owner => self.reserve_nick(person, no_nick, &mut effects),
         }
         Ok(effects)
     }
@@ -118,7 +124,8 @@ impl Room {
         let person = BareJid::parse(jid).map_err(|_| Condition::JidMalformed)?;
         let mut effects = Effects::default();
         let is_unaffiliated = self.affiliation(&person.clone().into()) == Affiliation::None;
-        if is_unaffiliated && matches!(form.value(ALLOW_FIELD), Some("1" | "true")) {
+        let is_approved = matches!(form.value(ALLOW_FIELD), Some("1" | "true"));
+        if is_unaffiliated && is_approved {
             if let Some(nick) = nick {
                 self.check_nick_available(nick, &person)?;
             }
@@ -143,7 +150,8 @@ impl Room {
     /// Sets or clears the reserved nick of an affiliated user.
     fn reserve_nick(&mut self, person: &BareJid, nick: Option<String>, effects: &mut Effects) {
         let affiliate = Affiliate { nick, ..self.affiliates.remove(person).unwrap_or_default() };
-        if affiliate != Affiliate::default() {
+        let has_data = affiliate != Affiliate::default();
+        if has_data {
             self.affiliates.insert(person.clone(), affiliate);
         }
         self.store_affiliate(person, effects);

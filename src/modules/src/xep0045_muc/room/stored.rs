@@ -17,6 +17,7 @@ use super::records::{SUBJECT_KEY, retention_record, room_record};
 use super::{Affiliate, DIRECTORY_KEY, DirectoryEntry, ROOM_KEY, RoomConfig, affiliation_key};
 use crate::xep0045_muc::messages::without_muc_user;
 
+/// An account's occupant id (XEP-0421) in the room that has this secret.
 pub(crate) fn occupant_id_of(secret: &str, account: &AccountId) -> String {
     format!("{:032x}", digest128(&[secret.as_bytes(), account.as_str().as_bytes()]))
 }
@@ -103,7 +104,7 @@ impl StoredRoom {
     }
 
     /// Converts a message to the form in which the room archives it. `from` is the occupant JID, and `sender` the real
-    /// JID and its id.
+    /// JID and the account id of the author, if they are known. Returns `None` if the message is malformed.
     pub fn to_archived_message(
         &self,
         mut message: Envelope,
@@ -129,9 +130,15 @@ impl StoredRoom {
     /// subject.
     pub fn subject_changes(&self, message: Envelope, at: Timestamp) -> Option<Vec<Change>> {
         let author = audit::author(&message.to_element().ok()?);
-        let mark = author.map(|it| Mark::Subject.put(&it, &occupant_id_of(&self.occupant_id_secret, &it)));
+        let mut changes = Vec::new();
+        if let Some(author) = author {
+            // The mark lets the erasure of the author's account find this room.
+            changes.push(Mark::Subject.put(&author, &occupant_id_of(&self.occupant_id_secret, &author)));
+        }
+        let subject = without_muc_user(audit::remove(message)?)?;
         let mut value = Vec::new();
-        with_delay(&without_muc_user(audit::remove(message)?)?, &self.jid, at).write_standalone(&mut value);
-        Some(mark.into_iter().chain([Change::DataPut { key: SUBJECT_KEY.into(), value: Bytes::from(value) }]).collect())
+        with_delay(&subject, &self.jid, at).write_standalone(&mut value);
+        changes.push(Change::DataPut { key: SUBJECT_KEY.into(), value: Bytes::from(value) });
+        Some(changes)
     }
 }

@@ -24,8 +24,11 @@ pub(crate) enum Audience {
     WithoutRealJids,
 }
 
+/// The number of variants of `Audience`.
+const AUDIENCE_COUNT: usize = 3;
+
 /// The recipients by node and audience.
-type RecipientLists = [[OnceLock<feed::Subscribers>; 3]; Node::ALL.len()];
+type RecipientLists = [[OnceLock<feed::Subscribers>; AUDIENCE_COUNT]; Node::ALL.len()];
 
 /// A room's subscriptions. While the module is disabled they are kept and can end, but give no rights and get no
 /// events.
@@ -36,11 +39,13 @@ pub(crate) struct Subscribers {
     pub(crate) needs_review: bool,
     pub(super) by_account: BTreeMap<BareJid, Subscription>,
     pub(super) accounts_by_nick: BTreeMap<String, BareJid>,
-    /// Built on first use after each change, so that a message costs no work per subscriber.
+    /// A cache of each event's recipients. Every change clears it and the next event rebuilds it,
+    /// so that a message costs no work per subscriber.
     pub(super) recipients: OnceLock<Box<RecipientLists>>,
     size_bytes: usize,
 }
 
+/// The approximate memory use of one subscription. The nick counts twice, because `accounts_by_nick` has a copy.
 fn size_of_entry(account: &BareJid, subscription: &Subscription) -> usize {
     SUBSCRIBER_OVERHEAD_BYTES + account.as_str().len() + 2 * subscription.nick.len()
 }
@@ -71,6 +76,7 @@ impl Subscribers {
         self.size_bytes
     }
 
+    /// Adds or replaces a subscription, and clears the cached recipients.
     pub(super) fn insert(&mut self, account: BareJid, subscription: Subscription) {
         self.remove(&account);
         self.size_bytes += size_of_entry(&account, &subscription);
@@ -78,6 +84,7 @@ impl Subscribers {
         self.by_account.insert(account, subscription);
     }
 
+    /// Removes and returns a subscription. Clears the cached recipients even if the account has none.
     pub(super) fn remove(&mut self, account: &BareJid) -> Option<Subscription> {
         self.recipients.take();
         let subscription = self.by_account.remove(account)?;

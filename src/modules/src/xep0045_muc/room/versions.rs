@@ -23,8 +23,24 @@ const SENT_AFFILIATIONS_MAX: usize = 1_000;
 #[derive(Debug, Default)]
 pub(super) struct AffiliationsVersion {
     current: u128,
-    /// Oldest first: the previous version, the user, and the old and new affiliation.
-    changes: VecDeque<(u128, BareJid, [Affiliation; 2])>,
+    /// Oldest first.
+    changes: VecDeque<RecordedChange>,
+}
+
+/// One change of the affiliation list.
+#[derive(Debug)]
+struct RecordedChange {
+    /// The list's version before the change.
+    previous_version: u128,
+    person: BareJid,
+    transition: Transition,
+}
+
+/// A user's affiliation at two points in time.
+#[derive(Clone, Copy, Debug)]
+struct Transition {
+    from: Affiliation,
+    to: Affiliation,
 }
 
 impl AffiliationsVersion {
@@ -40,18 +56,22 @@ impl AffiliationsVersion {
         if self.changes.len() == RETAINED_CHANGES_MAX {
             self.changes.pop_front();
         }
-        self.changes.push_back((before, person.clone(), [from, to]));
+        self.changes.push_back(RecordedChange {
+            previous_version: before,
+            person: person.clone(),
+            transition: Transition { from, to },
+        });
         AffiliationVersions { since: Some(format_version(before)), until: Some(format_version(self.current)) }
     }
 
     /// Each user whose affiliation has changed since `version`, with the affiliation then and now. `None` if the
     /// version is unknown.
-    fn changes_since(&self, version: &str) -> Option<BTreeMap<BareJid, [Affiliation; 2]>> {
-        let first = self.changes.iter().rposition(|(before, ..)| format_version(*before) == version)?;
+    fn changes_since(&self, version: &str) -> Option<BTreeMap<BareJid, Transition>> {
+        let first = self.changes.iter().rposition(|change| format_version(change.previous_version) == version)?;
         let mut changed = BTreeMap::new();
-        for (_, person, [from, to]) in self.changes.iter().skip(first) {
-            let [_, latest] = changed.entry(person.clone()).or_insert([*from, *to]);
-            *latest = *to;
+        for change in self.changes.iter().skip(first) {
+            let overall = changed.entry(change.person.clone()).or_insert(change.transition);
+            overall.to = change.transition.to;
         }
         Some(changed)
     }
@@ -73,7 +93,8 @@ fn format_version(version: u128) -> String {
 impl Room {
     /// Computes the version of a newly loaded affiliation list.
     pub(super) fn compute_affiliations_version(&mut self) {
-        // The list has no version until its groups shrink, which calls this again.
+        // A list with this many group members is too long to be versioned. If the groups shrink, this function is
+        // called again.
         if self.groups.membership_count() > SENT_AFFILIATIONS_MAX {
             self.affiliations_version = AffiliationsVersion::default();
             return;
@@ -105,26 +126,40 @@ impl Room {
         let changed = known.since.as_deref().and_then(|since| self.affiliations_version.changes_since(since));
         // Without `since`, the update holds the whole list.
         let since = if changed.is_some() { known.since.clone() } else { None };
-        let all =
-            || self.listed_affiliations().into_iter().map(|(person, it)| (person, [Affiliation::None, it])).collect();
-        let item = |(person, affiliation): (BareJid, Affiliation)| Item {
-            affiliation: Some(affiliation),
-            jid: Some(person.into()),
-            ..Item::default()
-        };
-        // XEP-0463 §5.2: a user who moved from a list that the reader may read to one that it may not is reported as
-        // `none`. Users who were in no readable list are omitted (T35).
-        let may_read =
-            |affiliation| affiliation != Affiliation::None && self.check_list_access(session, affiliation).is_ok();
-        let visible_change = |(person, [old, new]): (BareJid, [Affiliation; 2])| {
-            if may_read(new) { Some((person, new)) } else { may_read(old).then_some((person, Affiliation::None)) }
-        };
-        let visible = changed.unwrap_or_else(all).into_iter().filter_map(visible_change);
+        let changed = changed.unwrap_or_else(|| self.whole_list_as_changes());
         let user = User {
             versions: Some(AffiliationVersions { since, until }),
-            items: visible.map(item).collect(),
+            items: self.visible_changes(session, changed),
             ..User::default()
         };
         Some(self.message_from_room(MessageType::Normal, &user))
+    }
+
+    /// The changes that lead from an empty affiliation list to the current one.
+    fn whole_list_as_changes(&self) -> BTreeMap<BareJid, Transition> {
+        let listed = self.listed_affiliations().into_iter();
+        listed.map(|(person, to)| (person, Transition { from: Affiliation::None, to })).collect()
+    }
+
+    /// The items that report `changes` to `reader`.
+    ///
+    /// XEP-0463 §5.2: a user who moved from a list that the reader may read to one that it may not is reported as
+    /// `none`. Users who were in no readable list are omitted (T35).
+    fn visible_changes(&self, reader: &Jid, changes: BTreeMap<BareJid, Transition>) -> Vec<Item> {
+        let may_read = |affiliation: Affiliation| {
+            affiliation != Affiliation::None && self.check_list_access(reader, affiliation).is_ok()
+        };
+        let mut items = Vec::new();
+        for (person, Transition { from, to }) in changes {
+            let affiliation = if may_read(to) {
+                to
+            } else if may_read(from) {
+                Affiliation::None
+            } else {
+                continue;
+            };
+            items.push(Item { affiliation: Some(affiliation), jid: Some(person.into()), ..Item::default() });
+        }
+        items
     }
 }

@@ -54,21 +54,29 @@ impl FieldAccessor {
 
     /// The options of a list field, extended by its `current` values.
     pub(super) fn options(&self, current: &[String]) -> Vec<FieldOption> {
-        let options = |values: &[&str]| {
-            let others = current.iter().map(String::as_str).filter(|value| !values.contains(value));
-            let all = values.iter().copied().chain(others);
-            let label = |value| (matches!(self, Limit(_)) && value == "none").then(|| "Service limit".into());
-            all.map(|value| FieldOption { label: label(value), value: value.into() }).collect::<Vec<_>>()
-        };
         match self {
             Text(_) | PrivateText(_) | Flag(_) | Count(_) => Vec::new(),
-            Roles(_) => options(&ROLES.map(Role::name)),
-            AnyoneOrModerators(_) => options(&["moderators", "anyone"]),
-            MinimumRole(_) => options(&MINIMUM_ROLES.map(|(name, _)| name)),
-            Limit(_) => options(&["10", "20", "50", "100", "500", "1000", "none"]),
+            Roles(_) => self.options_from(&ROLES.map(Role::name), current),
+            AnyoneOrModerators(_) => self.options_from(&["moderators", "anyone"], current),
+            MinimumRole(_) => self.options_from(&MINIMUM_ROLES.map(|(name, _)| name), current),
+            Limit(_) => self.options_from(&["10", "20", "50", "100", "500", "1000", "none"], current),
         }
     }
 
+    /// The `offered` values as options, followed by those `current` values that are not among them.
+    fn options_from(&self, offered: &[&str], current: &[String]) -> Vec<FieldOption> {
+        let others = current.iter().map(String::as_str).filter(|value| !offered.contains(value));
+        let mut options = Vec::new();
+        for value in offered.iter().copied().chain(others) {
+            let means_no_own_limit = matches!(self, Limit(_)) && value == "none";
+            let label = if means_no_own_limit { Some("Service limit".into()) } else { None };
+            options.push(FieldOption { label, value: value.into() });
+        }
+        options
+    }
+
+    /// The field's setting as form values. `config` does not change: it is mutable only because reading and writing
+    /// share one accessor.
     pub(super) fn read(&self, config: &mut RoomConfig) -> Vec<String> {
         match self {
             Text(text) | PrivateText(text) => vec![text(config).clone()],
@@ -111,7 +119,10 @@ impl FieldAccessor {
                     _ => return None,
                 }
             }
-            MinimumRole(role) => *role(config) = MINIMUM_ROLES.iter().find(|(name, _)| *name == value)?.1,
+            MinimumRole(role) => {
+                let (_, minimum) = MINIMUM_ROLES.iter().find(|(name, _)| *name == value)?;
+                *role(config) = *minimum;
+            }
             Count(count) => *count(config) = value.parse().ok()?,
             Limit(limit) => *limit(config) = if matches!(value, "none" | "") { 0 } else { value.parse().ok()? },
         }

@@ -40,12 +40,13 @@ impl RoomConfig {
         if kind == FormKind::Form {
             form.title = Some("Room configuration".into());
         }
-        form.fields.extend(FIELDS.iter().map(|FormField { name, label, accessor, .. }| {
+        for FormField { name, label, accessor, .. } in FIELDS.iter() {
             let values = accessor.read(&mut config);
             let options = accessor.options(&values);
             let field = Field { label: Some((*label).into()), ..Field::new(name, values) };
-            Field { kind: Some(accessor.kind()), options, is_count: matches!(accessor, Count(_)), ..field }
-        }));
+            let is_count = matches!(accessor, Count(_));
+            form.fields.push(Field { kind: Some(accessor.kind()), options, is_count, ..field });
+        }
         form
     }
 
@@ -64,7 +65,8 @@ impl RoomConfig {
             // XEP-0004 §3.2: a field may have no value, or an empty one.
             let values: Vec<_> = field.values.iter().filter(|value| !value.is_empty()).cloned().collect();
             if !values.is_empty() || accessor.may_be_empty() {
-                accessor.write(&mut config, &values).ok_or_else(|| refused(invalid_value(known)))?;
+                let written = accessor.write(&mut config, &values);
+                written.ok_or_else(|| refused(invalid_value(known)))?;
                 submitted.push(*name);
             }
         }
@@ -115,7 +117,8 @@ impl RoomConfig {
     }
 }
 
-/// The notice for an invalid value. That of a text setting also names the commands' input field.
+/// The notice for an invalid value. A text is invalid only if it is too long, and its notice also names the input field
+/// of the admin commands.
 fn invalid_value(form_field: &FormField) -> Notice {
     let setting = form_field.name;
     let field = match form_field.accessor {

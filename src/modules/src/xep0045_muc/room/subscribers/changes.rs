@@ -28,6 +28,7 @@ impl Room {
         }
         effects.store_changes.push(Change::DataPut { key: subscription_key(&account), value: subscription.to_bytes() });
         self.subscribers.insert(account, subscription);
+        // A room with subscribers persists without occupants, so its first subscriber changes how it is stored.
         if is_first {
             self.store_config(effects);
             effects.destroys_room = false;
@@ -36,6 +37,7 @@ impl Room {
 
     /// Removes a subscription without announcing it.
     pub(crate) fn take_subscription(&mut self, account: &BareJid, effects: &mut Effects) -> Option<Subscription> {
+        // Return before `remove`, which would clear the cached recipients even if there is no subscription.
         self.subscribers.get(account)?;
         let subscription = self.subscribers.remove(account);
         effects.membership_events.push((MessageEventKind::Subscription, account.clone(), "none"));
@@ -47,7 +49,9 @@ impl Room {
         subscription
     }
 
-    /// Removes a subscription, and keeps the messages up to now and the `notice` for a subscriber who has missed them.
+    /// Removes a subscription without announcing it. The subscriber may be offline, so the period that the subscription
+    /// covered is kept, to send the missed messages later. `notice` is the event that tells the subscriber why the
+    /// subscription has ended.
     fn close_subscription(
         &mut self,
         account: &BareJid,
@@ -77,6 +81,7 @@ impl Room {
         self.end_subscription_with(account, None, effects);
     }
 
+    /// Like `end_subscription`, and keeps the `notice` of the removal for a subscriber who is offline.
     pub(super) fn end_subscription_with(
         &mut self,
         account: &BareJid,
@@ -112,7 +117,8 @@ impl Room {
             self.close_subscription(account, notice, effects);
             return;
         }
-        let assigned_role = Some(role).filter(|role| *role != initial_role(subscription.affiliation, &self.config));
+        let is_default_role = role == initial_role(subscription.affiliation, &self.config);
+        let assigned_role = if is_default_role { None } else { Some(role) };
         self.put_subscription(account.clone(), Subscription { assigned_role, ..subscription }, effects);
     }
 
@@ -145,11 +151,20 @@ impl Room {
         let resets_voice = before.is_for_announcements != self.config.is_for_announcements
             || (before.restricts_voice() && !self.config.restricts_voice());
         if resets_voice {
-            let all = self.subscribers.by_account.iter();
-            let assigned = all.filter(|(_, it)| it.assigned_role.is_some_and(|role| role < Role::Moderator));
-            for (account, it) in Vec::from_iter(assigned.map(|(account, it)| (account.clone(), it.clone()))) {
-                self.put_subscription(account, Subscription { assigned_role: None, ..it }, effects);
+            self.reset_subscriber_voice(effects);
+        }
+    }
+
+    /// Withdraws the roles below moderator that were assigned to subscribers, so that their affiliations decide again.
+    fn reset_subscriber_voice(&mut self, effects: &mut Effects) {
+        let mut affected = Vec::new();
+        for (account, subscription) in &self.subscribers.by_account {
+            if subscription.assigned_role.is_some_and(|role| role < Role::Moderator) {
+                affected.push((account.clone(), subscription.clone()));
             }
+        }
+        for (account, subscription) in affected {
+            self.put_subscription(account, Subscription { assigned_role: None, ..subscription }, effects);
         }
     }
 
@@ -160,9 +175,11 @@ impl Room {
         update: &PresenceUpdate,
         effects: &mut Effects,
     ) {
-        let accounts = match person.local() {
-            Some(_) => vec![person.clone()],
-            None => self.outdated_subscribers().into_iter().filter(|it| it.domain() == person.as_str()).collect(),
+        let is_domain = person.local().is_none();
+        let accounts = if is_domain {
+            self.outdated_subscribers().into_iter().filter(|it| it.domain() == person.as_str()).collect()
+        } else {
+            vec![person.clone()]
         };
         self.review_subscribers(accounts, update, effects);
     }
@@ -190,6 +207,8 @@ impl Room {
         self.review_subscribers(due, &PresenceUpdate::default(), effects);
     }
 
+    /// Updates these accounts' subscriptions to their current affiliations, and ends those that are no longer allowed.
+    /// `update` supplies the actor and the reason for the removals.
     fn review_subscribers(&mut self, accounts: Vec<BareJid>, update: &PresenceUpdate, effects: &mut Effects) {
         let mut ended = Vec::new();
         for account in accounts {
@@ -206,6 +225,7 @@ impl Room {
                 }
             }
         }
+        // If too many subscriptions have ended to announce each, one notice says that the room has changed.
         if ended.len() > ANNOUNCEMENTS_MAX {
             return self.broadcast_statuses(vec![Status::ConfigurationChanged], effects);
         }
@@ -228,7 +248,8 @@ impl Room {
                 Ok(Subscription {
                     affiliation,
                     assigned_role: subscription.assigned_role.filter(stays),
-                    // An earlier release renames a subscriber without the room while rooms are disabled.
+                    // While rooms are disabled, an earlier release renames a subscriber without telling the room. The
+                    // stored occupant id may therefore be outdated, and is computed again.
                     occupant_id: self.occupant_id(&subscription.account_id_or(account)),
                     former_address: None,
                     ..subscription.clone()

@@ -26,15 +26,10 @@ impl Room {
         if self.subscribers.is_empty() || !self.subscribers.settings.enabled {
             return None;
         }
-        let is_recipient = |it: &Subscription| {
-            let sees_real_jids =
-                self.config.is_non_anonymous || has_privilege(it.role(&self.config), Privilege::SeeRealJids);
-            it.nodes.contains(node)
-                && (audience == Audience::Everyone || sees_real_jids == (audience == Audience::WithRealJids))
-        };
         let cached_lists = self.subscribers.recipients.get_or_init(Box::default);
         let to = cached_lists[node as usize][audience as usize].get_or_init(|| {
-            let recipients = self.subscribers.by_account.iter().filter(|(_, it)| is_recipient(it));
+            let recipients =
+                self.subscribers.by_account.iter().filter(|(_, it)| self.is_event_recipient(it, node, audience));
             recipients.map(|(account, _)| Jid::from(account.clone())).collect()
         });
         if to.is_empty() {
@@ -47,6 +42,18 @@ impl Room {
         Some(Notification { node, stanza: Arc::new(stanza()), to: to.clone(), except })
     }
 
+    /// Whether a subscriber has subscribed to `node` and belongs to `audience`.
+    fn is_event_recipient(&self, subscription: &Subscription, node: Node, audience: Audience) -> bool {
+        let sees_real_jids =
+            self.config.is_non_anonymous || has_privilege(subscription.role(&self.config), Privilege::SeeRealJids);
+        let is_in_audience = match audience {
+            Audience::Everyone => true,
+            Audience::WithRealJids => sees_real_jids,
+            Audience::WithoutRealJids => !sees_real_jids,
+        };
+        subscription.nodes.contains(node) && is_in_audience
+    }
+
     /// The event for a groupchat message.
     pub(crate) fn message_notification(&self, message: &Envelope) -> Option<Notification> {
         self.notification(Node::of_message(message), Audience::Everyone, || message.clone())
@@ -54,6 +61,7 @@ impl Room {
 
     /// The subscribers of the room's messages.
     pub(crate) fn message_subscribers(&self) -> Subscribers {
+        // An empty message stands in for any message, because only the recipients of its event are needed.
         let message = Envelope::new(StanzaType::Message(MessageType::Groupchat));
         self.message_notification(&message).map(|it| it.to).unwrap_or_default()
     }
@@ -69,14 +77,17 @@ impl Room {
         let is_removal =
             |it: &Status| matches!(it, Status::Kicked | Status::Banned | Status::AffiliationLost | Status::MembersOnly);
         let changes_affiliation = update.affiliation_versions.is_some() || update.statuses.iter().any(is_removal);
-        let nodes = [
-            (Node::Affiliations, changes_affiliation),
-            (Node::Presence, !changes_affiliation || update.is_unavailable),
-            (Node::Participants, update.is_join || (update.is_unavailable && update.new_nick.is_none())),
-        ];
+        let is_departure = update.is_unavailable && update.new_nick.is_none();
         let is_own = false;
-        for (node, _) in nodes.into_iter().filter(|(_, applies)| *applies) {
-            self.notify_by_audience(node, |with_jid| self.presence_of(occupant, update, with_jid, is_own), effects);
+        let presence = |with_jid: bool| self.presence_of(occupant, update, with_jid, is_own);
+        if changes_affiliation {
+            self.notify_by_audience(Node::Affiliations, presence, effects);
+        }
+        if !changes_affiliation || update.is_unavailable {
+            self.notify_by_audience(Node::Presence, presence, effects);
+        }
+        if update.is_join || is_departure {
+            self.notify_by_audience(Node::Participants, presence, effects);
         }
     }
 
@@ -99,7 +110,8 @@ impl Room {
         update: &PresenceUpdate,
         effects: &mut Effects,
     ) -> Option<(Node, Arc<Envelope>)> {
-        let (subscriber, subscription) = self.subscriber(account).zip(self.subscribers.get(account))?;
+        let subscriber = self.subscriber(account)?;
+        let subscription = self.subscribers.get(account)?;
         let subscribed_node = [node, Node::System].into_iter().find(|it| subscription.nodes.contains(*it));
         let node = match subscribed_node {
             Some(node) => node,

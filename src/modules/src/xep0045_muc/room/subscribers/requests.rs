@@ -33,9 +33,48 @@ impl Room {
             self.check_moderates(request)?;
             self.rate_limiter.check_message(&requester.to_bare(), now)?;
         }
+        self.check_may_subscribe(request, is_from_service)?;
         let existing = self.subscribers.get(account);
+        let mut nick = request.nick;
+        let mut nodes = request.nodes;
+        // An admin command may omit the nick and the nodes.
+        if is_from_service {
+            nick = nick.or(existing.map(|it| it.nick.as_str())).or(self.reserved_nick(account)).or(account.local());
+            if nodes == Nodes::default() {
+                nodes = existing.map_or(Nodes::from_iter([Node::Messages, Node::Subject]), |it| it.nodes);
+            }
+        }
+        let nick = self.check_subscriber_nick(account, nick)?;
+        if let Some(existing) = existing {
+            // A subscriber who did not get messages so far gets only those from now on.
+            let had_messages = existing.nodes.contains(Node::Messages);
+            let since = if had_messages { existing.since } else { StoredId(self.newest_archive_id) };
+            let added_by = if request.is_own() { None } else { existing.added_by.clone() };
+            return Ok(Subscription { nick, nodes, since, added_by, ..existing.clone() });
+        }
         let affiliation = self.affiliation(account);
-        let needs_password = existing.is_none() && !is_from_service && self.occupant(requester).is_none();
+        // An occupant who has lost voice does not get it back by subscribing.
+        let lowest_role = self.occupants().filter(|it| it.jid == *account).map(|it| it.role).min();
+        Ok(Subscription {
+            nick,
+            nodes,
+            since: StoredId(self.newest_archive_id),
+            subscribed_at: now,
+            occupant_id: self.occupant_id(&account_id),
+            account_id: Some(account_id),
+            added_by: None,
+            affiliation,
+            assigned_role: lowest_role.filter(|role| *role < initial_role(affiliation, &self.config)),
+            former_address: None,
+        })
+    }
+
+    /// Checks that the room admits the account as a subscriber.
+    fn check_may_subscribe(&self, request: &Request<'_>, is_from_service: bool) -> Result<(), StanzaError> {
+        let Request { requester, account, .. } = request;
+        let is_new = self.subscribers.get(account).is_none();
+        let affiliation = self.affiliation(account);
+        let needs_password = is_new && !is_from_service && self.occupant(requester).is_none();
         let is_wrong_password = needs_password && self.config.password().is_some_and(|it| request.password != Some(it));
         let lacks_membership = self.config.is_members_only && affiliation < Affiliation::Member;
         #[rustfmt::skip]
@@ -49,36 +88,7 @@ impl Room {
         if let Some((_, condition, text)) = refusals.into_iter().find(|(applies, ..)| *applies) {
             return Err(refusal(condition, text));
         }
-        let mut nick = request.nick;
-        let mut nodes = request.nodes;
-        // An admin command may omit the nick and the nodes.
-        if is_from_service {
-            nick = nick.or(existing.map(|it| it.nick.as_str())).or(self.reserved_nick(account)).or(account.local());
-            if nodes == Nodes::default() {
-                nodes = existing.map_or(Nodes::from_iter([Node::Messages, Node::Subject]), |it| it.nodes);
-            }
-        }
-        let nick = self.check_subscriber_nick(account, nick)?;
-        if let Some(existing) = existing {
-            let since =
-                if existing.nodes.contains(Node::Messages) { existing.since } else { StoredId(self.newest_archive_id) };
-            let added_by = if request.is_own() { None } else { existing.added_by.clone() };
-            return Ok(Subscription { nick, nodes, since, added_by, ..existing.clone() });
-        }
-        // An occupant who has lost voice does not get it back by subscribing.
-        let role = self.occupants().filter(|it| it.jid == *account).map(|it| it.role).min();
-        Ok(Subscription {
-            nick,
-            nodes,
-            since: StoredId(self.newest_archive_id),
-            subscribed_at: now,
-            occupant_id: self.occupant_id(&account_id),
-            account_id: Some(account_id),
-            added_by: None,
-            affiliation,
-            assigned_role: role.filter(|role| *role < initial_role(affiliation, &self.config)),
-            former_address: None,
-        })
+        Ok(())
     }
 
     /// Returns the nick in its normalized form, if the account may subscribe with it.
@@ -102,7 +112,8 @@ impl Room {
     pub(crate) fn check_subscriber_limit(&self, account: &BareJid, is_remote: bool) -> Result<(), StanzaError> {
         let limit = self.subscribers.settings.subscribers_per_room as usize;
         let accounts = self.subscribers.by_account.keys();
-        if limit == 0 {
+        let is_unlimited = limit == 0;
+        if is_unlimited {
             return Ok(());
         }
         if accounts.len() >= limit {
