@@ -12,7 +12,7 @@ use super::module::MucService;
 use crate::block_lists::REFUSAL_TEXT;
 
 impl MucService {
-    /// Refuses a listed user's stanza, and removes the user from the room.
+    /// Refuses a listed user's stanza, and removes the user from the room. Administrators and members are exempt.
     pub(super) async fn check_block_lists(
         &self,
         context: &mut Context<'_>,
@@ -31,6 +31,7 @@ impl MucService {
             let effects = room.remove_unless(|user| user.bare_str() != from.bare_str());
             apply_effects(self, context, room, stanza, effects).await?;
         }
+        // A request to leave is not refused.
         if stanza.kind == StanzaType::Presence(PresenceType::Unavailable) {
             return Ok(());
         }

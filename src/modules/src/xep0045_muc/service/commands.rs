@@ -68,19 +68,13 @@ pub(super) async fn execute(
     let Some(form) = command.form.as_ref().filter(|form| form.kind == FormKind::Submit) else {
         return answer(Status::Executing, Some(input_form(name, title)));
     };
-    let (room, request) = match *name {
-        "create" => create_room_request(context, form).await?,
-        _ => {
-            let room = BareJid::parse(required_value(form, ROOM_FIELD)?).map_err(|_| Condition::JidMalformed)?;
-            let reason = form.value(REASON_FIELD).filter(|it| !it.is_empty()).map(str::to_owned);
-            (room, Query::Destroy(Destroy { reason, ..Destroy::default() }))
-        }
-    };
+    let (room, query) =
+        if *name == "create" { create_room_request(context, form).await? } else { destroy_room_request(form)? };
     if room.domain() != context.account.jid.domain() || room.local().is_none() {
         return Err(StanzaError::new(Condition::ItemNotFound).with_text("This service has no such room."));
     }
     let requester = Requester::new(stanza, &command).ok_or(Condition::BadRequest)?;
-    let request = Envelope::iq(IqType::Set, &requester.to_iq_id(), Some(&request.to_element()));
+    let request = Envelope::iq(IqType::Set, &requester.to_iq_id(), Some(&query.to_element()));
     let request = Envelope { from: Some(context.account.jid.clone().into()), ..request };
     context.send_in_order(stanza, vec![Outgoing::to(room, request)]);
     Ok(None)
@@ -96,6 +90,7 @@ pub(super) fn on_room_response(context: &mut Context<'_>, stanza: &Arc<Envelope>
     }
     let Some(requester) = stanza.id.as_deref().and_then(Requester::from_iq_id) else { return };
     let done = Command { node: requester.node, ..Command::default() }.answer(Status::Completed, None);
+    // The room's error is passed on as it is. Either reply gets the id of the requester's IQ below.
     let reply = match stanza.kind {
         StanzaType::Iq(IqType::Result) => Envelope::iq(IqType::Result, "", Some(&done.to_element())),
         _ => Envelope::clone(stanza),
@@ -135,24 +130,22 @@ impl Requester {
 
 /// The form that asks for the input of the command `create` or `destroy`.
 fn input_form(name: &str, title: &str) -> Form {
-    let field = |name, kind, label: &str, required| Field {
+    let field = |name, kind, label: &str| Field {
         kind: Some(kind),
         label: Some(label.into()),
-        required,
+        required: false,
         ..Field::new(name, Vec::<String>::new())
     };
+    let required = |field: Field| Field { required: true, ..field };
     let form = Form { title: Some(title.into()), ..Form::new(FormKind::Form) };
-    match name {
-        "create" => form
-            .with(field(ROOM_FIELD, FieldKind::TextSingle, "Room address (the part before the @)", true))
-            .with(field(OWNER_FIELD, FieldKind::JidSingle, "Owner's account", true))
-            .with(field(NAME_FIELD, FieldKind::TextSingle, "Name", false)),
-        _ => form.with(field(ROOM_FIELD, FieldKind::JidSingle, "Room", true)).with(field(
-            REASON_FIELD,
-            FieldKind::TextSingle,
-            "Reason shown to the occupants",
-            false,
-        )),
+    if name == "create" {
+        form.with(required(field(ROOM_FIELD, FieldKind::TextSingle, "Room address (the part before the @)")))
+            .with(required(field(OWNER_FIELD, FieldKind::JidSingle, "Owner's account")))
+            .with(field(NAME_FIELD, FieldKind::TextSingle, "Name"))
+    } else {
+        let room = required(field(ROOM_FIELD, FieldKind::JidSingle, "Room"));
+        let reason = field(REASON_FIELD, FieldKind::TextSingle, "Reason shown to the occupants");
+        form.with(room).with(reason)
     }
 }
 
@@ -168,8 +161,8 @@ async fn create_room_request(context: &Context<'_>, form: &Form) -> Result<(Bare
     let owner = BareJid::parse(required_value(form, OWNER_FIELD)?).map_err(|_| Condition::JidMalformed)?;
     let listing = context.store().data(&room, ROOM_KEY).await?;
     let generation = context.raft_generation();
-    if listing.and_then(|listing| DirectoryEntry::parse(&listing)).is_some_and(|it| it.exists_in_generation(generation))
-    {
+    let entry = listing.and_then(|listing| DirectoryEntry::parse(&listing));
+    if entry.is_some_and(|it| it.exists_in_generation(generation)) {
         return Err(StanzaError::new(Condition::Conflict).with_text(format!("The room {room} exists already.")));
     }
     let name = form.value(NAME_FIELD).unwrap_or_default();
@@ -178,6 +171,13 @@ async fn create_room_request(context: &Context<'_>, form: &Form) -> Result<(Bare
         .with(Field::new("muc#roomconfig_roomname", [name]))
         .with(Field::new(OWNERS_FIELD, [owner.as_str()]));
     Ok((room, Query::Configure(Some(configuration))))
+}
+
+/// Builds the request that destroys a room, and returns it with the room's JID.
+fn destroy_room_request(form: &Form) -> Result<(BareJid, Query), StanzaError> {
+    let room = BareJid::parse(required_value(form, ROOM_FIELD)?).map_err(|_| Condition::JidMalformed)?;
+    let reason = form.value(REASON_FIELD).filter(|it| !it.is_empty()).map(str::to_owned);
+    Ok((room, Query::Destroy(Destroy { reason, ..Destroy::default() })))
 }
 
 /// Lists the rooms, or only the first ones if there are very many. Service discovery can page through all of them.

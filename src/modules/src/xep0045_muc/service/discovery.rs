@@ -14,7 +14,7 @@ use super::commands;
 use super::effects::{Outcome, send_answer};
 use crate::xep0045_muc::mucsub;
 use crate::xep0045_muc::room::{
-    DIRECTORY_KEY, DirectoryEntry, LEGACY_MODERATION_NAMESPACE, ROOM_KEY, Room, TOMBSTONE_FEATURE,
+    DIRECTORY_KEY, DirectoryEntry, LEGACY_MODERATION_NAMESPACE, ROOM_KEY, Room, RoomConfig, TOMBSTONE_FEATURE,
 };
 
 /// The maximum number of rooms in one response. Clients page through the rest (XEP-0059).
@@ -31,6 +31,7 @@ pub(super) async fn handle_service_stanza(
     let StanzaType::Iq(kind) = stanza.kind else {
         return Err(Condition::ServiceUnavailable.into());
     };
+    // A result or an error can be a room's response to a request that a command has sent.
     if !stanza.kind.may_be_answered() {
         commands::on_room_response(context, stanza);
         return Ok(());
@@ -42,48 +43,25 @@ pub(super) async fn handle_service_stanza(
             let commands = if by_administrator { commands::command_items(&context.account.jid) } else { Vec::new() };
             Some(command_node_info(node, commands)?)
         }
-        (ns::DISCO_INFO, IqType::Get) => {
-            let features = [
-                ns::COMMANDS,
-                ns::DISCO_INFO,
-                ns::DISCO_ITEMS,
-                ns::HATS,
-                ns::MUC,
-                ns::MUC_STABLE_ID,
-                ns::MUC_UNIQUE,
-                ns::OCCUPANT_ID,
-                ns::PING,
-                ns::RSM,
-                ns::VCARD,
-            ];
-            Some(
-                Info {
-                    identities: vec![Identity::new("conference", "text").with_name("Rooms")],
-                    features: features
-                        .into_iter()
-                        .chain(context.hooks.service_features(context.account.jid.domain()))
-                        .chain(has_subscriptions.then_some(mucsub::NAMESPACE))
-                        .map(str::to_owned)
-                        .collect(),
-                    ..Info::default()
-                }
-                .to_element(),
-            )
-        }
+        (ns::DISCO_INFO, IqType::Get) => Some(service_disco_info(context, has_subscriptions)),
         (ns::DISCO_ITEMS, IqType::Get) if payload.attribute("node") == Some(ns::COMMANDS) => {
             let items = if by_administrator { commands::command_items(&context.account.jid) } else { Vec::new() };
             Some(Items { node: Some(ns::COMMANDS.into()), items }.to_element())
         }
         (ns::DISCO_ITEMS, IqType::Get) => {
             reject_unknown_node(&payload)?;
-            // XEP-0045 §6.3: the public rooms, sorted by address.
-            Some(list_rooms(context, &payload, if by_administrator { ROOM_KEY } else { DIRECTORY_KEY }).await?)
+            // XEP-0045 §6.3: the public rooms, sorted by address. An administrator also sees the hidden ones.
+            let key = if by_administrator { ROOM_KEY } else { DIRECTORY_KEY };
+            Some(list_rooms(context, &payload, key).await?)
         }
         (ns::COMMANDS, IqType::Set) => {
             if !by_administrator {
                 return Err(Condition::Forbidden.into());
             }
-            let Some(answer) = commands::execute(context, stanza, &payload).await? else { return Ok(()) };
+            let Some(answer) = commands::execute(context, stanza, &payload).await? else {
+                // The command is answered when the room responds.
+                return Ok(());
+            };
             Some(answer)
         }
         (mucsub::NAMESPACE, _) if has_subscriptions => {
@@ -97,6 +75,31 @@ pub(super) async fn handle_service_stanza(
     };
     send_answer(context, stanza, Some(stanza.result(result.as_ref())));
     Ok(())
+}
+
+/// Answers disco#info for the service itself (§6.2).
+fn service_disco_info(context: &Context<'_>, has_subscriptions: bool) -> Element {
+    let own_features = [
+        ns::COMMANDS,
+        ns::DISCO_INFO,
+        ns::DISCO_ITEMS,
+        ns::HATS,
+        ns::MUC,
+        ns::MUC_STABLE_ID,
+        ns::MUC_UNIQUE,
+        ns::OCCUPANT_ID,
+        ns::PING,
+        ns::RSM,
+        ns::VCARD,
+    ];
+    let features = own_features
+        .into_iter()
+        .chain(context.hooks.service_features(context.account.jid.domain()))
+        .chain(has_subscriptions.then_some(mucsub::NAMESPACE))
+        .map(str::to_owned)
+        .collect();
+    let identities = vec![Identity::new("conference", "text").with_name("Rooms")];
+    Info { identities, features, ..Info::default() }.to_element()
 }
 
 /// Lists all rooms, for administrators.
@@ -118,8 +121,13 @@ async fn list_rooms(context: &Context<'_>, payload: &Element, key: &str) -> Resu
     let mut result = Items { node: None, items }.to_element();
     // XEP-0045 §6.3: a partial list is marked as a page even if the client did not request paging.
     if paging.is_some() || may_have_more {
-        let (first, last) = first_and_last_room.map(|(first, last)| (first.to_string(), last.to_string())).unzip();
-        result.push(rsm::Page { first, last, ..rsm::Page::default() }.to_element());
+        let page = match first_and_last_room {
+            Some((first, last)) => {
+                rsm::Page { first: Some(first.to_string()), last: Some(last.to_string()), ..rsm::Page::default() }
+            }
+            None => rsm::Page::default(),
+        };
+        result.push(page.to_element());
     }
     Ok(result)
 }
@@ -144,14 +152,15 @@ async fn scan_page(
     let generation = context.raft_generation();
     let item = |(jid, value): &(BareJid, bytes::Bytes)| {
         let listing = DirectoryEntry::parse(value).filter(|it| it.exists_in_generation(generation))?;
-        let name = Some(listing.name)
-            .filter(|it| !it.trim().is_empty())
-            .or_else(|| jid.local().map(vesta_xmpp::jid::unescape_local));
+        let has_name = !listing.name.trim().is_empty();
+        let name = if has_name { Some(listing.name) } else { jid.local().map(vesta_xmpp::jid::unescape_local) };
         Some(Item { name, ..Item::new(jid.clone()) })
     };
     let items = found.iter().filter_map(item).collect();
-    let first_and_last_room =
-        found.first().zip(found.last()).map(|((first, _), (last, _))| (first.clone(), last.clone()));
+    let first_and_last_room = match (found.first(), found.last()) {
+        (Some((first, _)), Some((last, _))) => Some((first.clone(), last.clone())),
+        _ => None,
+    };
     Ok(RoomPage { items, first_and_last_room, may_have_more: found.len() >= limit as usize })
 }
 
@@ -159,7 +168,11 @@ async fn scan_page(
 pub(super) async fn first_room_page(context: &Context<'_>) -> Result<(Vec<Item>, bool), StanzaError> {
     let RoomPage { items, first_and_last_room, .. } = scan_page(context, ROOM_KEY, None, ROOMS_PER_PAGE_MAX).await?;
     let has_more = match first_and_last_room {
-        Some((_, last)) => scan_page(context, ROOM_KEY, Some(&last), 1).await?.first_and_last_room.is_some(),
+        Some((_, last)) => {
+            let limit = 1;
+            let next_page = scan_page(context, ROOM_KEY, Some(&last), limit).await?;
+            next_page.first_and_last_room.is_some()
+        }
         None => false,
     };
     Ok((items, has_more))
@@ -185,6 +198,15 @@ pub(super) fn room_disco_info(
     if let Some(node) = node_of(payload) {
         return command_node_info(node, room.hat_command_items(requester));
     }
+    let name = Some(room.config.name.as_str()).filter(|name| !name.is_empty()).or(context.account.jid.local());
+    let identity = Identity::new("conference", "text").with_name(name.unwrap_or_default());
+    let features = room_features(room);
+    let forms = vec![room_information_form(room, requester)];
+    Ok(Info { node: None, identities: vec![identity], features, forms }.to_element())
+}
+
+/// The features in a room's disco#info, some of which state its configuration.
+fn room_features(room: &Room) -> Vec<String> {
     let config = &room.config;
     let choose = |condition: bool, yes: &str, no: &str| if condition { yes.to_owned() } else { no.to_owned() };
     let mut features = vec![
@@ -211,7 +233,9 @@ pub(super) fn room_disco_info(
         choose(config.is_non_anonymous, "muc_nonanonymous", "muc_semianonymous"),
         choose(config.has_password, "muc_passwordprotected", "muc_unsecured"),
     ];
-    features.retain(|feature| config.allows_registration || feature != ns::REGISTER);
+    if !config.allows_registration {
+        features.retain(|feature| feature != ns::REGISTER);
+    }
     if room.subscribers.settings.enabled && config.allows_subscription {
         features.push(mucsub::NAMESPACE.to_owned());
     }
@@ -227,13 +251,18 @@ pub(super) fn room_disco_info(
         ];
         features.extend(archive_features.map(str::to_owned));
     }
-    let field = |name: &str, label: &str, kind, value: String| Field {
-        kind: Some(kind),
-        label: Some(label.into()),
-        ..Field::new(name, [value])
-    };
-    let flag = |condition: bool| choose(condition, "1", "0");
-    let mut form = Form::of_type(FormKind::Result, ns::MUC_INFORMATION_FORM)
+    features
+}
+
+/// A labelled form field with one value.
+fn field(name: &str, label: &str, kind: FieldKind, value: String) -> Field {
+    Field { kind: Some(kind), label: Some(label.into()), ..Field::new(name, [value]) }
+}
+
+/// The part of a room's information form that follows from its configuration, and that every requester sees.
+fn configuration_summary(config: &RoomConfig) -> Form {
+    let flag = |is_set: bool| String::from(if is_set { "1" } else { "0" });
+    Form::of_type(FormKind::Result, ns::MUC_INFORMATION_FORM)
         .with(field("muc#roomconfig_roomname", "Name", FieldKind::TextSingle, config.name.clone()))
         .with(field("muc#roominfo_description", "Description", FieldKind::TextSingle, config.description.clone()))
         .with(field("muc#roominfo_lang", "Language", FieldKind::TextSingle, config.language.clone()))
@@ -266,7 +295,13 @@ pub(super) fn room_disco_info(
             "Maximum number of history messages",
             FieldKind::TextSingle,
             config.history_messages_max.to_string(),
-        ));
+        ))
+}
+
+/// The form in a room's disco#info (§6.4), with the fields that `requester` may see.
+fn room_information_form(room: &Room, requester: &Jid) -> Form {
+    let config = &room.config;
+    let mut form = configuration_summary(config);
     // XEP-0045, "Information Leaks": only users who may read a hidden room see its occupant count and subject.
     if config.is_public || room.may_read_archive(requester) {
         let occupants = room.occupants().len().to_string();
@@ -293,9 +328,7 @@ pub(super) fn room_disco_info(
         let avatars = Field::new("muc#roominfo_avatarhash", room.avatar_hashes.iter().map(String::as_str));
         form = form.with(Field { kind: Some(FieldKind::TextMulti), label: Some("Avatar hashes".into()), ..avatars });
     }
-    let name = Some(config.name.as_str()).filter(|name| !name.is_empty()).or(context.account.jid.local());
-    let identity = Identity::new("conference", "text").with_name(name.unwrap_or_default());
-    Ok(Info { node: None, identities: vec![identity], features, forms: vec![form] }.to_element())
+    form
 }
 
 /// Answers disco#items for a room (§6.5). Only occupants and members get the occupant list (threat T35), limited to the
@@ -313,7 +346,10 @@ pub(super) fn room_disco_items(room: &Room, requester: &Jid, payload: &Element) 
 }
 
 fn reject_unknown_node(payload: &Element) -> Outcome {
-    node_of(payload).map_or(Ok(()), |_| Err(Condition::ItemNotFound.into()))
+    if node_of(payload).is_some() {
+        return Err(Condition::ItemNotFound.into());
+    }
+    Ok(())
 }
 
 fn node_of(payload: &Element) -> Option<&str> {

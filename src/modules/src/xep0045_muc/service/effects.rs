@@ -11,6 +11,7 @@
 use std::sync::Arc;
 
 use vesta_engine::ClusterFeature;
+use vesta_engine::account_id::AccountId;
 use vesta_engine::audit;
 use vesta_engine::hooks::Context;
 use vesta_engine::message_store::{StoredId, StoredQuery};
@@ -44,33 +45,25 @@ pub(super) async fn broadcast_message(
     // A retraction is applied before anything is sent, so that a failure reaches the sender and a retransmission
     // repeats the retraction.
     if let Some(mut retraction) = room.parse_retraction(&accepted.message) {
-        // An earlier release used the account's name as the author's id, which all owners of that name share. The
-        // retraction may therefore only reach messages from the time of the current owner.
-        if let Some(sender) = stanza.sender_bare_jid()
-            && accepted.author.as_ref().is_some_and(|it| it.as_str().contains('@'))
+        // An earlier release used the account's name as the author's id, and all successive accounts with that name
+        // share such an id. The retraction may then only reach messages from the time of the current account.
+        let is_author_id_a_name = accepted.author.as_ref().is_some_and(|it| it.as_str().contains('@'));
+        if is_author_id_a_name
+            && let Some(sender) = stanza.sender_bare_jid()
             && let Some(owner) = context.store().name_owner(&sender).await?
         {
             retraction.since = owner.since;
         }
         Box::pin(retract(context, &mut room, &retraction, service.keeps_retracted)).await?;
     }
-    if !commit_and_send(service, context, stanza, effects).await? {
+    let is_still_leader = commit_and_send(service, context, stanza, effects).await?;
+    if !is_still_leader {
         return Ok(None);
     }
     let AcceptedMessage { message, mut archive_copy, author, recipients, is_stored } = accepted;
     let subscribers = room.message_notification(&message);
     let message = if is_stored && room.config.is_archived {
-        // A router of an earlier release would show the author to clients.
-        match author.as_ref() {
-            Some(author) if context.all_routers_support(ClusterFeature::AccountIds) => {
-                audit::add_author(&mut archive_copy, author)
-            }
-            _ => {
-                archive_copy
-                    .remove_children(|namespace, _| namespace == audit::NAMESPACE)
-                    .map_err(|_| Condition::BadRequest)?;
-            }
-        }
+        set_archived_author(context, &mut archive_copy, author.as_ref())?;
         match delivery::store_and_notify(context, stanza, message, &archive_copy, recipients, subscribers).await {
             Ok(message) => message,
             Err(error) => {
@@ -93,6 +86,19 @@ pub(super) async fn broadcast_message(
 
     cache_room(context, room);
     Ok(message)
+}
+
+/// Records the author in the copy of a message that is archived. While a router of an earlier release runs, the copy
+/// gets no author, because that router would show the author to clients.
+fn set_archived_author(context: &Context<'_>, archive_copy: &mut Envelope, author: Option<&AccountId>) -> Outcome {
+    if let Some(author) = author
+        && context.all_routers_support(ClusterFeature::AccountIds)
+    {
+        audit::add_author(archive_copy, author);
+        return Ok(());
+    }
+    archive_copy.remove_children(|namespace, _| namespace == audit::NAMESPACE).map_err(|_| Condition::BadRequest)?;
+    Ok(())
 }
 
 /// Removes a message from the archive, the history and the subject. Returns `false` if there is none that this
@@ -139,7 +145,9 @@ async fn commit_and_send(
         .iter()
         .any(|it| it.node == Node::Config && matches!(it.stanza.kind, StanzaType::Message(_)));
     if announces_new_config {
-        let value = StoredId::first_at_or_after(context.now()).0.to_string().into();
+        // The time of the change is stored as a position in the message store.
+        let StoredId(position) = StoredId::first_at_or_after(context.now());
+        let value = position.to_string().into();
         effects.store_changes.push(Change::DataPut { key: CONFIG_CHANGED_KEY.into(), value });
     }
     if !effects.store_changes.is_empty() {
@@ -151,13 +159,17 @@ async fn commit_and_send(
         mucsub::requests::signal_changes(context, subscriptions);
     }
     for (kind, account, state) in effects.membership_events {
+        // The field with the new state is named like the event, without the prefix.
         let field = kind.name().trim_start_matches("room.");
         context.emit_chat_event(kind, || {
             vec![("room", context.account.jid.to_string()), ("account", account.to_string()), (field, state.into())]
         });
     }
-    if !effects.records_to_put.is_empty() && context.change_records(effects.records_to_put).await.is_err() {
-        return Ok(false);
+    if !effects.records_to_put.is_empty() {
+        let is_committed = context.change_records(effects.records_to_put).await.is_ok();
+        if !is_committed {
+            return Ok(false);
+        }
     }
     context.send_in_order(request, effects.outgoing_stanzas);
     delivery::notify(context, request, effects.notifications);
@@ -174,13 +186,17 @@ pub(super) async fn apply_effects(
 ) -> Outcome {
     let removals = std::mem::take(&mut effects.records_to_remove);
     let destroys_room = effects.destroys_room;
-    if !commit_and_send(service, context, request, effects).await? {
+    let is_still_leader = commit_and_send(service, context, request, effects).await?;
+    if !is_still_leader {
         return Ok(());
     }
-    if !removals.is_empty() && context.change_records(removals).await.is_err() {
-        return Ok(());
+    if !removals.is_empty() {
+        let is_committed = context.change_records(removals).await.is_ok();
+        if !is_committed {
+            return Ok(());
+        }
     }
-    // An administrator who closes a room deletes its messages. Its owner cannot.
+    // If an administrator closes a room, its archive is always deleted. If the room's owner does, the settings decide.
     let is_from_service = request.from.as_ref().is_none_or(|it| it.as_str() == room.jid.domain());
     let is_closed_by_administrator =
         is_from_service && request.payload.as_ref().is_some_and(|it| it.is(ns::MUC_OWNER, "query"));
@@ -193,8 +209,8 @@ pub(super) async fn apply_effects(
     Ok(())
 }
 
-/// Caches the room. A room with subscribers is active without occupants, so it states its size, and stays within
-/// `storage.cache_size`.
+/// Caches the room. A room with subscribers can be in use without any occupant, so such a room is cached with its
+/// size, which counts towards `storage.cache_size`.
 pub(super) fn cache_room(context: &mut Context<'_>, room: Room) {
     if room.subscribers.is_empty() {
         return context.account.cache(room);

@@ -18,9 +18,10 @@ impl MucService {
     pub(super) async fn refresh_groups(&self, context: &Context<'_>, room: &mut Room) -> Result<Effects, StanzaError> {
         let mut current = Vec::new();
         for (name, affiliation) in &room.groups.affiliations {
-            // While the module is disabled, nobody keeps the groups current. Only bans then stay in force.
-            if *affiliation == Affiliation::Outcast || context.hooks.has_module("groups") {
-                current.extend(self.groups.group(context, name).await?.map(|group| (*affiliation, group)));
+            // While the groups module is disabled, nobody keeps the groups current. Only bans then stay in force.
+            let is_in_force = *affiliation == Affiliation::Outcast || context.hooks.has_module("groups");
+            if is_in_force && let Some(group) = self.groups.group(context, name).await? {
+                current.push((*affiliation, group));
             }
         }
         let mut effects = room.apply_groups(current);
@@ -38,21 +39,16 @@ impl MucService {
         room: &mut Room,
         payload: &Element,
     ) -> Result<Option<Effects>, StanzaError> {
-        if let Some(ReferenceRequest::GroupRenamed { old, new }) = ReferenceRequest::decode(true, payload) {
-            let Some(affiliation) = room.groups.affiliations.remove(&old) else { return Ok(Some(Effects::default())) };
-            room.groups.affiliations.insert(new.clone(), affiliation);
-            let mut effects = self.refresh_groups(context, room).await?;
-            let grants = [(old, Affiliation::None), (new, affiliation)];
-            effects
-                .store_changes
-                .extend(grants.map(|(group, affiliation)| GroupAffiliation { group, affiliation }.to_store_change()));
-            return Ok(Some(effects));
+        let is_set = true;
+        if let Some(ReferenceRequest::GroupRenamed { old, new }) = ReferenceRequest::decode(is_set, payload) {
+            return self.rename_group(context, room, old, new).await.map(Some);
         }
         let grant = match (GroupAffiliation::decode(payload), GroupChanged::decode(payload)) {
             (Some(_), _) if !context.all_routers_support(ClusterFeature::GroupAffiliations) => {
                 return Err(upgrade_pending_error(context));
             }
             (Some(grant), _) => grant,
+            // A deleted group loses its affiliation.
             (_, Some(GroupChanged { name, is_deleted: true })) => {
                 GroupAffiliation { group: name, affiliation: Affiliation::None }
             }
@@ -68,5 +64,21 @@ impl MucService {
         let mut effects = self.refresh_groups(context, room).await?;
         effects.store_changes.push(grant.to_store_change());
         Ok(Some(effects))
+    }
+
+    /// Moves the affiliation of the group `old`, if it has one, to the group's new name.
+    async fn rename_group(
+        &self,
+        context: &Context<'_>,
+        room: &mut Room,
+        old: String,
+        new: String,
+    ) -> Result<Effects, StanzaError> {
+        let Some(affiliation) = room.groups.affiliations.remove(&old) else { return Ok(Effects::default()) };
+        room.groups.affiliations.insert(new.clone(), affiliation);
+        let mut effects = self.refresh_groups(context, room).await?;
+        effects.store_changes.push(GroupAffiliation { group: old, affiliation: Affiliation::None }.to_store_change());
+        effects.store_changes.push(GroupAffiliation { group: new, affiliation }.to_store_change());
+        Ok(effects)
     }
 }

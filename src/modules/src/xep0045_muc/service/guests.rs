@@ -14,6 +14,7 @@ pub(super) fn check_recipients(context: &Context<'_>, from: &Jid, stanza: &Envel
         return Ok(());
     }
     let Ok(stanza) = stanza.to_element() else { return Ok(()) };
+    // Invitations, items and forms are children of the stanza's payload.
     let addresses = stanza.children().flat_map(Element::children).flat_map(invited_or_affiliated_addresses);
     for recipient in addresses.filter_map(|text| Jid::parse(text.trim()).ok()) {
         check_guest_may_send_to(context, from, &recipient)?;
@@ -31,10 +32,14 @@ fn invited_or_affiliated_addresses(element: &Element) -> Vec<String> {
             attribute("jid")
         }
         (ns::DATA_FORMS, "x") => {
-            let form = Form::parse(element).ok();
-            let lists =
-                ["muc#roomconfig_roomadmins", "muc#roomconfig_roomowners"].map(|name| form.as_ref()?.field(name));
-            lists.into_iter().flatten().flat_map(|field| field.values.clone()).collect()
+            let Ok(form) = Form::parse(element) else { return Vec::new() };
+            let mut addresses = Vec::new();
+            for name in ["muc#roomconfig_roomadmins", "muc#roomconfig_roomowners"] {
+                if let Some(field) = form.field(name) {
+                    addresses.extend(field.values.iter().cloned());
+                }
+            }
+            addresses
         }
         _ => Vec::new(),
     }

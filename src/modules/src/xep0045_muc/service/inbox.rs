@@ -1,4 +1,6 @@
 //! Tells the [inbox](crate::xep0430_inbox) when a user begins and ceases to read a room.
+//!
+//! The room stores a read *position* for each of its readers. Messages after that position count as unread.
 
 use async_trait::async_trait;
 use vesta_engine::StoreError;
@@ -12,6 +14,7 @@ use crate::xep0045_muc::requests::InInbox;
 use crate::xep0045_muc::room::{Effects, Room};
 use crate::xep0045_muc::subscription::{KEY_PREFIX, Subscription};
 
+/// The key of an account's read position.
 pub(crate) fn reader_key(account: &str) -> String {
     [READER_KEY_PREFIX, account].concat()
 }
@@ -47,21 +50,24 @@ pub(super) async fn follow_subscriptions(
     for change in changes.iter() {
         match change {
             Change::DataPut { key, value } => {
-                if let Some(account) = local_subscriber(key)
-                    && context.read_value(key).await?.as_deref().and_then(since) != since(value)
-                {
+                let Some(account) = local_subscriber(key) else { continue };
+                // A change to an existing subscription, such as a new nick, keeps the subscription's start.
+                let stored_since = context.read_value(key).await?.as_deref().and_then(since);
+                if stored_since != since(value) {
                     begun.push(positions.start_reading(context, account.as_str()).await?);
                 }
             }
             Change::DataRemove { key } => {
-                ended.extend(local_subscriber(key).map(|it| Change::DataRemove { key: reader_key(it.as_str()) }));
+                let Some(account) = local_subscriber(key) else { continue };
+                ended.push(Change::DataRemove { key: reader_key(account.as_str()) });
             }
             _ => {}
         }
     }
     // A write that both begins and ends a subscription moves a renamed account's subscription, and the engine then
     // moves its position.
-    if begun.is_empty() || ended.is_empty() {
+    let is_rename = !begun.is_empty() && !ended.is_empty();
+    if !is_rename {
         changes.extend(begun.into_iter().chain(ended));
     }
     Ok(())
@@ -85,7 +91,8 @@ pub(super) async fn record_join(
         return;
     }
     let record = async {
-        if context.read_value(&reader_key(from.bare_str())).await?.is_some() {
+        let has_position = context.read_value(&reader_key(from.bare_str())).await?.is_some();
+        if has_position {
             return Ok(());
         }
         let is_visitor = |user: &Jid| {
@@ -103,8 +110,8 @@ pub(super) async fn record_join(
     }
 }
 
-/// The room is in the inbox of occupants, of members, and of users with a bookmark who may read its archive.
-/// Anyone else's position is removed.
+/// Answers whether the room belongs in an account's inbox: `Some` for occupants, for members, and for users with a
+/// bookmark who may read its archive. The effects remove the position of anyone else, except a subscriber.
 pub(super) fn answer_access(room: &Room, account: &Jid, is_bookmarked: bool) -> (Effects, Option<InInbox>) {
     let is_listed = room.occupant_by_account(account.bare_str()).is_some()
         || room.affiliation(account) >= Affiliation::Member

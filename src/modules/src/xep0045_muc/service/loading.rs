@@ -41,9 +41,11 @@ impl MucService {
             return Ok((room, false));
         }
         let created = match stanza.kind {
-            StanzaType::Presence(PresenceType::Available) => self.create(context, from, stanza).await?,
+            StanzaType::Presence(PresenceType::Available) => self.create_for_join(context, from, stanza).await?,
             StanzaType::Iq(IqType::Set) if self.is_administrator(context, from) && requests::sets_owners(stanza) => {
-                self.create_and_store(context, None).await?
+                // The room gets its owners from the form, which is applied afterwards.
+                let owner = None;
+                self.create_and_store(context, owner).await?
             }
             _ if self.subscriptions.enabled && is_subscribe_request(stanza) && from.local().is_some() => {
                 Box::pin(self.create_for_subscriber(context, from, stanza)).await?
@@ -54,7 +56,12 @@ impl MucService {
     }
 
     /// Creates a room for a user who joins one that does not exist (§10.1).
-    async fn create(&self, context: &mut Context<'_>, from: &Jid, presence: &Envelope) -> Result<Room, StanzaError> {
+    async fn create_for_join(
+        &self,
+        context: &mut Context<'_>,
+        from: &Jid,
+        presence: &Envelope,
+    ) -> Result<Room, StanzaError> {
         let is_join = presence.to_element().is_ok_and(|it| it.child(ns::MUC, "x").is_some());
         if !is_join {
             return Err(Condition::ItemNotFound.into());
@@ -103,6 +110,7 @@ impl MucService {
         self.create_and_store(context, Some(&creator)).await
     }
 
+    /// Whether the settings name the user, or one of the user's groups, as a creator of rooms.
     async fn is_listed_creator(&self, context: &Context<'_>, user: &Jid) -> Result<bool, StanzaError> {
         let account = user.to_bare();
         // While the groups module is disabled, nobody keeps the groups current.
@@ -121,7 +129,8 @@ impl MucService {
         let key = creator_key(creator);
         let domain = context.account.jid.domain();
         let generation = context.raft_generation();
-        if limit == 0 {
+        let is_unlimited = limit == 0;
+        if is_unlimited {
             return Ok(());
         }
         let mut count = 0;
@@ -180,10 +189,11 @@ impl MucService {
         request: &Arc<Envelope>,
     ) -> Result<Option<Room>, StanzaError> {
         let was_cached = context.account.cached::<Room>().is_some();
-        let mut room = match self.load_stored(context, request).await? {
-            Some(room) if room.groups.may_have_changed() || room.subscribers.needs_review => room,
-            unchanged => return Ok(unchanged),
-        };
+        let Some(mut room) = self.load_stored(context, request).await? else { return Ok(None) };
+        let needs_refresh = room.groups.may_have_changed() || room.subscribers.needs_review;
+        if !needs_refresh {
+            return Ok(Some(room));
+        }
         let effects = Box::pin(self.refresh_groups(context, &mut room)).await?;
         if !was_cached {
             context.announce_newest_message(request, room.message_subscribers());
@@ -222,6 +232,8 @@ impl MucService {
         let store = context.store();
         let jid = &context.account.jid;
         let data = store.all_data(jid).await?;
+        // This entity holds the kept archive of a former room. The error, unlike `None`, keeps the caller from
+        // creating a new room there.
         if data.iter().any(|(key, _)| key == KEPT_ARCHIVE_KEY) {
             return Err(Condition::ItemNotFound.into());
         }

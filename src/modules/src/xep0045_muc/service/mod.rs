@@ -74,6 +74,7 @@ impl Service for MucService {
         let is_set = stanza.kind == StanzaType::Iq(IqType::Set);
         let request = RoomRequest::decode(is_set, &payload);
         if is_service_itself(&context.account.jid) {
+            // The service itself takes two requests: one sets the defaults for new rooms, and one lists all rooms.
             let Some(RoomRequest::SetDefaults { form }) = request else {
                 return discovery::all_rooms(context, stanza).await.map(Some);
             };
@@ -89,15 +90,18 @@ impl Service for MucService {
         }
         let from = Jid::from(context.account.jid.to_domain());
         let (mut room, is_new) = self.load_or_create(context, &from, stanza).await?;
+        // Each handler returns the effects of the request, and the payload of its result.
         let handled = match (request, RemovalRequest::decode(is_set, &payload)) {
             (Some(request), _) => self.handle_request(context, &mut room, request, stanza).await,
             (_, Some(RemovalRequest::Erase { author, subject })) => {
                 Ok((room.erase_messages(&author.ids, subject.first()), None))
             }
             (_, Some(RemovalRequest::Forget { account })) => {
-                // A delayed request may arrive after the name has a new owner.
+                // A delayed request may arrive after a new account has taken the name. That account must keep its
+                // affiliation, so the request only counts while the removal is still pending.
                 let is_removal_pending = context.store().is_removal_pending(&account).await?;
-                Ok((if is_removal_pending { room.revoke_account(&account) } else { Effects::default() }, None))
+                let effects = if is_removal_pending { room.revoke_account(&account) } else { Effects::default() };
+                Ok((effects, None))
             }
             (None, None) => match self.handle_group_request(context, &mut room, &payload).await? {
                 Some(effects) => Ok((effects, None)),
@@ -106,9 +110,11 @@ impl Service for MucService {
         };
         let (effects, answer) = match handled {
             Ok((effects, result)) => (effects, Ok(result)),
+            // A room that was created for the failed request is removed again.
             Err(error) => (Effects { destroys_room: is_new, ..Effects::default() }, Err(error)),
         };
-        apply_effects(self, context, room, stanza, effects).await.and(answer)
+        apply_effects(self, context, room, stanza, effects).await?;
+        answer
     }
 
     fn replay(&self) -> Option<Replay> {

@@ -121,6 +121,7 @@ pub struct MucService {
     pub(super) archive_queries: QueryHandler,
     /// The retention of the rooms' archives, in days. Rooms have archives even if user archives are disabled.
     pub(super) retention_days: u32,
+    /// Whether the archive keeps the original of a retracted message.
     pub(super) keeps_retracted: bool,
     pub(super) temporary_rooms: xep0313_archive::TemporaryRooms,
     /// `None` if the host uses no shared block list.
@@ -160,6 +161,32 @@ impl MucService {
     pub(crate) fn with_groups(self, groups: Arc<GroupCache>) -> Self {
         Self { groups, ..self }
     }
+
+    /// Registers a room service at each configured subdomain, and returns the services' domains.
+    fn register_services(self: &Arc<Self>, hooks: &mut Hooks) -> Vec<String> {
+        let mut domains = Vec::new();
+        for (index, subdomain) in self.config.subdomains().iter().enumerate() {
+            let domain = format!("{subdomain}.{}", hooks.host().domain);
+            match BareJid::parse(&domain) {
+                Ok(address) if address.local().is_none() => {
+                    let is_main_service = index == 0;
+                    let name = if is_main_service { "Rooms".into() } else { format!("Rooms ({subdomain})") };
+                    let is_hidden =
+                        self.config.hidden_services.iter().any(|hidden| hidden.eq_ignore_ascii_case(subdomain));
+                    if !is_hidden {
+                        hooks.server.item(DiscoItem { jid: address.clone().into(), node: None, name: Some(name) });
+                    }
+                    hooks.service(address.domain().to_owned(), self.clone());
+                    domains.push(address.domain().to_owned());
+                }
+                _ => tracing::error!(
+                    domain,
+                    "a room service is disabled because its subdomain does not form a valid domain; correct modules.muc"
+                ),
+            }
+        }
+        domains
+    }
 }
 
 impl Module for MucService {
@@ -192,24 +219,7 @@ impl Module for MucService {
         for account in self.administrators.iter() {
             hooks.grant_privilege(account.clone(), Privilege::Operator);
         }
-        let mut domains = Vec::new();
-        for (index, subdomain) in self.config.subdomains().iter().enumerate() {
-            let domain = format!("{subdomain}.{}", hooks.host().domain);
-            match BareJid::parse(&domain) {
-                Ok(address) if address.local().is_none() => {
-                    let name = if index == 0 { "Rooms".into() } else { format!("Rooms ({subdomain})") };
-                    if !self.config.hidden_services.iter().any(|hidden| hidden.eq_ignore_ascii_case(subdomain)) {
-                        hooks.server.item(DiscoItem { jid: address.clone().into(), node: None, name: Some(name) });
-                    }
-                    hooks.service(address.domain().to_owned(), self.clone());
-                    domains.push(address.domain().to_owned());
-                }
-                _ => tracing::error!(
-                    domain,
-                    "a room service is disabled because its subdomain does not form a valid domain; correct modules.muc"
-                ),
-            }
-        }
+        let domains = self.register_services(hooks);
         hooks.outbound_presence(Order::Changes, Arc::new(PlainJoins { domains }));
     }
 }

@@ -26,7 +26,8 @@ impl Hook<OutboundPresence> for PlainJoins {
     async fn on(&self, context: &mut Context<'_>, OutboundPresence { stanza }: &mut OutboundPresence) -> Flow {
         let (Some(session), Some(to)) = (context.session, &stanza.to) else { return Flow::Continue };
         let is_same_room = |recipient: &Jid| recipient.bare_str() == to.bare_str();
-        if session.available.is_some() || session.directed.iter().any(is_same_room) {
+        let has_sent_presence = session.available.is_some() || session.directed.iter().any(is_same_room);
+        if has_sent_presence {
             return Flow::Continue;
         }
         if stanza.to_element().is_ok_and(|presence| presence.child(ns::MUC, "x").is_none()) {

@@ -23,7 +23,8 @@ pub(super) fn not_an_occupant() -> StanzaError {
     StanzaError::new(Condition::NotAcceptable).with_type(ErrorType::Cancel).with_text(NOT_JOINED_TEXT)
 }
 
-/// Resolves one of the room's occupant JIDs to the real JID. Any other address is returned unchanged.
+/// Resolves one of the room's occupant JIDs to the real JID. Any other address is returned unchanged. Returns
+/// `None` if nobody has the nick.
 pub(super) fn real_address(context: &Context<'_>, room: &Room, target: Jid) -> Option<Jid> {
     match target.resource() {
         Some(nick) if target.bare_str() == context.account.jid.as_str() => {
@@ -54,34 +55,47 @@ pub(super) async fn is_blocked(
     stanza: &Envelope,
 ) -> Result<bool, StoreError> {
     let is_checked = matches!(stanza.kind, StanzaType::Message(_) | StanzaType::Iq(IqType::Set));
-    let recipient = if is_checked { room.participant_by_nick(nick).map(|it| it.jid.clone()) } else { None };
-    let Some(recipient) = recipient else { return Ok(false) };
+    if !is_checked {
+        return Ok(false);
+    }
+    let Some(recipient) = room.participant_by_nick(nick).map(|it| it.jid.clone()) else { return Ok(false) };
     Ok(!context.would_receive(&recipient, stanza).await?)
 }
 
-/// Relays a request or a response from one occupant to another.
+/// Relays a request or a response from one occupant to another. A response whose id matches no session of the
+/// recipient is dropped.
 pub(super) fn relay_iq(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -> Result<Effects, StanzaError> {
     let is_response = !matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set));
     // A vCard response comes from the account's bare JID.
     if is_response && !from.is_full() {
         return Ok(relay_account_response(room, from, nick, stanza).unwrap_or_default());
     }
-    let Some(requester) = room.occupant(from) else {
-        // XEP-0045 §6.6 specifies a different error for disco requests from non-occupants.
-        let is_disco_payload = |payload: &Name| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*payload.namespace);
-        let is_discovery = stanza.payload.as_ref().is_some_and(is_disco_payload);
-        return Err(if is_discovery {
-            StanzaError::new(Condition::BadRequest).with_text(NOT_JOINED_TEXT)
-        } else {
-            not_an_occupant()
-        });
-    };
-    let other = room.occupant_by_nick(nick).ok_or(Condition::ItemNotFound)?;
-    let id = stanza.id.as_deref().unwrap_or_default();
+    let Some(sender) = room.occupant(from) else { return Err(non_occupant_error(stanza)) };
+    let recipient = room.occupant_by_nick(nick).ok_or(Condition::ItemNotFound)?;
     if is_response {
-        return Ok(relay_response(requester, other, id, stanza).unwrap_or_default());
+        let id = stanza.id.as_deref().unwrap_or_default();
+        return Ok(relay_response(sender, recipient, id, stanza).unwrap_or_default());
     }
-    let is_own = other.address == requester.address;
+    relay_request(from, sender, recipient, stanza)
+}
+
+/// The error for an IQ to an occupant from a user who is not in the room.
+fn non_occupant_error(stanza: &Envelope) -> StanzaError {
+    // XEP-0045 §6.6 specifies a different error for disco requests from non-occupants.
+    let is_disco_payload = |payload: &Name| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*payload.namespace);
+    let is_discovery = stanza.payload.as_ref().is_some_and(is_disco_payload);
+    if is_discovery { StanzaError::new(Condition::BadRequest).with_text(NOT_JOINED_TEXT) } else { not_an_occupant() }
+}
+
+/// Relays a request from the session `from` of the occupant `requester`, or answers it if it is a self-ping.
+fn relay_request(
+    from: &Jid,
+    requester: &Occupant,
+    recipient: &Occupant,
+    stanza: &Envelope,
+) -> Result<Effects, StanzaError> {
+    let id = stanza.id.as_deref().unwrap_or_default();
+    let is_own = recipient.address == requester.address;
     if is_own && stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::PING, "ping")) {
         return Ok(send_to(from.clone(), stanza.result(None)));
     }
@@ -89,17 +103,16 @@ pub(super) fn relay_iq(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -
     // A vCard request goes to the account, and any other request to the client.
     if stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::VCARD, "vCard")) {
         // The account may be in the room under several nicks, so the id also encodes which nick was queried.
-        let id = id_with_jid_hash(&other.address, &id_with_jid_hash(from, id));
-        return Ok(send_to(other.jid.clone().into(), Envelope { id: Some(id.into()), ..request }));
+        let id = id_with_jid_hash(&recipient.address, &id_with_jid_hash(from, id));
+        return Ok(send_to(recipient.jid.clone().into(), Envelope { id: Some(id.into()), ..request }));
     }
-    let target = other.sessions().last().ok_or(Condition::ItemNotFound)?;
+    let target = recipient.sessions().last().ok_or(Condition::ItemNotFound)?;
     Ok(send_to(target.clone(), Envelope { id: Some(id_with_jid_hash(from, id).into()), ..request }))
 }
 
 /// Relays a response to the requester's session whose JID hash prefixes the id. Returns `None` if no session matches.
 fn relay_response(from: &Occupant, requester: &Occupant, id: &str, stanza: &Envelope) -> Option<Effects> {
-    let (session, id) =
-        requester.sessions().find_map(|session| Some((session, id.strip_prefix(&id_with_jid_hash(session, ""))?)))?;
+    let (session, id) = requester.sessions().find_map(|session| Some((session, id_without_jid_hash(session, id)?)))?;
     let stanza = stanza.clone().with_from(from.address.clone());
     Some(send_to(session.clone(), Envelope { id: Some(id.into()), ..stanza }))
 }
@@ -108,14 +121,19 @@ fn relay_response(from: &Occupant, requester: &Occupant, id: &str, stanza: &Enve
 fn relay_account_response(room: &Room, account: &Jid, nick: &str, stanza: &Envelope) -> Option<Effects> {
     let mut nicks = room.occupants().filter(|occupant| occupant.jid.as_str() == account.as_str());
     let id = stanza.id.as_deref()?;
-    let (queried, id) =
-        nicks.find_map(|occupant| Some((occupant, id.strip_prefix(&id_with_jid_hash(&occupant.address, ""))?)))?;
+    let (queried, id) = nicks.find_map(|occupant| Some((occupant, id_without_jid_hash(&occupant.address, id)?)))?;
     relay_response(queried, room.occupant_by_nick(nick)?, id, stanza)
 }
 
 /// Prefixes an IQ id with a hash of the JID, by which the room later finds that JID without revealing it.
 fn id_with_jid_hash(session: &Jid, id: &str) -> String {
     format!("{:016x}-{id}", digest128(&[session.as_str().as_bytes()]) as u64)
+}
+
+/// Reverses `id_with_jid_hash`. Returns `None` if the id does not start with the hash of `jid`.
+fn id_without_jid_hash<'a>(jid: &Jid, id: &'a str) -> Option<&'a str> {
+    let prefix = id_with_jid_hash(jid, "");
+    id.strip_prefix(prefix.as_str())
 }
 
 fn send_to(target: Jid, stanza: Envelope) -> Effects {

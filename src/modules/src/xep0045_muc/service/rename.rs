@@ -21,12 +21,13 @@ pub(super) fn register(service: Arc<MucService>, hooks: &mut Hooks) {
     hooks.add_rename_rewriter(None, keep_subscriber_id);
 }
 
-/// The engine moves a subscription by itself while rooms are disabled.
+/// While rooms are disabled, the engine moves a subscription to the new address without the room. A subscription that
+/// has no account id derives one from its address, so the id from the old address is written into it.
 fn keep_subscriber_id(rename: &Rename, _: &BareJid, values: &mut StoredValues) {
     if let Some(value) = values.get_mut(&subscription_key(&rename.new))
-        && let Some(it) = Subscription::parse(value)
+        && let Some(subscription) = Subscription::parse(value)
     {
-        *value = Subscription { account_id: Some(it.account_id_or(&rename.old)), ..it }.to_bytes();
+        *value = Subscription { account_id: Some(subscription.account_id_or(&rename.old)), ..subscription }.to_bytes();
     }
 }
 
@@ -34,15 +35,20 @@ fn keep_subscriber_id(rename: &Rename, _: &BareJid, values: &mut StoredValues) {
 impl Hook<Rename> for MucService {
     async fn on(&self, context: &mut Context<'_>, rename: &mut Rename) -> Flow {
         let jid = context.account.jid.clone();
-        if !context.hooks.claimed_domains(self.name()).any(|domain| domain == jid.domain()) {
+        let is_in_room_service = context.hooks.claimed_domains(self.name()).any(|domain| domain == jid.domain());
+        if !is_in_room_service {
             return Flow::Continue;
         }
+        // Loading a room and applying effects need the stanza that caused them. A rename has none, so this stands in.
         let request = Arc::new(Envelope::iq(IqType::Set, "rename", None).with_from(jid.to_domain()).with_to(jid));
         let update = async {
             let Some(mut room) = self.load(context, &request).await? else { return Ok(()) };
             let effects = room.rename_account(&rename.old, &rename.new);
             apply_effects(self, context, room, &request, effects).await
         };
-        update.await.map_or_else(Flow::Reject, |()| Flow::Continue)
+        match update.await {
+            Ok(()) => Flow::Continue,
+            Err(error) => Flow::Reject(error),
+        }
     }
 }

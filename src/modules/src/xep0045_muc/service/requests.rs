@@ -28,6 +28,10 @@ use crate::xep0313_archive::pages;
 /// The maximum size of a room's vCard in bytes, including its avatars.
 const VCARD_BYTES_MAX: usize = 128 * 1024;
 
+/// The values of `is_set` for the two types of IQ request, for use in patterns.
+const GET: bool = false;
+const SET: bool = true;
+
 /// The effects of a request, and the payload of its result.
 type IqOutcome = Result<(Effects, Option<Element>), StanzaError>;
 
@@ -47,51 +51,40 @@ impl MucService {
         let done = |effects: Effects| Ok((effects, None));
         let reply_with = |result: Element| Ok((Effects::default(), Some(result)));
         let is_from_service = from.as_str() == room.jid.domain();
-        match (payload.namespace(), stanza.kind == StanzaType::Iq(IqType::Set)) {
-            (ns::PING, false) => done(Effects::default()),
-            (ns::DISCO_INFO, false) => reply_with(discovery::room_disco_info(context, room, from, &payload)?),
-            (ns::DISCO_ITEMS, false) => reply_with(discovery::room_disco_items(room, from, &payload)?),
-            (ns::ARCHIVE, is_set) => self.handle_archive_request(context, room, from, &payload, is_set).await,
+        let is_set = stanza.kind == StanzaType::Iq(IqType::Set);
+        match (payload.namespace(), is_set) {
+            (ns::PING, GET) => done(Effects::default()),
+            (ns::DISCO_INFO, GET) => reply_with(discovery::room_disco_info(context, room, from, &payload)?),
+            (ns::DISCO_ITEMS, GET) => reply_with(discovery::room_disco_items(room, from, &payload)?),
+            (ns::ARCHIVE, _) => self.handle_archive_request(context, room, from, &payload, is_set).await,
             // An administrator can also end subscriptions while the module is disabled.
-            (mucsub::NAMESPACE, is_set)
+            (mucsub::NAMESPACE, _)
                 if self.subscriptions.enabled || (is_from_service && payload.name() == "unsubscribe") =>
             {
                 Box::pin(mucsub::requests::handle(context, room, from, &payload, is_set)).await
             }
-            (ns::REGISTER, false) => reply_with(room.registration_form(from)?.to_element()),
-            (ns::REGISTER, true) => done(room.register(from, &Register::parse(&payload)?, context.now())?),
-            (ns::VCARD, false) => reply_with(load_vcard(context, room).await?),
-            (ns::VCARD, true) => done(set_vcard(room, from, &payload)?),
-            (ns::COMMANDS, true) => {
+            (ns::REGISTER, GET) => reply_with(room.registration_form(from)?.to_element()),
+            (ns::REGISTER, SET) => done(room.register(from, &Register::parse(&payload)?, context.now())?),
+            (ns::VCARD, GET) => reply_with(load_vcard(context, room).await?),
+            (ns::VCARD, SET) => done(set_vcard(room, from, &payload)?),
+            (ns::COMMANDS, SET) => {
                 let (answer, effects) = room.execute_command(from, &Command::parse(&payload)?)?;
                 Ok((effects, Some(answer.to_element())))
             }
-            (ns::MODERATION | FASTENING_NAMESPACE, true) => {
+            (ns::MODERATION | FASTENING_NAMESPACE, SET) => {
                 let retraction = room.moderate(from, &payload, context.stanza_key())?;
                 context.write(Vec::from_iter(room.moderation_mark(from))).await?;
                 done(moderate(context, room, &retraction, stanza, self.keeps_retracted).await?)
             }
-            (ns::MUC_ADMIN, false) => {
+            (ns::MUC_ADMIN, GET) => {
                 reply_with(room.list_admin_items(from, &admin::Query::parse(&payload)?)?.to_element())
             }
-            (ns::MUC_ADMIN, true) => {
+            (ns::MUC_ADMIN, SET) => {
                 let invites = !is_from_service || invites_new_members(&payload);
                 let query = admin::Query::parse(&payload)?;
                 done(room.apply_changes(from, &query, invites).map_err(|it| it.explain(context))?)
             }
-            (ns::MUC_OWNER, is_set) => {
-                room.check_owner(from)?;
-                match (owner::Query::parse(&payload)?, is_set) {
-                    (owner::Query::Configure(None), false) => {
-                        reply_with(owner::Query::Configure(Some(room.configuration_form())).to_element())
-                    }
-                    (owner::Query::Configure(Some(form)), true) => {
-                        done(room.configure(from, &form).map_err(|it| it.explain(context))?)
-                    }
-                    (owner::Query::Destroy(destroy), true) => done(room.destroy(&destroy)),
-                    _ => Err(Condition::BadRequest.into()),
-                }
-            }
+            (ns::MUC_OWNER, _) => handle_owner_request(context, room, from, &payload, is_set),
             _ => Err(Condition::ServiceUnavailable.into()),
         }
     }
@@ -149,20 +142,45 @@ impl MucService {
             return Err(Condition::Forbidden.into());
         }
         match (payload.name(), is_set) {
-            ("query", false) => Ok((Effects::default(), Some(archive::Query::filter_form()))),
-            ("query", true) => {
-                // The store may still be deleting a backlog of expired messages.
+            ("query", GET) => Ok((Effects::default(), Some(archive::Query::filter_form()))),
+            ("query", SET) => {
                 let mut query = archive::Query::parse(payload)?;
-                let cutoff = room.expired_before(context.now()).0;
-                query.start = query.start.max((cutoff > 0).then_some(DateTime(cutoff.cast_signed())));
+                // The store may still be deleting a backlog of expired messages, so the query starts after them.
+                let cutoff_ms = room.expired_before(context.now()).0;
+                if cutoff_ms > 0 {
+                    query.start = query.start.max(Some(DateTime(cutoff_ms.cast_signed())));
+                }
                 let (results, end) =
                     self.archive_queries.run_query(context, &query, |message| room.redact_for(from, message)).await?;
                 let outgoing_stanzas = results.into_iter().map(|result| Outgoing::to(from.clone(), result)).collect();
                 Ok((Effects { outgoing_stanzas, ..Effects::default() }, Some(end.to_element())))
             }
-            ("metadata", false) => Ok((Effects::default(), Some(pages::load_archive_metadata(context).await?))),
+            ("metadata", GET) => Ok((Effects::default(), Some(pages::load_archive_metadata(context).await?))),
             _ => Err(Condition::ServiceUnavailable.into()),
         }
+    }
+}
+
+/// Handles a request to read or submit the configuration form, or to destroy the room (§10).
+fn handle_owner_request(
+    context: &Context<'_>,
+    room: &mut Room,
+    from: &Jid,
+    payload: &Element,
+    is_set: bool,
+) -> IqOutcome {
+    room.check_owner(from)?;
+    match (owner::Query::parse(payload)?, is_set) {
+        (owner::Query::Configure(None), GET) => {
+            let form = owner::Query::Configure(Some(room.configuration_form()));
+            Ok((Effects::default(), Some(form.to_element())))
+        }
+        (owner::Query::Configure(Some(form)), SET) => {
+            let effects = room.configure(from, &form).map_err(|it| it.explain(context))?;
+            Ok((effects, None))
+        }
+        (owner::Query::Destroy(destroy), SET) => Ok((room.destroy(&destroy), None)),
+        _ => Err(Condition::BadRequest.into()),
     }
 }
 
@@ -205,26 +223,29 @@ async fn moderate(
     stanza: &Arc<Envelope>,
     keeps_original: bool,
 ) -> Result<Effects, StanzaError> {
-    if !retract(context, room, retraction, keeps_original).await? {
+    let was_retracted = retract(context, room, retraction, keeps_original).await?;
+    if !was_retracted {
         return Err(Condition::ItemNotFound.into());
     }
     let announcement = retraction.announcement(room);
     let to = room.all_sessions();
+    // The room itself sends the announcement.
+    let author = None;
     let subscribers = room.message_notification(&announcement);
     if !room.config.is_archived {
         let stanza = Arc::new(announcement);
-        room.add_to_history(stanza.clone(), context.now(), None);
+        room.add_to_history(stanza.clone(), context.now(), author);
         return Ok(Effects {
             outgoing_stanzas: vec![Outgoing { stanza, to }],
             notifications: Vec::from_iter(subscribers),
             ..Effects::default()
         });
     }
-    if let Some(message) =
+    let sent =
         mucsub::delivery::store_and_notify(context, stanza, announcement.clone(), &announcement, to, subscribers)
-            .await?
-    {
-        room.add_to_history(message, context.now(), None);
+            .await?;
+    if let Some(message) = sent {
+        room.add_to_history(message, context.now(), author);
     }
     Ok(Effects::default())
 }

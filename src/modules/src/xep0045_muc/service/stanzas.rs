@@ -11,7 +11,7 @@ use vesta_xmpp::payload::muc::Affiliation;
 use vesta_xmpp::payload::muc::join::Join;
 use vesta_xmpp::payload::muc::status::Status;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Flags, IqType, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
+use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
 
 use super::effects::{Outcome, apply_effects, broadcast_message, cache_room, send_answer};
 use super::module::MucService;
@@ -37,16 +37,12 @@ impl MucService {
         if self.block_lists.is_some() {
             Box::pin(self.check_block_lists(context, from, stanza)).await?;
         }
-        let loaded = self.load_or_create(context, from, stanza).await;
-        if loaded.as_ref().is_err_and(|error| error.condition == Condition::ItemNotFound)
-            && let StanzaType::Presence(kind @ (PresenceType::Unavailable | PresenceType::Probe)) = stanza.kind
-        {
-            send_answer(context, stanza, missing_room_presence(kind, stanza).map(|it| it.with_to(from.clone())));
-            return Ok(());
-        }
-        let (mut room, is_new) = match loaded {
-            Err(error) if error.condition == Condition::ItemNotFound => return Err(missing_room_error(stanza)),
-            loaded => loaded?,
+        let (mut room, is_new) = match self.load_or_create(context, from, stanza).await {
+            Ok(loaded) => loaded,
+            Err(error) if error.condition == Condition::ItemNotFound => {
+                return answer_for_missing_room(context, from, stanza);
+            }
+            Err(error) => return Err(error),
         };
         // §10.1.3, §17.2: a locked room appears not to exist, except to its owner. Presence is let through, because the
         // room itself refuses a join.
@@ -55,6 +51,7 @@ impl MucService {
             cache_room(context, room);
             return Err(missing_room_error(stanza));
         }
+        // The operator's rules may stop the stanza, or replace it with a changed one.
         let stanza = &match relay::apply_rules(context, &room, stanza) {
             Decision::Pass(stanza) => stanza,
             Decision::Stop(response) => {
@@ -79,26 +76,15 @@ impl MucService {
                 room.handle_private_message(stanza, nick, context.now(), || context.stanza_key(), hides_author)
             }
             (StanzaType::Iq(IqType::Get | IqType::Set), None) => {
-                self.handle_iq(context, &mut room, from, stanza).await.and_then(|(mut effects, result)| {
-                    let answer = Envelope { to: None, ..stanza.result(result.as_ref()) };
-                    // Only a list, such as the member list, can exceed the size limit. Reading a list changes no state,
-                    // so it is safe to fail here.
-                    if answer.estimated_size() > IQ_RESULT_BYTES_MAX {
-                        return Err(StanzaError::new(Condition::PolicyViolation)
-                            .with_text("The requested list exceeds the response size limit."));
-                    }
-                    effects.outgoing_stanzas.push(Outgoing::to(from.clone(), answer));
-                    Ok(effects)
-                })
+                let outcome = self.handle_iq(context, &mut room, from, stanza).await;
+                outcome.and_then(|(effects, result)| with_iq_result(effects, from, stanza, result.as_ref()))
             }
             (StanzaType::Iq(_), Some(nick)) => relay::relay_iq(&room, from, nick, stanza),
             (StanzaType::Iq(_), None) => Ok(Effects::default()),
         };
-        if let Some(nick) = nick
-            && handled.is_ok()
-            && !is_presence
-            && !stanza.kind.is_error()
-        {
+        // The occupant to whom a private message or an IQ is relayed may block the sender.
+        let may_be_blocked = handled.is_ok() && !is_presence && !stanza.kind.is_error();
+        if may_be_blocked && let Some(nick) = nick {
             match Box::pin(relay::is_blocked(context, &room, &nick, stanza)).await {
                 Ok(false) => {}
                 // The stanza is dropped silently, because an error would tell the sender who is behind the nickname.
@@ -122,6 +108,37 @@ impl MucService {
             }
         }
     }
+}
+
+/// Adds the result of an IQ request from `from` to the request's effects.
+///
+/// # Errors
+/// `policy-violation` if the result is too large.
+fn with_iq_result(
+    mut effects: Effects,
+    from: &Jid,
+    request: &Envelope,
+    payload: Option<&Element>,
+) -> Result<Effects, StanzaError> {
+    let answer = Envelope { to: None, ..request.result(payload) };
+    // Only a list, such as the member list, can exceed the size limit. Reading a list changes no state, so it is safe
+    // to fail here.
+    if answer.estimated_size() > IQ_RESULT_BYTES_MAX {
+        return Err(StanzaError::new(Condition::PolicyViolation)
+            .with_text("The requested list exceeds the response size limit."));
+    }
+    effects.outgoing_stanzas.push(Outgoing::to(from.clone(), answer));
+    Ok(effects)
+}
+
+/// Answers a stanza to a room that does not exist. An exit or a presence probe gets no error, and anything else does.
+fn answer_for_missing_room(context: &mut Context<'_>, from: &Jid, stanza: &Arc<Envelope>) -> Outcome {
+    let StanzaType::Presence(kind @ (PresenceType::Unavailable | PresenceType::Probe)) = stanza.kind else {
+        return Err(missing_room_error(stanza));
+    };
+    let answer = missing_room_presence(kind, stanza).map(|it| it.with_to(from.clone()));
+    send_answer(context, stanza, answer);
+    Ok(())
 }
 
 /// The error for a room that does not exist. To a self-ping, `item-not-found` would mean "still joined"
@@ -227,24 +244,26 @@ fn remove_if_unreachable(room: &mut Room, from: &Jid, stanza: &Envelope) -> Effe
         room.end_subscription(&account, &mut effects);
         return effects;
     }
-    let is_unreachable = |error: StanzaError| {
-        let conditions = [
-            Condition::Gone,
-            Condition::ItemNotFound,
-            Condition::RecipientUnavailable,
-            Condition::Redirect,
-            Condition::RemoteServerNotFound,
-            Condition::RemoteServerTimeout,
-            Condition::ServiceUnavailable,
-            Condition::JidMalformed,
-        ];
-        conditions.contains(&error.condition)
-    };
-    if error.is_some_and(is_unreachable) {
+    if error.is_some_and(|error| means_unreachable(&error)) {
         room.leave(from, bytes::Bytes::new(), &[Status::Unreachable])
     } else {
         Effects::default()
     }
+}
+
+/// Whether a bounced stanza's error means that its recipient cannot be reached.
+fn means_unreachable(error: &StanzaError) -> bool {
+    let conditions = [
+        Condition::Gone,
+        Condition::ItemNotFound,
+        Condition::RecipientUnavailable,
+        Condition::Redirect,
+        Condition::RemoteServerNotFound,
+        Condition::RemoteServerTimeout,
+        Condition::ServiceUnavailable,
+        Condition::JidMalformed,
+    ];
+    conditions.contains(&error.condition)
 }
 
 /// Handles a groupchat message.
@@ -254,6 +273,7 @@ async fn handle_groupchat(
     mut room: Room,
     stanza: &Arc<Envelope>,
 ) -> Outcome {
+    // A message that a command has submitted comes from an account's bare JID, not from an occupant's session.
     let handled = match stanza.from.as_ref() {
         Some(from) if is_submitted(context.routes, stanza) => match context.account_id(&from.to_bare()).await {
             Ok(id) => room.handle_post(stanza, id, context.now()),
@@ -262,7 +282,10 @@ async fn handle_groupchat(
         _ => room.handle_groupchat(stanza, context.now()),
     };
     match handled {
-        Ok((accepted, effects)) => broadcast_message(service, context, room, stanza, accepted, effects).await.map(drop),
+        Ok((accepted, effects)) => {
+            broadcast_message(service, context, room, stanza, accepted, effects).await?;
+            Ok(())
+        }
         Err(error) => {
             let outcome = if room.is_silent_marker(stanza) { Ok(()) } else { Err(error) };
             cache_room(context, room);
