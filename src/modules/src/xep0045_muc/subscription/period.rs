@@ -1,5 +1,8 @@
 //! The stored form of an account's ended subscriptions to one room. The key ends in the account's JID, so the value is
 //! a grant.
+//!
+//! A subscription can end while its subscriber is offline. The room then keeps the *period* that the subscription
+//! covered, so that the subscriber can still get the messages of that time.
 
 use std::sync::Arc;
 
@@ -13,7 +16,7 @@ use super::stored::LISTED_MAX;
 use super::{NAMESPACE, Node, Nodes};
 
 pub(crate) const KEY_PREFIX: &str = "former-subscriber:";
-/// How long a period waits for its account, unless the room's retention is shorter.
+/// How long a period is kept after its end, unless the room's retention is shorter.
 const KEPT_DAYS: u32 = 30;
 const DAY_MS: u64 = 86_400_000;
 
@@ -26,11 +29,13 @@ pub(crate) struct Period {
     pub(crate) nodes: Nodes,
     pub(crate) subscribed_at: Timestamp,
     pub(crate) ended_at: Timestamp,
+    /// The retention of the room's messages. `None` if they are kept forever.
     pub(crate) retention_days: Option<u32>,
-    /// The event that tells the subscriber why it has ended.
+    /// The event that tells the subscriber why the subscription has ended.
     pub(crate) notice: Option<(Node, Arc<Envelope>)>,
 }
 
+/// The key of an account's periods in a room's data.
 pub(crate) fn key(account: &BareJid) -> String {
     [KEY_PREFIX, account.as_str()].concat()
 }
@@ -42,11 +47,12 @@ pub(crate) fn save(key: String, periods: &[Period]) -> Change {
 }
 
 impl Period {
-    /// The id of the notice, or else of the last message.
+    /// The id of the period's last event. A notice has no stored id, so it gets one that follows the last message.
     pub(crate) fn last_id(&self) -> StoredId {
         if self.notice.is_some() { StoredId::next(self.until, self.ended_at) } else { self.until }
     }
 
+    /// The time after which the period is no longer kept.
     pub(crate) fn expiry(&self) -> Timestamp {
         let days = self.retention_days.unwrap_or(KEPT_DAYS).min(KEPT_DAYS);
         Timestamp(self.ended_at.0 + u64::from(days) * DAY_MS)
@@ -58,7 +64,8 @@ impl Period {
         room: &BareJid,
         account: &BareJid,
     ) -> Result<Vec<Self>, StoreError> {
-        Ok(context.store().data(room, &key(account)).await?.map(|it| Self::parse_all(&it)).unwrap_or_default())
+        let Some(value) = context.store().data(room, &key(account)).await? else { return Ok(Vec::new()) };
+        Ok(Self::parse_all(&value))
     }
 
     /// The periods of the context's account in all rooms.
@@ -67,6 +74,7 @@ impl Period {
         Ok(values.into_iter().map(|(room, value)| (room, Self::parse_all(&value))).collect())
     }
 
+    /// Parses a stored value. Malformed periods are skipped.
     pub(crate) fn parse_all(value: &[u8]) -> Vec<Self> {
         let Ok(stored) = Element::parse(value) else { return Vec::new() };
         stored.children().filter_map(Self::parse).collect()
@@ -74,6 +82,7 @@ impl Period {
 
     fn parse(stored: &Element) -> Option<Self> {
         let number = |name| stored.attribute(name)?.parse().ok();
+        // The element's text is the serialized stanza of the notice.
         let notice = Envelope::read_standalone(stored.text().as_bytes()).ok().map(Arc::new);
         Some(Self {
             since: StoredId(number("since")?),

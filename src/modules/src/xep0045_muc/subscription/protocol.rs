@@ -79,7 +79,7 @@ impl Node {
     }
 }
 
-/// A set of nodes.
+/// A set of nodes, with one bit for each.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Nodes(u16);
 
@@ -134,16 +134,21 @@ pub(crate) struct Request<'a> {
 }
 
 impl<'a> Request<'a> {
-    /// Like ejabberd, this skips unknown nodes. A request that has only unknown ones is refused, because it would
-    /// deliver nothing.
+    /// Parses a request. Unknown nodes are skipped, as in ejabberd. A request that has only unknown nodes is refused,
+    /// because it would deliver nothing.
     pub(crate) fn parse(requester: &'a Jid, payload: &'a Element) -> Result<Self, StanzaError> {
-        let account = payload.attribute("jid").map_or_else(|| Some(requester.clone()), |jid| Jid::parse(jid).ok());
+        let account = match payload.attribute("jid") {
+            Some(jid) => Jid::parse(jid).ok(),
+            None => Some(requester.clone()),
+        };
         let account = account.filter(|jid| jid.local().is_some()).ok_or_else(|| {
             StanzaError::new(Condition::JidMalformed).with_text("A subscriber's address has the form user@domain.")
         })?;
         let events = payload.children().filter(|child| child.is(NAMESPACE, "event"));
         let nodes = Nodes::from_iter(events.filter_map(|event| Node::parse(event.attribute("node")?)));
-        if nodes == Nodes::default() && payload.children().any(|child| child.name() == "event") {
+        let has_only_unknown_nodes =
+            nodes == Nodes::default() && payload.children().any(|child| child.name() == "event");
+        if has_only_unknown_nodes {
             let text = format!("None of the event nodes is known. For messages, use {}.", Node::Messages.uri());
             return Err(StanzaError::new(Condition::BadRequest).with_text(text));
         }
@@ -175,7 +180,7 @@ pub struct Notification {
 /// archive id, if any.
 pub fn wrap(room: &BareJid, node: Node, id: &str, stanza: &Envelope) -> Envelope {
     let item = Element::new(EVENT_NAMESPACE, "item").with("id", id).to_bytes(EVENT_NAMESPACE);
-    // The stanza is copied as bytes, so that it need not be parsed.
+    // The stanza is copied as bytes, so that it need not be parsed. The empty `<item/>` is turned into a start tag.
     let mut content = format!("<event xmlns='{EVENT_NAMESPACE}'><items node='{}'>", node.uri()).into_bytes();
     content.extend_from_slice(item.strip_suffix(b"/>").unwrap_or(&item));
     content.push(b'>');
@@ -197,8 +202,13 @@ pub fn wrap(room: &BareJid, node: Node, id: &str, stanza: &Envelope) -> Envelope
 /// The node and the stanza of a wrapped event. The event must come from a bare JID, and the stanza from that JID or one
 /// of its resources. Whether that JID is a room is for the caller to check.
 pub fn unwrap(message: &Envelope) -> Option<(Node, Element)> {
-    message.payload.as_ref().filter(|payload| payload.is(EVENT_NAMESPACE, "event"))?;
-    unwrap_element(&message.to_element().ok()?).map(|(node, stanza)| (node, stanza.clone()))
+    let is_event = message.payload.as_ref().is_some_and(|payload| payload.is(EVENT_NAMESPACE, "event"));
+    if !is_event {
+        return None;
+    }
+    let element = message.to_element().ok()?;
+    let (node, stanza) = unwrap_element(&element)?;
+    Some((node, stanza.clone()))
 }
 
 /// Like [`unwrap`], for a parsed message.
@@ -207,5 +217,6 @@ fn unwrap_element(message: &Element) -> Option<(Node, &Element)> {
     let items = message.child(EVENT_NAMESPACE, "event")?.child(EVENT_NAMESPACE, "items")?;
     let node = Node::parse(items.attribute("node")?.strip_prefix(NODE_PREFIX)?)?;
     let stanza = items.child(EVENT_NAMESPACE, "item")?.children().next()?;
-    stanza.attribute("from").is_none_or(|from| from.split('/').next() == Some(room)).then_some((node, stanza))
+    let is_from_same_room = stanza.attribute("from").is_none_or(|from| from.split('/').next() == Some(room));
+    is_from_same_room.then_some((node, stanza))
 }

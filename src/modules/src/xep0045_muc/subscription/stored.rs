@@ -64,13 +64,15 @@ impl Subscription {
         })
     }
 
+    /// The subscriber's account id, or the id that follows from `name` if none is stored.
     pub(crate) fn account_id_or(&self, name: &BareJid) -> AccountId {
         self.account_id.clone().unwrap_or_else(|| AccountId::from_name(name))
     }
 
     /// Parses a key and a value of a room's data. Returns `None` unless they are a subscription.
     pub(crate) fn parse_entry(key: &str, value: &[u8]) -> Option<(BareJid, Self)> {
-        Some((BareJid::from_prepared(key.strip_prefix(KEY_PREFIX)?).ok()?, Self::parse(value)?))
+        let account = BareJid::from_prepared(key.strip_prefix(KEY_PREFIX)?).ok()?;
+        Some((account, Self::parse(value)?))
     }
 
     pub(crate) fn to_bytes(&self) -> Bytes {
@@ -89,8 +91,8 @@ impl Subscription {
     }
 }
 
-/// Whether a room's subscriptions give any rights. Whoever reads a room's store for a subscriber must ask, because the
-/// subscriber's host may have other modules than the room's.
+/// Whether a room's subscriptions give any rights. Code that reads a room's store for a subscriber must check this,
+/// because the room's host may have the module disabled although the subscriber's host has it enabled.
 pub(crate) fn is_in_force(context: &Context<'_>, room: &BareJid) -> bool {
     context.has_module_at(room.domain(), super::MODULE_NAME)
 }
