@@ -38,14 +38,23 @@ pub struct Profile {
     pub title: Option<String>,
 }
 
-/// For each field of [`Profile`]: its vCard element, and the child element that holds its text, if any.
-const VCARD_FIELDS: [(&str, Option<&str>); 6] = [
-    ("FN", None),
-    ("NICKNAME", None),
-    ("EMAIL", Some("USERID")),
-    ("TEL", Some("NUMBER")),
-    ("ORG", Some("ORGNAME")),
-    ("TITLE", None),
+/// The place of a profile's field in a vCard.
+#[derive(Clone, Copy)]
+struct FieldPath {
+    /// The child of `<vCard/>`.
+    outer: &'static str,
+    /// The child of `outer` that holds the text. `None` if `outer` holds the text itself.
+    inner: Option<&'static str>,
+}
+
+/// The places of the fields of [`Profile`], in the order of those fields.
+const VCARD_FIELDS: [FieldPath; 6] = [
+    FieldPath { outer: "FN", inner: None },
+    FieldPath { outer: "NICKNAME", inner: None },
+    FieldPath { outer: "EMAIL", inner: Some("USERID") },
+    FieldPath { outer: "TEL", inner: Some("NUMBER") },
+    FieldPath { outer: "ORG", inner: Some("ORGNAME") },
+    FieldPath { outer: "TITLE", inner: None },
 ];
 
 /// An account's whole vCard.
@@ -53,12 +62,17 @@ pub async fn fetch_vcard(call: &CommandContext, account: &BareJid) -> Result<Ele
     call.require_account(account).await?;
     check_enabled(call, account.domain())?;
     let empty = Element::new(ns::VCARD, "vCard");
-    Ok(none_if_not_found(call.request(account, GetAsOwner { query: empty.clone() }).await)?.unwrap_or(empty))
+    let stored = none_if_not_found(call.request(account, GetAsOwner { query: empty.clone() }).await)?;
+    Ok(stored.unwrap_or(empty))
 }
 
-fn read_field(card: &Element, (outer, inner): (&str, Option<&str>)) -> Option<String> {
+/// The text of the first occurrence of a field.
+fn read_field(card: &Element, FieldPath { outer, inner }: FieldPath) -> Option<String> {
     let field = card.child(ns::VCARD, outer)?;
-    Some(inner.map_or(Some(field), |inner| field.child(ns::VCARD, inner))?.text())
+    match inner {
+        Some(inner) => field.child(ns::VCARD, inner).map(Element::text),
+        None => Some(field.text()),
+    }
 }
 
 async fn show_profile(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Profile> {
@@ -101,29 +115,42 @@ pub async fn write_profile(call: &CommandContext, account: &BareJid, profile: Pr
             write_field(&mut card, field, value);
         }
     }
-    let card = card.with_children(call.is_back_end_caller().then(vesta_engine::login::app_marker));
+    // The marker tells the vCard module that an app has set the contact details, which it then hides from other users.
+    if call.is_back_end_caller() {
+        card.push(vesta_engine::login::app_marker());
+    }
     call.request(account, SetAsOwner { query: card }).await
 }
 
-/// Replaces the first occurrence of a field, which stays ahead of the others.
-fn write_field(card: &mut Element, (outer, inner): (&'static str, Option<&'static str>), value: Option<String>) {
+/// Sets or clears the first occurrence of a field. All occurrences move to the end of the vCard, and keep their order.
+fn write_field(card: &mut Element, FieldPath { outer, inner }: FieldPath, value: Option<String>) {
     let mut taken = Vec::new();
     while let Some(occurrence) = card.take_child(ns::VCARD, outer) {
         taken.push(occurrence);
     }
     let mut occurrences = taken.into_iter();
-    let mut first = occurrences.next().unwrap_or_else(|| Element::new(ns::VCARD, outer));
-    let mut replacement = value.map(|value| Element::new(ns::VCARD, inner.unwrap_or(outer)).with_text(value));
-    if let Some(inner) = inner {
-        first.take_child(ns::VCARD, inner);
-        // Keep other text, such as the organisation's unit.
-        let field = first.with_children(replacement);
-        let has_text = field.children().any(|child| !child.text().is_empty());
-        replacement = has_text.then_some(field);
+    let first = occurrences.next().unwrap_or_else(|| Element::new(ns::VCARD, outer));
+    let replacement = match inner {
+        Some(inner) => with_inner_text(first, inner, value),
+        None => value.map(|value| Element::new(ns::VCARD, outer).with_text(value)),
+    };
+    if let Some(replacement) = replacement {
+        card.push(replacement);
     }
-    for element in replacement.into_iter().chain(occurrences) {
-        card.push(element);
+    for occurrence in occurrences {
+        card.push(occurrence);
     }
+}
+
+/// Sets or removes the child `inner` of a field, and keeps its other children, such as the organisation's unit. Returns
+/// `None` if no child has any text left.
+fn with_inner_text(mut field: Element, inner: &'static str, value: Option<String>) -> Option<Element> {
+    field.take_child(ns::VCARD, inner);
+    if let Some(value) = value {
+        field.push(Element::new(ns::VCARD, inner).with_text(value));
+    }
+    let has_text = field.children().any(|child| !child.text().is_empty());
+    has_text.then_some(field)
 }
 
 /// Fails if the module is disabled at the domain.
@@ -167,8 +194,10 @@ struct NewVCard {
 }
 
 async fn set_vcard(call: CommandContext, NewVCard { account, vcard }: NewVCard) -> Result<Done> {
-    let card = vcard.map_or_else(|| Ok(Element::new(ns::VCARD, "vCard")), |text| parse_xml(&text));
-    let card = card.map_err(|error| error.at("vcard"))?;
+    let card = match vcard {
+        Some(text) => parse_xml(&text).map_err(|error| error.at("vcard"))?,
+        None => Element::new(ns::VCARD, "vCard"),
+    };
     if !card.is(ns::VCARD, "vCard") {
         return Err(invalid!("vcard-invalid", "the element must be <vCard xmlns='vcard-temp'>").at("vcard"));
     }

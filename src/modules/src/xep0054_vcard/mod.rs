@@ -61,6 +61,7 @@ impl Default for Config {
 pub struct VCards {
     vcard_bytes_max: usize,
     is_read_only: bool,
+    /// Whether everybody may read the contact details that an app has set.
     publishes_all: bool,
     extensions: Vec<Arc<dyn VCardExtension>>,
 }
@@ -118,16 +119,38 @@ impl VCards {
         Self { extensions, ..self }
     }
 
-    async fn set(&self, context: &mut Context<'_>, writer: &Jid, card: VCard) -> IqAnswer {
-        let mut submitted = card.as_element().clone();
+    /// Stores a vCard. It takes three forms on the way: `submitted` is what the writer has sent, `card` lacks the
+    /// fields that extensions store themselves, and `public` also lacks the fields that only the owner may read.
+    async fn set(&self, context: &mut Context<'_>, writer: &Jid, vcard: VCard) -> IqAnswer {
+        let mut submitted = vcard.as_element().clone();
         let marker = vesta_engine::login::app_marker();
-        let is_from_app = submitted.take_child(marker.namespace(), marker.name()).is_some();
+        let removed_marker = submitted.take_child(marker.namespace(), marker.name());
+        let is_from_app = removed_marker.is_some();
         let mut card = submitted.clone();
-        if writer.is_full() {
+        let is_from_client = writer.is_full();
+        if is_from_client {
             for extension in &self.extensions {
                 extension.strip_private_parts(context, &mut card).await?;
             }
         }
+        let change = self.change_within_size_limit(context, &card).await?;
+        privacy::record_source(context, &card, is_from_app).await?;
+        let mut public = card;
+        if !self.publishes_all {
+            privacy::redact(context, &context.account.jid, &mut public).await?;
+        }
+        for extension in &self.extensions {
+            extension.before_save(context, &SavedCard { writer, submitted: &submitted, public: &public }).await?;
+        }
+        context.write(vec![change]).await?;
+        Ok(None)
+    }
+
+    /// The change that stores `card`. A vCard that is too large is stored without the parts that extensions add back.
+    ///
+    /// # Errors
+    /// `policy-violation` if the vCard is too large even without those parts.
+    async fn change_within_size_limit(&self, context: &mut Context<'_>, card: &Element) -> Result<Change, StanzaError> {
         let mut stored = card.clone();
         if card.to_bytes(ns::CLIENT).len() > self.vcard_bytes_max {
             for extension in &self.extensions {
@@ -140,15 +163,7 @@ impl VCards {
                 notice!("vcard-too-large", "The vCard is larger than {count} bytes.", count = self.vcard_bytes_max);
             return Err(context.refusal(Condition::PolicyViolation, notice));
         }
-        privacy::record_source(context, &card, is_from_app).await?;
-        if !self.publishes_all {
-            privacy::redact(context, &context.account.jid, &mut card).await?;
-        }
-        for extension in &self.extensions {
-            extension.before_save(context, &SavedCard { writer, submitted: &submitted, public: &card }).await?;
-        }
-        context.write(vec![change]).await?;
-        Ok(None)
+        Ok(change)
     }
 }
 
@@ -176,9 +191,10 @@ impl Module for VCards {
 impl IqHandler for VCards {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         if request.is_set() {
-            // The server's own requests for an account have neither a resource nor, unlike a privileged component's, a
-            // recipient.
-            if self.is_read_only && (request.from.resource().is_some() || request.stanza.to.is_some()) {
+            // A client's request comes from a full JID, and a privileged component's request names a recipient. A
+            // request that the server itself makes for the account does neither.
+            let is_from_server = request.from.resource().is_none() && request.stanza.to.is_none();
+            if self.is_read_only && !is_from_server {
                 return Err(
                     StanzaError::new(Condition::NotAllowed).with_text("Only an administrator can change your profile.")
                 );

@@ -9,6 +9,9 @@ use vesta_xmpp::{BareJid, Element, ns};
 
 use super::commands::fetch_vcard;
 
+const JPEG_START_OF_SCAN: &[u8] = &[0xff, 0xda];
+const JPEG_END_OF_IMAGE: &[u8] = &[0xff, 0xd9];
+
 /// An image in a format that cannot contain scripts.
 #[derive(Serialize)]
 pub struct Photo {
@@ -35,10 +38,13 @@ impl Photo {
 pub fn is_complete(bytes: &[u8]) -> bool {
     let last = |marker: &[u8]| bytes.windows(marker.len()).rposition(|window| window == marker);
     match bytes {
+        // PNG ends with the chunk `IEND`.
         [0x89, ..] => last(b"IEND").is_some(),
-        // A thumbnail has an end marker of its own, so it must follow the last scan.
-        [0xff, ..] => last(&[0xff, 0xda]).is_some_and(|scan| last(&[0xff, 0xd9]) > Some(scan)),
+        // In a JPEG, an embedded thumbnail has an end marker of its own. The marker that counts follows the last scan.
+        [0xff, ..] => last(JPEG_START_OF_SCAN).is_some_and(|scan| last(JPEG_END_OF_IMAGE) > Some(scan)),
+        // GIF ends with a block terminator and the trailer `;`.
         [b'G', ..] => bytes.trim_ascii_end().ends_with(b"\0;"),
+        // WebP states the length of its content in the four bytes after `RIFF`.
         [b'R', _, _, _, a, b, c, d, content @ ..] => content.len() >= u32::from_le_bytes([*a, *b, *c, *d]) as usize,
         _ => false,
     }
@@ -48,7 +54,10 @@ pub fn is_complete(bytes: &[u8]) -> bool {
 pub async fn load(call: &CommandContext, account: &BareJid) -> Result<Option<Photo>> {
     let card = fetch_vcard(call, account).await?;
     let text = card.child(ns::VCARD, "PHOTO").and_then(|photo| photo.child(ns::VCARD, "BINVAL")).map(Element::text);
-    Ok(text.and_then(|text| Photo::from_bytes(&decode_base64(&text.split_whitespace().collect::<String>()).ok()?)))
+    let Some(text) = text else { return Ok(None) };
+    let base64: String = text.split_whitespace().collect();
+    let Ok(bytes) = decode_base64(&base64) else { return Ok(None) };
+    Ok(Photo::from_bytes(&bytes))
 }
 
 /// Replaces or removes the account's photo.

@@ -1,8 +1,8 @@
 //! Hides the email addresses and telephone numbers that an app has set from all other users.
 //!
-//! An account stores the source of these fields beside its vCard. Once that is an app, it stays so, because clients and
-//! administrators write back what they have read. Imports and earlier releases store no source, so it is inferred for
-//! their vCards.
+//! An account stores the source of these fields beside its vCard. Once an app is the source, no other writer
+//! becomes the source, because clients and administrators write back the fields that they have read. Imports and
+//! earlier releases store no source, so the source of their vCards is inferred.
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
@@ -12,6 +12,7 @@ use vesta_xmpp::{BareJid, Element, ns};
 
 const SOURCE_KEY: &str = "vcard-source";
 const APP_SOURCE: &str = "app";
+const OTHER_SOURCE: &str = "other";
 
 fn is_contact_detail(field: &Element) -> bool {
     field.is(ns::VCARD, "EMAIL") || field.is(ns::VCARD, "TEL")
@@ -32,6 +33,7 @@ pub(crate) async fn record_source(context: &Context<'_>, card: &Element, is_from
     let old = store.data(account, super::STORAGE_KEY).await?.and_then(|it| Element::parse(&it).ok());
     let old = old.as_ref().map(contact_details).unwrap_or_default();
     let source = if is_from_app {
+        // An app that only writes back the existing details does not become their source.
         let adds_details = new.iter().any(|it| !old.contains(it));
         if !adds_details {
             return Ok(());
@@ -43,7 +45,7 @@ pub(crate) async fn record_source(context: &Context<'_>, card: &Element, is_from
         if !is_first {
             return Ok(());
         }
-        "other"
+        OTHER_SOURCE
     };
     context.write(vec![Change::DataPut { key: SOURCE_KEY.into(), value: source.into() }]).await
 }
@@ -62,10 +64,10 @@ async fn is_from_app(context: &Context<'_>, account: &BareJid) -> Result<bool, S
     if let Some(source) = context.store().data(account, SOURCE_KEY).await? {
         return Ok(source == APP_SOURCE);
     }
-    let links = context.store().data_with_prefix(account, &identity_key("")).await?;
-    Ok(if links.is_empty() {
-        context.hooks.has_module("back_end")
-    } else {
-        links.iter().all(|(key, _)| *key == identity_key("jwt"))
-    })
+    let prefix_of_all_identities = identity_key("");
+    let links = context.store().data_with_prefix(account, &prefix_of_all_identities).await?;
+    if links.is_empty() {
+        return Ok(context.hooks.has_module("back_end"));
+    }
+    Ok(links.iter().all(|(key, _)| *key == identity_key("jwt")))
 }

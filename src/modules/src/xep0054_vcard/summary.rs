@@ -23,10 +23,13 @@ pub struct Summary {
 impl Summary {
     /// Reads a stored vCard and the stored PEP item of a vCard4. Each is empty if the account has none.
     pub fn from_stored(vcard: &[u8], vcard4_item: &[u8]) -> Result<Self> {
-        let parse = |value: &[u8]| (!value.is_empty()).then(|| parse_stored_xml(value)).transpose();
-        let mut summary = parse(vcard)?.as_ref().map(Self::from_vcard).unwrap_or_default();
-        if let Some(card) = parse(vcard4_item)?.as_ref().and_then(|item| item.children().next()) {
-            // This email address is only an alias, because the profile neither shows nor edits it.
+        let mut summary = match parse_unless_empty(vcard)? {
+            Some(card) => Self::from_vcard(&card),
+            None => Self::default(),
+        };
+        let item = parse_unless_empty(vcard4_item)?;
+        if let Some(card) = item.as_ref().and_then(|item| item.children().next()) {
+            // A vCard4's email address is only an alias, because the profile neither shows nor edits that address.
             let Self { name, email, aliases } = Self::from_vcard(&to_vcard_temp(card));
             summary.aliases = format!("{} {name} {email} {aliases}", summary.aliases);
             if summary.name.is_empty() {
@@ -37,21 +40,36 @@ impl Summary {
     }
 
     fn from_vcard(card: &Element) -> Self {
-        let parts = card.child(ns::VCARD, "N").map(|name| ["GIVEN", "MIDDLE", "FAMILY"].map(|it| child_text(name, it)));
         let full = child_text(card, "FN");
-        let structured = one_line(&parts.unwrap_or_default().join(" "));
+        let structured = structured_name(card);
         let emails = card.children().filter(|it| it.is(ns::VCARD, "EMAIL"));
         let mut emails = emails.map(|it| child_text(it, "USERID")).filter(|it| !it.is_empty());
         let email = emails.next().unwrap_or_default();
-        let aliases = [structured.clone(), child_text(card, "NICKNAME"), one_line(&Vec::from_iter(emails).join(" "))];
+        let further_emails = one_line(&Vec::from_iter(emails).join(" "));
+        let aliases = [structured.clone(), child_text(card, "NICKNAME"), further_emails];
         Self { name: if full.is_empty() { structured } else { full }, email, aliases: aliases.join(" ") }
     }
+}
+
+fn parse_unless_empty(value: &[u8]) -> Result<Option<Element>> {
+    if value.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(parse_stored_xml(value)?))
+}
+
+/// The parts of a vCard's structured name, joined with spaces.
+fn structured_name(card: &Element) -> String {
+    let Some(name) = card.child(ns::VCARD, "N") else { return String::new() };
+    let parts = ["GIVEN", "MIDDLE", "FAMILY"].map(|part| child_text(name, part));
+    one_line(&parts.join(" "))
 }
 
 fn child_text(parent: &Element, name: &str) -> String {
     parent.child(ns::VCARD, name).map(|child| one_line(&child.text())).unwrap_or_default()
 }
 
+/// Collapses all whitespace to single spaces, and abbreviates a long text.
 fn one_line(text: &str) -> String {
     let line = Vec::from_iter(text.split_whitespace()).join(" ");
     match line.char_indices().nth(FIELD_CHARACTERS_MAX) {

@@ -68,21 +68,18 @@ pub(crate) fn from_vcard_temp(card: &Element) -> Element {
 }
 
 impl Property {
+    /// Converts this property of a vCard4 to a field of vcard-temp. `None` if it lacks its single value.
     fn to_legacy(&self, element: &Element) -> Option<Element> {
         let mut field = Element::new(ns::VCARD, self.legacy_name);
+        // Type flags are child elements, so a field that holds its text directly cannot have any.
         if !matches!(self.value, Value::Text(_)) {
             field = field.with_children(type_flags(element));
         }
-        let text = || {
-            let text = element.children().find(|child| child.name() != "parameters")?.text();
-            match text.strip_prefix("tel:") {
-                Some(number) if self.name == "tel" => Some(number.to_owned()),
-                _ => Some(text),
-            }
-        };
         Some(match self.value {
-            Value::Text(_) => field.with_text(text()?),
-            Value::Nested(name) => field.with_child(Element::new(ns::VCARD, name).with_text(text()?)),
+            Value::Text(_) => field.with_text(self.single_value(element)?),
+            Value::Nested(name) => {
+                field.with_child(Element::new(ns::VCARD, name).with_text(self.single_value(element)?))
+            }
             Value::Parts(parts) => field.with_children(element.children().filter_map(|part| {
                 let (_, legacy_name) = parts.iter().find(|(name, _)| *name == part.name())?;
                 Some(Element::new(ns::VCARD, legacy_name).with_text(part.text()))
@@ -90,6 +87,16 @@ impl Property {
         })
     }
 
+    /// The text of a vCard4 property that has one value. A telephone number loses its URI scheme.
+    fn single_value(&self, element: &Element) -> Option<String> {
+        let text = element.children().find(|child| child.name() != "parameters")?.text();
+        match text.strip_prefix("tel:") {
+            Some(number) if self.name == "tel" => Some(number.to_owned()),
+            _ => Some(text),
+        }
+    }
+
+    /// Converts a field of vcard-temp to this property of a vCard4. `None` if the field has no text.
     fn to_vcard4(&self, field: &Element) -> Option<Element> {
         let value = |name: &str, source: Option<&Element>| {
             let text = source?.text();
@@ -111,6 +118,7 @@ impl Property {
     }
 }
 
+/// Converts the type flags of a vcard-temp field to the `<parameters/>` of vCard4. `None` if the field has no flags.
 fn type_parameter(field: &Element) -> Option<Element> {
     let flags = TYPE_FLAGS.iter().filter(|flag| field.child(ns::VCARD, flag).is_some());
     let types = flags.map(|flag| Element::new(NAMESPACE, "text").with_text(flag.to_lowercase()));
@@ -118,9 +126,11 @@ fn type_parameter(field: &Element) -> Option<Element> {
     (!parameter.nodes().is_empty()).then(|| Element::new(NAMESPACE, "parameters").with_child(parameter))
 }
 
+/// Converts the parameter `type` of a vCard4 property to the type flags of vcard-temp.
 fn type_flags(property: &Element) -> Vec<Element> {
     let parameter = property.child(NAMESPACE, "parameters").and_then(|it| it.child(NAMESPACE, "type"));
-    let has_type =
-        |flag: &&str| parameter.is_some_and(|it| it.children().any(|it| it.text().eq_ignore_ascii_case(flag)));
+    let has_type = |flag: &&str| {
+        parameter.is_some_and(|types| types.children().any(|value| value.text().eq_ignore_ascii_case(flag)))
+    };
     TYPE_FLAGS.into_iter().filter(has_type).map(|flag| Element::new(ns::VCARD, flag)).collect()
 }
