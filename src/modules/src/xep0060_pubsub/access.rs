@@ -10,6 +10,7 @@ pub(super) enum AccessModel {
     Whitelist,
 }
 
+/// A user's standing with a node (§4.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Affiliation {
     Owner,
@@ -49,7 +50,9 @@ pub(super) enum Access {
     NeedsApproval,
     NeedsPresenceSubscription,
     NeedsRosterGroup,
+    /// The node has a whitelist, and the user is not on it.
     Closed,
+    /// The user's affiliation rules out reading.
     Forbidden,
 }
 
@@ -76,6 +79,7 @@ const READ_RULES: &[AccessRule<&[AccessModel], Access>] = &[
     (&[Affiliation::None],           &[AccessModel::Authorize], Some(false), Access::NeedsApproval),
 ];
 
+/// Looks up a user's access in `READ_RULES`, which also explains `qualifies`.
 pub(super) fn read_access(affiliation: Affiliation, model: AccessModel, qualifies: bool) -> Access {
     let row = READ_RULES.iter().find(|(affiliations, models, required, _)| {
         affiliations.contains(&affiliation) && models.contains(&model) && required.is_none_or(|it| it == qualifies)
@@ -93,6 +97,7 @@ pub(super) enum WriteAccess {
     AllItems,
 }
 
+/// The rules for publishing. A user who matches no row may not change any item.
 #[rustfmt::skip]
 const WRITE_RULES: &[AccessRule<Option<&str>, WriteAccess>] = &[
     // affiliation                   publish model        subscribed
@@ -102,6 +107,7 @@ const WRITE_RULES: &[AccessRule<Option<&str>, WriteAccess>] = &[
     (&[Member, Affiliation::None],   Some("subscribers"), Some(true), WriteAccess::OwnItems),
 ];
 
+/// Looks up a user's permission in `WRITE_RULES`. `model` is the node's option `publish_model`.
 pub(super) fn write_access(affiliation: Affiliation, model: &str, is_subscribed: bool) -> WriteAccess {
     let row = WRITE_RULES.iter().find(|(affiliations, required, subscribed, _)| {
         affiliations.contains(&affiliation)

@@ -91,6 +91,7 @@ pub(crate) fn no_node(node: &str) -> Error {
 }
 
 impl Node {
+    /// Sends a request to the node's entity, and returns the response. A missing node is an error.
     async fn send_request<R: ShardRequest>(&self, call: &CommandContext, request: R) -> Result<R::Response> {
         let entity = node_address(&call.service_of("pubsub", self.domain.as_str())?, &self.node);
         let unnamed = || invalid!("pubsub-node-unnamed", "the node needs a name").at("node");
@@ -98,7 +99,8 @@ impl Node {
             return Err(unnamed());
         }
         let entity = entity.ok_or_else(unnamed)?;
-        none_if_not_found(call.request(&entity, request).await)?.ok_or_else(|| no_node(&self.node))
+        let response = none_if_not_found(call.request(&entity, request).await)?;
+        response.ok_or_else(|| no_node(&self.node))
     }
 }
 
@@ -130,7 +132,9 @@ async fn list_nodes(call: CommandContext, ListNodes { domain, listing }: ListNod
 }
 
 async fn show_settings(call: CommandContext, node: Node) -> Result<Page<Setting>> {
-    Ok(forms::settings_from_form(&fetch_config_form(&call, &node).await?, FIELD_PREFIX, false))
+    let form = fetch_config_form(&call, &node).await?;
+    let with_password = false;
+    Ok(forms::settings_from_form(&form, FIELD_PREFIX, with_password))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -142,6 +146,7 @@ struct Settings {
     settings: Vec<String>,
 }
 
+/// Combines `NAME=VALUE` lines and typed fields into one submitted form. Fails if a name is no option of a node.
 fn build_config_form(settings: &[String], typed: &Configuration) -> Result<Form> {
     let form = forms::merge_fields(forms::parse_setting_lines(FORM_TYPE, FIELD_PREFIX, settings)?, typed.fields())?;
     forms::check_names(&form, &Options::default().to_form(FormKind::Form), FIELD_PREFIX)?;
@@ -206,8 +211,8 @@ struct OneSetting {
 }
 
 async fn set_setting(call: CommandContext, OneSetting { target, name, value }: OneSetting) -> Result<Done> {
-    configure(call, Settings { target, settings: forms::setting_lines(&name, value.as_ref().map(|it| it.as_str())) })
-        .await
+    let settings = forms::setting_lines(&name, value.as_ref().map(|it| it.as_str()));
+    configure(call, Settings { target, settings }).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -279,7 +284,8 @@ async fn list_items(call: CommandContext, node: Node) -> Result<Page<Item>> {
         id,
         payload: payload.iter().map(|it| String::from_utf8_lossy(&it.to_bytes("")).into_owned()).collect(),
     };
-    Ok(node.send_request(&call, request).await?.0.rows.into_iter().map(item).collect())
+    let Get(list) = node.send_request(&call, request).await?;
+    Ok(list.rows.into_iter().map(item).collect())
 }
 
 async fn purge(call: CommandContext, node: Node) -> Result<Done> {

@@ -17,12 +17,15 @@ use crate::entity::parse_stored_xml;
 /// An entry's summary is the node's title.
 pub(super) const NODES: Catalog = Catalog { key: NODES_KEY, describe };
 
+// The catalog keeps the nodes in four orders. Each constant is an index into an entry's `sort_keys`.
+
 /// The order of all nodes by name.
 pub(super) const ALL_NODES: usize = 0;
 /// The same order, of the nodes that strangers can discover.
 pub(super) const PUBLIC_NODES: usize = 1;
 /// The order by name without regard to case and accents.
 pub(super) const BY_FOLDED_NAME: usize = 2;
+/// The order by title.
 pub(super) const BY_TITLE: usize = 3;
 
 /// The number of a member's nodes that are read at once.
@@ -32,11 +35,14 @@ pub(super) fn title_of(row: &CatalogRow) -> Option<String> {
     Some(row.summary.clone()).filter(|title| !title.is_empty())
 }
 
+/// Whether a user with this membership sees a node in service discovery: the user may read it, or ask for approval.
 fn may_discover(member: &Member, model: AccessModel) -> bool {
-    let access = read_access(member.affiliation, model, !member.subscriptions.is_empty());
+    let is_subscribed = !member.subscriptions.is_empty();
+    let access = read_access(member.affiliation, model, is_subscribed);
     matches!(access, Access::Granted | Access::NeedsApproval)
 }
 
+/// Parses an entity's stored list of nodes, and returns its first node with that node's name.
 fn parse_node(value: &[u8]) -> Result<Option<(String, Node)>, StoreError> {
     let list = parse_stored_xml(value)?;
     list.children().next().map(Node::parse).transpose()
@@ -54,6 +60,7 @@ fn entry(name: String, node: &Node) -> CatalogEntry {
     }
 }
 
+/// Builds the catalog entry for a stored node. A missing or corrupt node gets an empty entry.
 fn describe(stored: &StaleValue) -> CatalogEntry {
     let node = parse_node(&stored.value).unwrap_or_else(|error| {
         tracing::warn!(node = %stored.owner, %error, "a stored pubsub node is corrupt; lists omit it");
@@ -70,19 +77,36 @@ pub(super) async fn read_discoverable(
 ) -> Result<Vec<CatalogRow>, StoreError> {
     let store = context.store();
     let service = &context.account.jid;
+    // A public node is hidden from a member whose affiliation rules out reading, such as an outcast.
     let is_admitted =
         |row: &CatalogRow| memberships.get(&row.name).is_none_or(|it| may_discover(it, AccessModel::Open));
     let mut rows = NODES.read(store, service, query, &is_admitted).await?;
     for row in &rows {
         memberships.remove(&row.name);
     }
-    // The member's other nodes are added, as far as they belong on this page. A full page ends at its last row.
+    // The remaining memberships may reveal nodes that are not public. Only those that belong on this page are read. A
+    // full page ends at its last row.
     let last = if rows.len() == query.limit { rows.last() } else { None };
     memberships.retain(|name, _| {
-        let precedes_page_end = last.is_none_or(|last| (*name > last.name) == query.descending);
+        let precedes_page_end =
+            last.is_none_or(|last| if query.descending { *name > last.name } else { *name <= last.name });
         is_within_bound(query, name) && precedes_page_end
     });
+    let member_rows = read_member_nodes(context, &memberships).await?;
+    rows.extend(member_rows);
+    merge(&mut rows, query);
+    Ok(rows)
+}
+
+/// Reads the nodes of these memberships from their own entities, and returns those that the member can discover.
+async fn read_member_nodes(
+    context: &Context<'_>,
+    memberships: &BTreeMap<String, Member>,
+) -> Result<Vec<CatalogRow>, StoreError> {
+    let store = context.store();
+    let service = &context.account.jid;
     let addresses = Vec::from_iter(memberships.keys().filter_map(|name| node_address(service, name)));
+    let mut rows = Vec::new();
     for batch in addresses.chunks(BATCH_SIZE) {
         let reads = Vec::from_iter(batch.iter().map(|address| store.data(address, NODES_KEY)));
         for value in try_join_all(reads).await?.into_iter().flatten() {
@@ -93,6 +117,5 @@ pub(super) async fn read_discoverable(
             }
         }
     }
-    merge(&mut rows, query);
     Ok(rows)
 }

@@ -34,6 +34,12 @@ pub(super) fn title(node: &Node) -> Option<String> {
     Some(node.options.get("title").to_owned()).filter(|title| !title.is_empty())
 }
 
+/// Whether a field of a node's configuration form is one of `METADATA_OPTIONS`.
+fn is_metadata_field(field: &Field) -> bool {
+    let option = field.name.as_deref().and_then(|name| name.strip_prefix("pubsub#"));
+    option.is_some_and(|option| METADATA_OPTIONS.contains(&option))
+}
+
 impl Transaction<'_> {
     /// Answers a disco#info or disco#items query for a node.
     pub(crate) async fn answer_disco_query(
@@ -52,38 +58,33 @@ impl Transaction<'_> {
         }
         self.check_access(context, name, from).await?;
         let entries = self.unexpired_entries(context, name).await?;
-        let (range, set) = paging::select_page(query, &entries, |entry| (&entry.key, 0))?;
+        // Service discovery lists only the items' ids, so their payloads do not count towards the size of a page.
+        let payload_bytes = 0;
+        let (range, set) = paging::select_page(query, &entries, |entry| (&entry.key, payload_bytes))?;
         let items = entries[range]
             .iter()
             .map(|entry| Item { name: Some(entry.key.clone()), ..Item::new(self.address.clone()) });
         Ok(Items { node: Some(name.into()), items: items.collect() }.to_element().with_children(set))
     }
 
+    /// Answers disco#info for a node with its identity and its metadata (§5.3, §5.4).
     fn node_info(&self, context: &Context<'_>, name: &str) -> Result<Element, Refusal> {
         let node = self.node(name)?;
         let field = |name: &str, kind, values: Vec<String>| Field {
             kind: Some(kind),
             ..Field::new(&format!("pubsub#{name}"), values)
         };
-        let owners = node.owners().chain(self.profile.is_pep.then_some(&self.address)).map(ToString::to_string);
+        // An account owns its personal nodes without being listed among their members.
+        let implicit_owner = self.profile.is_pep.then_some(&self.address);
+        let owners = node.owners().chain(implicit_owner).map(ToString::to_string);
         let subscribers = node.members.keys().filter(|jid| node.is_subscribed(jid, context.now())).count();
+        let creation_date = DateTime::from_unix_ms(node.created_at.0).to_string();
         let mut form = Form::of_type(FormKind::Result, "http://jabber.org/protocol/pubsub#meta-data")
             .with(field("creator", FieldKind::JidSingle, vec![node.creator.to_string()]))
-            .with(field(
-                "creation_date",
-                FieldKind::TextSingle,
-                vec![DateTime::from_unix_ms(node.created_at.0).to_string()],
-            ))
+            .with(field("creation_date", FieldKind::TextSingle, vec![creation_date]))
             .with(field("owner", FieldKind::JidMulti, owners.collect()))
             .with(field("num_subscribers", FieldKind::TextSingle, vec![subscribers.to_string()]));
-        let is_shown = |field: &Field| {
-            field
-                .name
-                .as_deref()
-                .and_then(|name| name.strip_prefix("pubsub#"))
-                .is_some_and(|name| METADATA_OPTIONS.contains(&name))
-        };
-        form.fields.extend(node.options.to_form(FormKind::Result).fields.into_iter().filter(is_shown));
+        form.fields.extend(node.options.to_form(FormKind::Result).fields.into_iter().filter(is_metadata_field));
         let identity = Identity { name: title(node), ..Identity::new("pubsub", "leaf") };
         Ok(Info {
             node: Some(name.into()),

@@ -23,6 +23,9 @@ use crate::refusal::Refusal;
 /// The maximum number of item ids in one request.
 const REQUESTED_IDS_MAX: usize = 100;
 
+/// Converts between timestamps, which are in milliseconds, and positions.
+const MICROS_PER_MS: u64 = 1_000;
+
 /// A published item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Item {
@@ -45,9 +48,11 @@ impl Item {
         let element = parse_stored_xml(&value)?;
         let payload = element.children().next().cloned();
         let publisher = element.attribute("publisher").unwrap_or_default().to_owned();
-        Ok(Self { id: entry.key, payload, publisher, published_at: Timestamp(entry.position / 1_000) })
+        Ok(Self { id: entry.key, payload, publisher, published_at: Timestamp(entry.position / MICROS_PER_MS) })
     }
 
+    /// The `<item/>` for a result (namespace `ns::PUBSUB`) or for a notification. A notification has the payload only
+    /// if the node delivers payloads.
     pub(super) fn into_element(self, namespace: &str, node: &Node) -> Element {
         let publisher = (node.options.get("itemreply") == "publisher").then_some(self.publisher);
         let payload =
@@ -58,15 +63,21 @@ impl Item {
 
 /// The range of store positions (publication times in microseconds) of the items that have not expired.
 pub(super) fn unexpired_positions(node: &Node, now: Timestamp) -> RangeInclusive<u64> {
-    let lifetime_ms = node.options.capped_number("item_expire", u64::MAX).saturating_mul(1_000);
-    let first_position = now.0.checked_sub(lifetime_ms).map_or(0, |last_expired_ms| (last_expired_ms + 1) * 1_000);
+    let lifetime_seconds = node.options.capped_number("item_expire", u64::MAX);
+    let lifetime_ms = lifetime_seconds.saturating_mul(1_000);
+    let first_position = match now.0.checked_sub(lifetime_ms) {
+        Some(last_expired_ms) => (last_expired_ms + 1) * MICROS_PER_MS,
+        None => 0,
+    };
     first_position..=*ALL_POSITIONS.end()
 }
 
+/// The attribute `max_items` of a request, if it has one.
 pub(super) fn requested_count(action: &Element) -> Result<Option<usize>, Refusal> {
     action.attribute("max_items").map(str::parse).transpose().map_err(|_| bad_request("max_items must be a number."))
 }
 
+/// The ids of the items that a request names.
 pub(super) fn requested_ids(action: &Element) -> Result<Vec<&str>, Refusal> {
     let items = action.children().filter(|child| child.is(ns::PUBSUB, "item"));
     let ids: Option<Vec<_>> = items.map(|item| item.attribute("id")).collect();
@@ -74,7 +85,23 @@ pub(super) fn requested_ids(action: &Element) -> Result<Vec<&str>, Refusal> {
     if ids.len() > REQUESTED_IDS_MAX { Err(bad_request("A request may contain at most 100 items.")) } else { Ok(ids) }
 }
 
+/// The position for a new item: its time of publication, or a later position if the node's newest item has reached it.
+fn next_position(index: &[ItemEntry], published_at: Timestamp) -> u64 {
+    let after_newest = index.last().map_or(0, |newest| newest.position + 1);
+    after_newest.max(published_at.0 * MICROS_PER_MS)
+}
+
+/// How full a node is.
+struct Occupancy {
+    max_items: u64,
+    /// The number of items that have not expired.
+    unexpired: u64,
+    /// Whether the node has too many items, and may not drop the oldest ones.
+    is_overfull: bool,
+}
+
 impl Transaction<'_> {
+    /// Publishes an item (§7.1). A node that does not exist is created first (§7.1.4).
     pub(super) async fn publish(
         &mut self,
         context: &mut Context<'_>,
@@ -92,15 +119,16 @@ impl Transaction<'_> {
             node.options.check_preconditions(&form, &self.profile.limits)?;
         }
         let Some(item) = self.validate_published_item(request, node)? else {
+            // A node without stored items and without payloads only tells its subscribers that something has happened.
             self.notify_subscribers(context, name, Element::new(ns::PUBSUB_EVENT, "items").with("node", name)).await?;
             return Ok(None);
         };
         // A generated id is derived from the stanza, so it stays the same if the request is retransmitted to another
         // leader.
-        let id = item
-            .attribute("id")
-            .filter(|id| !id.is_empty())
-            .map_or_else(|| hash_name(&context.stanza_key()), str::to_owned);
+        let id = match item.attribute("id") {
+            Some(id) if !id.is_empty() => id.to_owned(),
+            _ => hash_name(&context.stanza_key()),
+        };
         self.check_ownership(context, request, rights, &id).await?;
         self.put_item(context, name, &id, item.children().next().cloned(), request.from).await?;
         Ok(wrap_in_pubsub(
@@ -124,10 +152,10 @@ impl Transaction<'_> {
             _ => return Err(bad_request("A publish request must contain exactly one <item/>.")),
         };
         let limit = node.options.capped_number("max_payload_size", self.profile.limits.item_bytes_max);
+        if item.attribute("id").is_some_and(|id| id.len() > NAME_BYTES_MAX) {
+            return Err(bad_request("The item's id is longer than 1023 bytes."));
+        }
         match item.children().collect::<Vec<_>>()[..] {
-            _ if item.attribute("id").is_some_and(|id| id.len() > NAME_BYTES_MAX) => {
-                Err(bad_request("The item's id is longer than 1023 bytes."))
-            }
             [] if has_payloads => refuse("payload-required"),
             [payload] if payload.to_bytes("").len() as u64 > limit => {
                 Err(pubsub_error(Condition::NotAcceptable, "payload-too-big")
@@ -138,13 +166,12 @@ impl Transaction<'_> {
         }
     }
 
+    /// The requester's permission to change the node's items. Fails with `forbidden` if the requester has none.
     fn check_write_access(&self, context: &Context<'_>, request: &Request<'_>) -> Result<WriteAccess, Refusal> {
         let node = self.node(request.node()?)?;
-        match access::write_access(
-            self.affiliation(node, request.from),
-            node.options.get("publish_model"),
-            node.is_subscribed(request.from, context.now()),
-        ) {
+        let affiliation = self.affiliation(node, request.from);
+        let is_subscribed = node.is_subscribed(request.from, context.now());
+        match access::write_access(affiliation, node.options.get("publish_model"), is_subscribed) {
             WriteAccess::Nothing => Err(Condition::Forbidden.into()),
             rights => Ok(rights),
         }
@@ -162,13 +189,12 @@ impl Transaction<'_> {
             return Ok(());
         }
         let Some(item) = self.load_item(context, request.node()?, id).await? else { return Ok(()) };
-        // The item may be from an earlier owner of the name.
-        let is_own = item.publisher == request.from.bare_str()
-            && context
-                .store()
-                .name_owner(&request.from.to_bare())
-                .await?
-                .is_none_or(|it| it.since <= item.published_at);
+        if item.publisher != request.from.bare_str() {
+            return Err(Condition::Forbidden.into());
+        }
+        // An earlier account with the same name may have published the item.
+        let current_account = context.store().name_owner(&request.from.to_bare()).await?;
+        let is_own = current_account.is_none_or(|account| account.since <= item.published_at);
         if is_own { Ok(()) } else { Err(Condition::Forbidden.into()) }
     }
 
@@ -230,42 +256,53 @@ impl Transaction<'_> {
     /// Adds an item to the changes and to the index, and removes expired and surplus items. After an error, the
     /// transaction must not be committed.
     async fn store_item(&mut self, context: &Context<'_>, name: &str, item: &Item) -> Result<(), Refusal> {
-        let limits = self.profile.limits;
         let value = item.to_bytes();
-        let before = self.load_total_item_bytes(context).await?;
+        let total_bytes_before = self.load_total_item_bytes(context).await?;
         let index = self.load_index(context, name).await?;
-        let position = index.last().map_or(0, |last| last.position + 1).max(item.published_at.0 * 1_000);
-        let replaced_at = index.iter().position(|entry| entry.key == item.id);
-        let replaced = replaced_at.map(|at| item_bytes(name, &index.remove(at)));
+        let position = next_position(index, item.published_at);
+        let mut replaced_bytes = None;
+        if let Some(at) = index.iter().position(|entry| entry.key == item.id) {
+            let replaced = index.remove(at);
+            replaced_bytes = Some(item_bytes(name, &replaced));
+        }
         let entry = ItemEntry { key: item.id.clone(), position, bytes: value.len() as u64 };
-        let bytes = item_bytes(name, &entry);
-        let count = index.len() as u64 + 1;
+        let added_bytes = item_bytes(name, &entry);
         index.push(entry);
-        let node = self.node(name)?;
-        let max_items = node.options.capped_number("max_items", limits.items_max);
-        let valid_positions = unexpired_positions(node, context.now());
-        // A personal node with `max_items = max` holds data such as bookmarks, so no item may be dropped silently.
-        let keeps_all = self.profile.is_pep && node.options.get("max_items") == "max";
-        let unexpired =
-            node.item_index.iter().flatten().filter(|entry| valid_positions.contains(&entry.position)).count() as u64;
-        let is_full = replaced.is_none()
-            && ((keeps_all && count > max_items)
-                || (node.options.get("publish_node_full") == "reject" && unexpired > max_items));
+
+        let Occupancy { max_items, unexpired, is_overfull } = self.occupancy(name, context.now())?;
         self.changes.push(Change::ItemPut { collection: item_collection(name), key: item.id.clone(), position, value });
         self.changed_item_nodes.insert(name.to_owned());
-        self.state.total_item_bytes = Some((before + bytes).saturating_sub(replaced.unwrap_or(0)));
+        self.state.total_item_bytes =
+            Some((total_bytes_before + added_bytes).saturating_sub(replaced_bytes.unwrap_or(0)));
         self.keep_newest(name, max_items.min(unexpired))?;
-        if is_full {
+        let is_new_item = replaced_bytes.is_none();
+        if is_new_item && is_overfull {
             return Err(pubsub_error(Condition::Conflict, "node-full")
                 .with_text(format!("The node can hold at most {max_items} items.")));
         }
         // A change that does not grow the total is allowed even while the total is over the quota.
         match self.state.total_item_bytes {
-            Some(total) if total > before => self.check_item_quota(name, total),
+            Some(total) if total > total_bytes_before => self.check_item_quota(name, total),
             _ => Ok(()),
         }
     }
 
+    /// Compares the number of a node's items with its limit. The node's item index must be loaded.
+    fn occupancy(&self, name: &str, now: Timestamp) -> Result<Occupancy, Refusal> {
+        let node = self.node(name)?;
+        let index = node.item_index.as_deref().unwrap_or_default();
+        let max_items = node.options.capped_number("max_items", self.profile.limits.items_max);
+        let valid_positions = unexpired_positions(node, now);
+        let count = index.len() as u64;
+        let unexpired = index.iter().filter(|entry| valid_positions.contains(&entry.position)).count() as u64;
+        // A personal node with `max_items = max` holds data such as bookmarks, so no item may be dropped silently.
+        let keeps_all = self.profile.is_pep && node.options.get("max_items") == "max";
+        let rejects_when_full = node.options.get("publish_node_full") == "reject";
+        let is_overfull = (keeps_all && count > max_items) || (rejects_when_full && unexpired > max_items);
+        Ok(Occupancy { max_items, unexpired, is_overfull })
+    }
+
+    /// The node's item index, oldest first. It is read from the store on first use.
     pub(super) async fn load_index(
         &mut self,
         context: &Context<'_>,
@@ -280,36 +317,37 @@ impl Transaction<'_> {
 
     /// Removes all but the newest `count` items. The node's item index must be loaded.
     pub(super) fn keep_newest(&mut self, name: &str, count: u64) -> Result<(), Refusal> {
-        let excess = self.node(name)?.item_index.as_ref().map_or(0, Vec::len).saturating_sub(count as usize);
+        let stored = self.node(name)?.item_index.as_ref().map_or(0, Vec::len);
+        let excess = stored.saturating_sub(count as usize);
         self.remove_entries(name, 0..excess)
     }
 
+    /// Removes the items in this range of the node's index, and subtracts their size from the total.
     fn remove_entries(&mut self, name: &str, range: std::ops::Range<usize>) -> Result<(), Refusal> {
-        let removed: Vec<_> =
-            self.node_mut(name)?.item_index.iter_mut().flat_map(|index| index.drain(range.clone())).collect();
-        if let (Some(first), Some(last)) = (removed.first(), removed.last()) {
-            self.state.total_item_bytes = self
-                .state
-                .total_item_bytes
-                .map(|all| all.saturating_sub(removed.iter().map(|entry| item_bytes(name, entry)).sum()));
-            self.changes.push(Change::ItemsRemove {
-                collection: item_collection(name),
-                positions: first.position..=last.position,
-            });
-            self.changed_item_nodes.insert(name.to_owned());
+        let Some(index) = &mut self.node_mut(name)?.item_index else { return Ok(()) };
+        let removed: Vec<_> = index.drain(range).collect();
+        let (Some(first), Some(last)) = (removed.first(), removed.last()) else { return Ok(()) };
+        if let Some(total) = self.state.total_item_bytes {
+            let removed_bytes = removed.iter().map(|entry| item_bytes(name, entry)).sum();
+            self.state.total_item_bytes = Some(total.saturating_sub(removed_bytes));
         }
+        let positions = first.position..=last.position;
+        self.changes.push(Change::ItemsRemove { collection: item_collection(name), positions });
+        self.changed_item_nodes.insert(name.to_owned());
         Ok(())
     }
 
     /// Removes all items.
     pub(super) fn clear_items(&mut self, name: &str) -> Result<(), Refusal> {
         self.node_mut(name)?.item_index = Some(Vec::new());
+        // The total is computed again when it is next needed.
         self.state.total_item_bytes = None;
         self.changes.push(Change::ItemsRemove { collection: item_collection(name), positions: ALL_POSITIONS });
         self.changed_item_nodes.insert(name.to_owned());
         Ok(())
     }
 
+    /// Deletes the items that a request names (§7.2).
     pub(super) async fn retract(
         &mut self,
         context: &mut Context<'_>,
@@ -325,21 +363,23 @@ impl Transaction<'_> {
         if ids.is_empty() {
             return Err(pubsub_error(Condition::BadRequest, "item-required"));
         }
-        let should_notify = request
-            .action_element
-            .attribute("notify")
-            .and_then(parse_boolean)
-            .unwrap_or(options.is_enabled("notify_retract"));
+        let requested_notify = request.action_element.attribute("notify").and_then(parse_boolean);
+        let should_notify = requested_notify.unwrap_or(options.is_enabled("notify_retract"));
         for id in ids {
             self.check_ownership(context, request, rights, id).await?;
-            if !request.is_retransmitted && !self.load_index(context, name).await?.iter().any(|entry| entry.key == id) {
-                return Err(Condition::ItemNotFound.into());
+            // The first copy of a retransmitted request may have removed the item already.
+            if !request.is_retransmitted {
+                let index = self.load_index(context, name).await?;
+                if !index.iter().any(|entry| entry.key == id) {
+                    return Err(Condition::ItemNotFound.into());
+                }
             }
             self.remove_item(context, name, id, should_notify).await?;
         }
         Ok(None)
     }
 
+    /// Removes an item if it exists. With `should_notify`, the subscribers are notified even if it does not.
     pub(crate) async fn remove_item(
         &mut self,
         context: &mut Context<'_>,
@@ -347,7 +387,8 @@ impl Transaction<'_> {
         id: &str,
         should_notify: bool,
     ) -> Result<(), Refusal> {
-        if let Some(at) = self.load_index(context, name).await?.iter().position(|entry| entry.key == id) {
+        let index = self.load_index(context, name).await?;
+        if let Some(at) = index.iter().position(|entry| entry.key == id) {
             self.remove_entries(name, at..at + 1)?;
         }
         let event = Element::new(ns::PUBSUB_EVENT, "items")
@@ -356,6 +397,7 @@ impl Transaction<'_> {
         if should_notify { self.notify_subscribers(context, name, event).await } else { Ok(()) }
     }
 
+    /// Deletes all items of a node (§8.5).
     pub(super) async fn purge(
         &mut self,
         context: &mut Context<'_>,
@@ -369,11 +411,12 @@ impl Transaction<'_> {
             return Err(unsupported("persistent-items"));
         }
         self.clear_items(name)?;
-        self.notify_subscribers(context, name, Element::new(ns::PUBSUB_EVENT, "purge").with("node", name))
-            .await
-            .map(|()| None)
+        let event = Element::new(ns::PUBSUB_EVENT, "purge").with("node", name);
+        self.notify_subscribers(context, name, event).await?;
+        Ok(None)
     }
 
+    /// Answers with one page of a node's items (§6.5): all of them, the newest ones, or those with the requested ids.
     pub(super) async fn retrieve_items(
         &mut self,
         context: &mut Context<'_>,
@@ -391,7 +434,8 @@ impl Transaction<'_> {
         let (range, set) = paging::select_page(request.pubsub, &entries, |entry| (&entry.key, entry.bytes))?;
         let mut items = Vec::new();
         // Items requested by id need not be adjacent, so each is read separately.
-        for run in entries[range].chunks(if ids.is_empty() { usize::MAX } else { 1 }) {
+        let items_per_read = if ids.is_empty() { usize::MAX } else { 1 };
+        for run in entries[range].chunks(items_per_read) {
             if let (Some(first), Some(last)) = (run.first(), run.last()) {
                 items.extend(read_items(context, name, first.position..=last.position, run.len() as u32).await?);
             }
@@ -410,13 +454,8 @@ impl Transaction<'_> {
         name: &str,
     ) -> Result<Vec<ItemEntry>, Refusal> {
         let valid_positions = unexpired_positions(self.node(name)?, context.now());
-        Ok(self
-            .load_index(context, name)
-            .await?
-            .iter()
-            .filter(|entry| valid_positions.contains(&entry.position))
-            .cloned()
-            .collect())
+        let index = self.load_index(context, name).await?;
+        Ok(index.iter().filter(|entry| valid_positions.contains(&entry.position)).cloned().collect())
     }
 
     /// The id of a node's newest item.
@@ -454,17 +493,13 @@ impl Transaction<'_> {
     }
 }
 
+/// Reads the newest `count` items within `positions` from the store, oldest first.
 async fn read_items(
     context: &Context<'_>,
     name: &str,
     positions: RangeInclusive<u64>,
     count: u32,
 ) -> Result<Vec<Item>, StoreError> {
-    context
-        .store()
-        .items(&context.account.jid, &item_collection(name), positions, count)
-        .await?
-        .into_iter()
-        .map(Item::parse)
-        .collect()
+    let stored = context.store().items(&context.account.jid, &item_collection(name), positions, count).await?;
+    stored.into_iter().map(Item::parse).collect()
 }

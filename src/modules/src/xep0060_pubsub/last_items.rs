@@ -33,9 +33,9 @@ impl Transaction<'_> {
     ) -> Result<(), Refusal> {
         let sends_on_presence =
             self.options(name).is_some_and(|options| options.get("send_last_published_item") == "on_sub_and_presence");
-        let bytes: usize = self.notifications.iter().map(|it| it.message.content_size()).sum();
+        let queued_bytes: usize = self.notifications.iter().map(|it| it.message.content_size()).sum();
         if sends_on_presence
-            && bytes < LAST_ITEMS_SENT_BYTES_MAX
+            && queued_bytes < LAST_ITEMS_SENT_BYTES_MAX
             && self.read_access_for(context, name, to).await? == Access::Granted
         {
             self.send_last_item(context, name, to).await?;
@@ -56,8 +56,10 @@ impl Transaction<'_> {
             return Ok(());
         }
         let unexpired = unexpired_positions(node, now);
-        let item = self.last_item(context, name).await?;
-        if let Some(item) = item.filter(|item| unexpired.contains(&(item.published_at.0 * 1_000))) {
+        let Some(item) = self.last_item(context, name).await? else { return Ok(()) };
+        // An item's position is its time of publication in microseconds.
+        let position = item.published_at.0 * 1_000;
+        if unexpired.contains(&position) {
             let mut message = Notification::build_message(self.address.clone(), MessageType::Headline, item.content);
             // Flagged as part of a burst that the client need not read at once, because a login triggers one such
             // message for each contact and node.
@@ -76,6 +78,7 @@ impl Transaction<'_> {
     async fn last_item(&mut self, context: &Context<'_>, name: &str) -> Result<Option<LastItem>, Refusal> {
         let node = self.node(name)?;
         let module = if self.profile.is_pep { "pep" } else { "pubsub" };
+        // The cache also remembers that a node has no item, as `Some(None)`.
         if let Some(cached) = &node.last_item {
             context.count_event(module, "last_item_hit", 1);
             return Ok(cached.clone());
@@ -88,6 +91,7 @@ impl Transaction<'_> {
         Ok(item)
     }
 
+    /// Whether the cache has space for another item of this size.
     fn fits_cache(&self, bytes: usize) -> bool {
         let cached_bytes: usize = self.state.nodes.values().map(Node::last_item_bytes).sum();
         bytes <= LAST_ITEMS_CACHE_BYTES_MAX / 2 && cached_bytes + bytes <= LAST_ITEMS_CACHE_BYTES_MAX
@@ -109,6 +113,7 @@ impl Transaction<'_> {
     /// Drops the cached last items that this transaction makes out of date.
     pub(super) fn invalidate_last_items(&mut self) {
         for (name, node) in &mut self.state.nodes {
+            // For a node that stores no items, the cache is the only copy, so a change to some node must not drop it.
             let is_stored = node.options.is_enabled("persist_items");
             if (self.has_node_changes && is_stored) || self.changed_item_nodes.contains(name) {
                 node.last_item = None;
@@ -117,6 +122,7 @@ impl Transaction<'_> {
     }
 }
 
+/// Serializes the content of the notification for a node's newest item: the event, and its time as a delay.
 fn serialize_last_item(item: Item, name: &str, node: &Node) -> LastItem {
     let published_at = item.published_at;
     let mut content = Vec::new();

@@ -26,6 +26,7 @@ pub(super) fn too_many_nodes(limit: u64, quota_subject: &str) -> Refusal {
 }
 
 impl Transaction<'_> {
+    /// Creates a node (§8.1). The result names the node only if the service has chosen the name.
     pub(super) fn create_node(
         &mut self,
         context: &Context<'_>,
@@ -56,9 +57,11 @@ impl Transaction<'_> {
         Ok(wrap_in_pubsub(Element::new(ns::PUBSUB, "create").with("node", name)))
     }
 
+    /// The options of a new node: the defaults for its name, changed by the creator's form if there is one.
     pub(super) fn initial_options(&self, name: &str, form: Option<&Form>) -> Result<Options, Refusal> {
         let defaults = self.profile.default_options(name);
-        form.map_or(Ok(defaults.clone()), |form| defaults.with_form_applied(form)?.check_limits(&self.profile.limits))
+        let Some(form) = form else { return Ok(defaults) };
+        defaults.with_form_applied(form)?.check_limits(&self.profile.limits)
     }
 
     /// Adds a node. For PEP, this also checks the creator's permission and the node quota. The pubsub service checks
@@ -70,10 +73,10 @@ impl Transaction<'_> {
         creator: &Jid,
         options: Options,
     ) -> Result<(), Refusal> {
-        if self.profile.is_pep && !self.owns_all_nodes(creator) {
-            return Err(Condition::Forbidden.into());
-        }
         if self.profile.is_pep {
+            if !self.owns_all_nodes(creator) {
+                return Err(Condition::Forbidden.into());
+            }
             self.check_node_count(name)?;
         }
         let node = Node {
@@ -86,20 +89,23 @@ impl Transaction<'_> {
         };
         self.state.nodes.insert(name.to_owned(), node);
         self.has_node_changes = true;
-        if creator.bare_str() != self.address.as_str() {
+        // The account or the service that holds the nodes owns all of them, so it needs no affiliation.
+        let is_created_by_holder = creator.bare_str() == self.address.as_str();
+        if !is_created_by_holder {
             self.changes.push(Change::DataPut { key: creator_key(creator), value: Default::default() });
             self.change_member(name, creator, |member| member.affiliation = Affiliation::Owner)?;
         }
         Ok(())
     }
 
+    /// Answers a request for the default options of a node (§8.3).
     pub(super) fn default_configuration(&self) -> Option<Element> {
-        wrap_in_pubsub(
-            Element::new(ns::PUBSUB_OWNER, "default")
-                .with_child(self.profile.default_options("").to_form(FormKind::Form).to_element()),
-        )
+        let no_node_name = "";
+        let form = self.profile.default_options(no_node_name).to_form(FormKind::Form).to_element();
+        wrap_in_pubsub(Element::new(ns::PUBSUB_OWNER, "default").with_child(form))
     }
 
+    /// Answers an owner's request for a node's configuration form, or applies the submitted form (§8.2).
     pub(super) async fn configure_node(
         &mut self,
         context: &mut Context<'_>,
@@ -116,6 +122,18 @@ impl Transaction<'_> {
         }
         let Some(form) = submitted_form(Some(request.action_element))? else { return Ok(None) };
         let options = node.options.with_form_applied(&form)?.check_limits(&self.profile.limits)?;
+        self.replace_options(context, name, options).await?;
+        Ok(None)
+    }
+
+    /// Gives a node new options, removes the items that it may no longer keep, and notifies the subscribers if the
+    /// options ask for that.
+    async fn replace_options(
+        &mut self,
+        context: &mut Context<'_>,
+        name: &str,
+        options: Options,
+    ) -> Result<(), Refusal> {
         let max_items = if options.is_enabled("persist_items") {
             options.capped_number("max_items", self.profile.limits.items_max)
         } else {
@@ -133,23 +151,27 @@ impl Transaction<'_> {
             let event = Element::new(ns::PUBSUB_EVENT, "configuration").with("node", name).with_children(values);
             self.notify_subscribers(context, name, event).await?;
         }
-        Ok(None)
+        Ok(())
     }
 
+    /// Handles an owner's request to delete a node (§8.4).
     pub(super) async fn delete_node(
         &mut self,
         context: &mut Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
+        // The first copy of a retransmitted request may have deleted the node already.
         if request.is_retransmitted && self.node(request.node()?).is_err() {
             return Ok(None);
         }
         let (name, _) = self.owned_node(request)?;
         let uri =
             request.action_element.child(ns::PUBSUB_OWNER, "redirect").and_then(|redirect| redirect.attribute("uri"));
-        self.remove_node(context, name, uri).await.map(|()| None)
+        self.remove_node(context, name, uri).await?;
+        Ok(None)
     }
 
+    /// Removes a node with its items and members. `redirect` is the URI of its successor, for the notification.
     pub(super) async fn remove_node(
         &mut self,
         context: &mut Context<'_>,
@@ -158,12 +180,8 @@ impl Transaction<'_> {
     ) -> Result<(), Refusal> {
         if self.node(name)?.options.is_enabled("notify_delete") {
             let redirect = redirect.map(|uri| Element::new(ns::PUBSUB_EVENT, "redirect").with("uri", uri));
-            self.notify_subscribers(
-                context,
-                name,
-                Element::new(ns::PUBSUB_EVENT, "delete").with("node", name).with_children(redirect),
-            )
-            .await?;
+            let event = Element::new(ns::PUBSUB_EVENT, "delete").with("node", name).with_children(redirect);
+            self.notify_subscribers(context, name, event).await?;
         }
         self.clear_items(name)?;
         if let Some(node) = self.state.nodes.remove(name) {

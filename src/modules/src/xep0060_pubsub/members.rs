@@ -5,9 +5,9 @@ use vesta_xmpp::payload::data_form::{FieldKind, Form, FormKind};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
-use super::access::{self, Access, Affiliation};
+use super::access::{self, Access, AccessModel, Affiliation};
 use super::errors::bad_request;
-use super::node::Subscription;
+use super::node::{Node, Subscription};
 use super::transaction::{Request, Transaction, wrap_in_pubsub};
 use crate::entity::{field, jid_attribute, parse_boolean};
 use crate::refusal::Refusal;
@@ -62,7 +62,8 @@ impl Transaction<'_> {
             return Err(Condition::Forbidden.into());
         }
         // Another owner may have answered already.
-        if node.subscription(&jid, context.now()).is_some_and(|it| it.is_pending) {
+        let is_still_pending = node.subscription(&jid, context.now()).is_some_and(|it| it.is_pending);
+        if is_still_pending {
             self.set_subscription(context, name, &jid, is_approved).await?;
         }
         Ok(())
@@ -86,8 +87,9 @@ impl Transaction<'_> {
             return Ok(());
         }
         if is_subscribed {
-            let subscription = before.unwrap_or_else(|| Subscription::new(jid.clone(), false));
-            self.save_subscription(context, name, Subscription { is_pending: false, ..subscription })?;
+            let is_pending = false;
+            let subscription = before.unwrap_or_else(|| Subscription::new(jid.clone(), is_pending));
+            self.save_subscription(context, name, Subscription { is_pending, ..subscription })?;
             match self.read_access_for(context, name, jid).await? {
                 Access::Granted => {}
                 Access::Forbidden => {
@@ -105,6 +107,7 @@ impl Transaction<'_> {
         if is_subscribed { self.send_last_item(context, name, jid).await } else { Ok(()) }
     }
 
+    /// §8.8: lists a node's subscriptions, or changes them if `is_set`.
     pub(super) async fn manage_subscriptions(
         &mut self,
         context: &mut Context<'_>,
@@ -122,21 +125,23 @@ impl Transaction<'_> {
             return Ok(wrap_in_pubsub(list.with_children(all.map(|it| it.to_element(ns::PUBSUB_OWNER, None)))));
         }
         for change in request.action_element.children() {
-            match (jid_attribute(change, "jid")?, change.attribute("subscription")) {
-                (jid, Some(state @ ("subscribed" | "none"))) => {
-                    crate::xep0175_anonymous::check_guest_may_send_to(context, request.from, &jid)?;
-                    self.set_subscription(context, name, &jid, state == "subscribed").await?
-                }
-                (_, None) => {}
-                _ => {
+            let jid = jid_attribute(change, "jid")?;
+            let is_subscribed = match change.attribute("subscription") {
+                Some("subscribed") => true,
+                Some("none") => false,
+                Some(_) => {
                     return Err(Refusal::from(Condition::NotAcceptable)
                         .with_text("A subscription can be set to subscribed or none."));
                 }
-            }
+                None => continue,
+            };
+            crate::xep0175_anonymous::check_guest_may_send_to(context, request.from, &jid)?;
+            self.set_subscription(context, name, &jid, is_subscribed).await?;
         }
         Ok(None)
     }
 
+    /// §8.9: lists a node's affiliations, or changes them if `is_set`.
     pub(super) fn manage_affiliations(
         &mut self,
         request: &Request<'_>,
@@ -146,63 +151,81 @@ impl Transaction<'_> {
         let model = node.options.access_model();
         let had_owner = node.owners().next().is_some();
         if !is_set {
-            let members = node
-                .members
-                .keys()
-                .filter(|jid| **jid != self.address)
-                .chain(self.profile.is_pep.then_some(&self.address));
-            let members =
-                members.map(|jid| (jid, self.affiliation(node, jid))).filter(|(_, it)| *it != Affiliation::None);
-            let entry = |(jid, it): (&BareJid, Affiliation)| {
-                Element::new(ns::PUBSUB_OWNER, "affiliation").with("jid", jid.as_str()).with("affiliation", it.name())
-            };
-            return Ok(wrap_in_pubsub(
-                Element::new(ns::PUBSUB_OWNER, "affiliations").with("node", name).with_children(members.map(entry)),
-            ));
+            return Ok(wrap_in_pubsub(self.list_affiliations(name, node)));
         }
-        let refuse = |text| Err(Refusal::from(Condition::NotAcceptable).with_text(text));
         for change in request.action_element.children() {
-            let (jid, Some(affiliation_name)) = (jid_attribute(change, "jid")?, change.attribute("affiliation")) else {
-                continue;
-            };
+            let jid = jid_attribute(change, "jid")?;
+            let Some(affiliation_name) = change.attribute("affiliation") else { continue };
             let affiliation =
                 Affiliation::from_name(affiliation_name).ok_or_else(|| bad_request("There is no such affiliation."))?;
-            if self.profile.is_pep {
-                let is_owner = self.owns_all_nodes(&jid);
-                let becomes_owner = affiliation == Affiliation::Owner;
-                if is_owner != becomes_owner {
-                    return refuse("A personal node's only owner is its account.");
-                }
-                if is_owner {
-                    continue;
-                }
+            self.set_affiliation(name, model, &jid, affiliation)?;
+        }
+        let has_lost_last_owner = had_owner && self.node(name)?.owners().next().is_none();
+        if has_lost_last_owner {
+            return Err(Refusal::from(Condition::NotAcceptable).with_text("A node needs an owner."));
+        }
+        Ok(None)
+    }
+
+    /// Builds the `<affiliations/>` of a node. A personal node's account comes last.
+    fn list_affiliations(&self, name: &str, node: &Node) -> Element {
+        let other_members = node.members.keys().filter(|jid| **jid != self.address);
+        let pep_account = self.profile.is_pep.then_some(&self.address);
+        let mut list = Element::new(ns::PUBSUB_OWNER, "affiliations").with("node", name);
+        for jid in other_members.chain(pep_account) {
+            let affiliation = self.affiliation(node, jid);
+            if affiliation != Affiliation::None {
+                let entry = Element::new(ns::PUBSUB_OWNER, "affiliation").with("jid", jid.as_str());
+                list = list.with_child(entry.with("affiliation", affiliation.name()));
             }
-            self.change_member(name, &jid, |member| {
-                member.affiliation = affiliation;
-                // The subscriptions end only if the member would lack access even after meeting the model's condition.
-                let qualifies = true;
-                if access::read_access(affiliation, model, qualifies) != Access::Granted {
-                    member.subscriptions.clear();
-                }
-            })?;
         }
-        if had_owner && self.node(name)?.owners().next().is_none() {
-            refuse("A node needs an owner.")
-        } else {
-            Ok(None)
+        list
+    }
+
+    /// Changes one affiliation, and ends the member's subscriptions if the new affiliation gives it no access.
+    fn set_affiliation(
+        &mut self,
+        name: &str,
+        model: AccessModel,
+        jid: &Jid,
+        affiliation: Affiliation,
+    ) -> Result<(), Refusal> {
+        if self.profile.is_pep {
+            let is_owner = self.owns_all_nodes(jid);
+            let becomes_owner = affiliation == Affiliation::Owner;
+            if is_owner != becomes_owner {
+                return Err(
+                    Refusal::from(Condition::NotAcceptable).with_text("A personal node's only owner is its account.")
+                );
+            }
+            // The owner of a personal node is not stored as a member, so there is nothing to change.
+            if is_owner {
+                return Ok(());
+            }
         }
+        self.change_member(name, jid, |member| {
+            member.affiliation = affiliation;
+            // The subscriptions end only if the member would lack access even after meeting the model's condition.
+            let qualifies = true;
+            if access::read_access(affiliation, model, qualifies) != Access::Granted {
+                member.subscriptions.clear();
+            }
+        })
     }
 
     /// Removes a deleted account from the nodes, and deletes those that it alone owned.
     pub(crate) async fn remove_account(&mut self, context: &mut Context<'_>, account: &BareJid) -> Result<(), Refusal> {
         for name in self.state.nodes.keys().cloned().collect::<Vec<_>>() {
-            if self.node(&name)?.owners().eq([account]) {
-                self.remove_node(context, &name, None).await?;
+            let is_sole_owner = self.node(&name)?.owners().eq([account]);
+            if is_sole_owner {
+                let redirect = None;
+                self.remove_node(context, &name, redirect).await?;
                 continue;
             }
             self.changes.push(vesta_engine::store::Change::DataRemove { key: super::node::creator_key(account) });
             self.change_member(&name, account, |member| {
                 member.subscriptions.clear();
+                // A ban outlives the banned account.
                 if member.affiliation != Affiliation::Outcast {
                     member.affiliation = Affiliation::None;
                 }

@@ -7,8 +7,11 @@
 //! - `settings`, `errors`: the configuration; the error conditions
 //! - `options`, `access`, `node`: a node's configuration; access control; a node's members and stored form
 //! - `transaction`: loads nodes, dispatches a request, and commits
-//! - `lifecycle`, `items`, `subscriptions`, `members`: the requests (§8.1 to §8.4; §6.5, §7; §5.6 to §6.4; §8.6
-//!   to §8.9)
+//! - `lifecycle`: creates, configures and deletes nodes (§8.1 to §8.4)
+//! - `items`: retrieves, publishes and retracts items (§6.5, §7)
+//! - `subscriptions`: a subscriber's requests (§5.6 to §6.4)
+//! - `members`: an owner's requests about subscriptions and affiliations (§8.6 to §8.9)
+//! - `quota`: the limits on stored bytes and on the number of personal nodes
 //! - `notifications`, `discovery`: event notifications and their recipients; disco for nodes
 //! - `last_items`: sends and caches the nodes' newest items
 //! - `owner_view`: items that only a personal node's account sees
@@ -144,10 +147,9 @@ impl Module for Pubsub {
         register_stored_addresses(hooks);
         let logins = logins::Logins { service: address.clone(), node_check: self.node_check.clone() };
         hooks.session_available(Order::Copies, Arc::new(logins));
-        self.profile
-            .administrators
-            .iter()
-            .for_each(|account| hooks.grant_privilege(account.clone(), Privilege::Operator));
+        for account in &self.profile.administrators {
+            hooks.grant_privilege(account.clone(), Privilege::Operator);
+        }
         hooks.service(address.domain().to_owned(), self);
     }
 }

@@ -18,9 +18,12 @@ use vesta_xmpp::{BareJid, Element, Jid, ns};
 use super::access::Affiliation;
 use super::options::Options;
 
-/// The triggers of the table `catalog_entries` also name this key, and rely on the length of a node's internal
+/// The key of the value that lists an account's or entity's nodes.
+///
+/// The database triggers of the table `catalog_entries` also name this key, and rely on the length of a node's internal
 /// localpart.
 pub(crate) const NODES_KEY: &str = "pubsub";
+/// The key of a member record is this prefix, followed by the bare JID of the member.
 pub(super) const MEMBER_KEY_PREFIX: &str = "pubsub:member:";
 
 pub(super) fn member_key(jid: &Jid) -> String {
@@ -44,6 +47,7 @@ pub(crate) fn item_collection(node: &str) -> String {
     format!("pubsub:{node}")
 }
 
+/// A node as it is held in memory. Its items stay in the store.
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) options: Options,
@@ -52,7 +56,8 @@ pub(super) struct Node {
     pub(super) members: BTreeMap<BareJid, Member>,
     /// The stored items, oldest first. `None` until they are needed.
     pub(super) item_index: Option<Vec<ItemEntry>>,
-    /// The cached notification of the newest item. `Some(None)` means that the node has no item.
+    /// The cached notification of the newest item. `None` means that nothing is cached, and `Some(None)` means that the
+    /// node is known to have no item.
     pub(super) last_item: Option<Option<LastItem>>,
 }
 
@@ -74,6 +79,7 @@ pub(super) struct Member {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Subscription {
     pub(super) jid: Jid,
+    /// Whether the subscription awaits an owner's approval.
     pub(super) is_pending: bool,
     /// The option `pubsub#deliver`.
     pub(super) delivery_enabled: bool,
@@ -103,6 +109,7 @@ impl Subscription {
 }
 
 impl Member {
+    /// Builds the stored form of this membership in the named node.
     pub(super) fn to_element(&self, node: &str) -> Element {
         let subscription = |it: &Subscription| {
             it.to_element("", None).with_optional("muted", (!it.delivery_enabled).then_some("true"))
@@ -113,29 +120,34 @@ impl Member {
 
     /// Parses one child of a JID's stored memberships into the node's name and the JID's membership in that node.
     pub(super) fn parse(element: &Element) -> Result<(String, Self), StoreError> {
-        let subscription = |it: &Element| {
-            let subscription =
-                Subscription::new(Jid::parse(it.attribute("jid")?).ok()?, it.attribute("subscription")? == "pending");
-            Some(Subscription {
-                delivery_enabled: it.attribute("muted").is_none(),
-                expires_at: it.attribute("expiry").and_then(DateTime::parse),
-                ..subscription
-            })
-        };
-        let member = || {
-            let affiliation = Affiliation::from_name(element.attribute("affiliation")?)?;
-            Some((
-                element.attribute("name")?.to_owned(),
-                Self { affiliation, subscriptions: element.children().map(subscription).collect::<Option<_>>()? },
-            ))
-        };
-        member().ok_or_else(|| StoreError::Broken("a stored pubsub member is invalid".into()))
+        Self::parse_valid(element).ok_or_else(|| StoreError::Broken("a stored pubsub member is invalid".into()))
     }
+
+    /// Like `parse`, but returns `None` if the element is invalid.
+    fn parse_valid(element: &Element) -> Option<(String, Self)> {
+        let affiliation = Affiliation::from_name(element.attribute("affiliation")?)?;
+        let node_name = element.attribute("name")?.to_owned();
+        let subscriptions = element.children().map(parse_stored_subscription).collect::<Option<_>>()?;
+        Some((node_name, Self { affiliation, subscriptions }))
+    }
+}
+
+/// Parses a subscription as `Member::to_element` writes it. Returns `None` if it is invalid.
+fn parse_stored_subscription(element: &Element) -> Option<Subscription> {
+    Some(Subscription {
+        jid: Jid::parse(element.attribute("jid")?).ok()?,
+        is_pending: element.attribute("subscription")? == "pending",
+        delivery_enabled: element.attribute("muted").is_none(),
+        expires_at: element.attribute("expiry").and_then(DateTime::parse),
+    })
 }
 
 impl Node {
     pub(super) fn last_item_bytes(&self) -> usize {
-        self.last_item.iter().flatten().map(|item| item.content.len()).sum()
+        match &self.last_item {
+            Some(Some(item)) => item.content.len(),
+            Some(None) | None => 0,
+        }
     }
 
     /// The approximate memory use.
@@ -150,10 +162,12 @@ impl Node {
             + self.last_item_bytes()
     }
 
+    /// Whether the bare JID of `jid`, or any of its resources, has an active subscription.
     pub(super) fn is_subscribed(&self, jid: &Jid, now: Timestamp) -> bool {
         self.members.get(jid.bare_str()).is_some_and(|member| member.subscriptions.iter().any(|it| it.is_active(now)))
     }
 
+    /// The unexpired subscription of exactly this JID. It may be pending.
     pub(super) fn subscription(&self, jid: &Jid, now: Timestamp) -> Option<&Subscription> {
         self.members.get(jid.bare_str())?.subscriptions.iter().find(|it| it.jid == *jid && !it.has_expired(now))
     }
@@ -163,6 +177,7 @@ impl Node {
         self.members.iter().filter(|(_, member)| member.affiliation == Affiliation::Owner).map(|(jid, _)| jid)
     }
 
+    /// Builds the stored form of the node. It only records whether there are members, which are stored separately.
     pub(super) fn to_element(&self, name: &str) -> Element {
         let element = Element::new("", "node")
             .with("name", name)
@@ -175,16 +190,17 @@ impl Node {
 
     /// Parses a stored node into its name and the node, without its members.
     pub(super) fn parse(element: &Element) -> Result<(String, Self), StoreError> {
-        let node = || {
-            let options =
-                Options::default().with_form_applied(&Form::parse(element.child(ns::DATA_FORMS, "x")?).ok()?).ok()?;
-            let creator = BareJid::parse(element.attribute("creator")?).ok()?;
-            let created_at = Timestamp(element.attribute("created")?.parse().ok()?);
-            Some((
-                element.attribute("name")?.to_owned(),
-                Self { options, creator, created_at, members: BTreeMap::new(), item_index: None, last_item: None },
-            ))
-        };
-        node().ok_or_else(|| StoreError::Broken("a stored pubsub node is invalid".into()))
+        Self::parse_valid(element).ok_or_else(|| StoreError::Broken("a stored pubsub node is invalid".into()))
+    }
+
+    /// Like `parse`, but returns `None` if the element is invalid.
+    fn parse_valid(element: &Element) -> Option<(String, Self)> {
+        let form = Form::parse(element.child(ns::DATA_FORMS, "x")?).ok()?;
+        let options = Options::default().with_form_applied(&form).ok()?;
+        let creator = BareJid::parse(element.attribute("creator")?).ok()?;
+        let created_at = Timestamp(element.attribute("created")?.parse().ok()?);
+        let name = element.attribute("name")?.to_owned();
+        let node = Self { options, creator, created_at, members: BTreeMap::new(), item_index: None, last_item: None };
+        Some((name, node))
     }
 }

@@ -36,7 +36,7 @@ impl Notification {
         let mut message = self.message.clone();
         message.id = Some(context.random_id().into());
         if message.kind == StanzaType::Message(MessageType::Headline) {
-            // A fan-out skips a virtual host, which has no session.
+            // A virtual host may subscribe. A fan-out skips it because it has no session, so it gets its own copy.
             for host in self.recipients.iter().filter(|it| it.is_domain() && context.routes.is_host(it.domain())) {
                 context.send(DeliveryClass::Durable, message.clone(), std::slice::from_ref(host));
             }
@@ -62,6 +62,8 @@ fn message_type(node: &Node) -> MessageType {
 }
 
 impl Transaction<'_> {
+    /// Queues a message with these children, to be sent after the commit. Returns the queued notification, so that the
+    /// caller can add PEP contacts.
     pub(super) fn queue_notification(
         &mut self,
         name: &str,
@@ -70,7 +72,9 @@ impl Transaction<'_> {
         recipients: Vec<Jid>,
     ) -> &mut Notification {
         let mut content = Vec::new();
-        children.iter().for_each(|child| child.write(&mut content, ns::CLIENT));
+        for child in children {
+            child.write(&mut content, ns::CLIENT);
+        }
         let mut message = Notification::build_message(self.address.clone(), kind, content.into());
         message.payload = children.first().map(|child| Name::new(child.namespace(), child.name()));
         self.notifications.push(Notification {
@@ -106,7 +110,8 @@ impl Transaction<'_> {
             if self.profile.is_pep { self.contacts_with_access(context, node).await? } else { Audience::default() };
         let kind = message_type(node);
         let event = Element::new(ns::PUBSUB_EVENT, "event").with_child(change);
-        self.queue_notification(name, kind, &[event], subscribers).pep_contacts = contacts;
+        let notification = self.queue_notification(name, kind, &[event], subscribers);
+        notification.pep_contacts = contacts;
         Ok(())
     }
 
@@ -118,14 +123,18 @@ impl Transaction<'_> {
         let mut audience = Audience::default();
         candidates.push(self.address.clone().into());
         if contacts.is_visible_to_domain() {
-            candidates
-                .extend(node.members.keys().filter(|it| contacts.is_presence_subscriber(it)).cloned().map(Jid::from));
+            // The audience may start as the whole domain. Members can be exceptions to it, so each of them is checked.
+            let members = node.members.keys().filter(|member| contacts.is_presence_subscriber(member));
+            candidates.extend(members.cloned().map(Jid::from));
             if matches!(node.options.access_model(), AccessModel::Open | AccessModel::Presence) {
                 audience = Audience::of_domain(self.address.domain());
             }
         }
-        for (contact, access) in candidates.iter().zip(self.read_access_for_each(context, node, &candidates).await?) {
-            audience.set(contact, access == Access::Granted && node.subscription(contact, now).is_none());
+        let accesses = self.read_access_for_each(context, node, &candidates).await?;
+        for (contact, access) in candidates.iter().zip(accesses) {
+            // A contact with a subscription is notified as a subscriber instead.
+            let is_included = access == Access::Granted && node.subscription(contact, now).is_none();
+            audience.set(contact, is_included);
         }
         Ok(audience)
     }
@@ -155,6 +164,7 @@ impl Transaction<'_> {
         Ok(())
     }
 
+    /// Returns those of `jids` that may read the node.
     async fn filter_by_access(
         &self,
         context: &mut Context<'_>,

@@ -14,7 +14,8 @@ use crate::refusal::Refusal;
 pub(super) const FORM_TYPE: &str = "http://jabber.org/protocol/pubsub#node_config";
 const FIELD_PREFIX: &str = "pubsub#";
 const TEXT_BYTES_MAX: usize = 1_024;
-const ROSTER_GROUPS_MAX: usize = 64;
+/// The most values in an option that holds a list.
+const LIST_VALUES_MAX: usize = 64;
 
 #[derive(Clone, Copy)]
 enum OptionKind {
@@ -29,8 +30,11 @@ enum OptionKind {
     Count,
 }
 
+/// An option's name, kind, default value and label.
+type OptionDefinition = (&'static str, OptionKind, &'static str, &'static str);
+
 #[rustfmt::skip]
-const OPTION_FIELDS: &[(&str, OptionKind, &str, &str)] = &[
+const OPTION_FIELDS: &[OptionDefinition] = &[
     // name                      kind         default  label
     ("title",                    OptionKind::Text,  "",      "Title"),
     ("description",              OptionKind::Text,  "",      "Description"),
@@ -84,10 +88,15 @@ impl Options {
         self
     }
 
+    /// The first value of an option, or else its default. An unknown option has the empty value.
     pub(crate) fn get(&self, name: &str) -> &str {
-        let default =
-            || OPTION_FIELDS.iter().find(|(known, ..)| *known == name).map_or("", |(_, _, default, _)| *default);
-        self.0.get(name).and_then(|values| values.first()).map_or_else(default, String::as_str)
+        if let Some(value) = self.values_of(name).first() {
+            return value;
+        }
+        match OPTION_FIELDS.iter().find(|(known, ..)| *known == name) {
+            Some(&(_, _, default, _)) => default,
+            None => "",
+        }
     }
 
     pub(super) fn is_enabled(&self, name: &str) -> bool {
@@ -129,10 +138,13 @@ impl Options {
                 _ => notice!("pubsub-option-invalid", "pubsub#{name} has an invalid value.", name),
             };
             let invalid = || Refusal::because(Condition::NotAcceptable, reason().at(name));
-            match normalize(*kind, &field.values).ok_or_else(invalid)? {
-                values if values.is_empty() || values == [*default] => changed.0.remove(name),
-                values => changed.0.insert(name, values),
-            };
+            let values = normalize(*kind, &field.values).ok_or_else(invalid)?;
+            let is_default = values.is_empty() || values == [*default];
+            if is_default {
+                changed.0.remove(name);
+            } else {
+                changed.0.insert(name, values);
+            }
         }
         Ok(changed)
     }
@@ -172,36 +184,44 @@ impl Options {
 
     /// Builds the configuration form to fill in, or a form with only the current values for `FormKind::Result`.
     pub(super) fn to_form(&self, kind: FormKind) -> Form {
-        let field = |(name, option_kind, _, label): &(&str, OptionKind, &str, &str)| {
-            let (field_kind, choices) = match option_kind {
-                OptionKind::Text | OptionKind::Count => (FieldKind::TextSingle, Vec::new()),
-                OptionKind::Texts => {
-                    (FieldKind::ListMulti, self.allowed_roster_groups().iter().map(String::as_str).collect())
-                }
-                OptionKind::Jids => (FieldKind::JidMulti, Vec::new()),
-                OptionKind::Flag | OptionKind::Unsupported => (FieldKind::Boolean, Vec::new()),
-                OptionKind::Choice(choices) => (FieldKind::ListSingle, choices.to_vec()),
-            };
-            let values = match option_kind {
-                OptionKind::Texts | OptionKind::Jids => self.values_of(name).to_vec(),
-                _ => Some(self.get(name).to_owned()).filter(|value| !value.is_empty()).into_iter().collect(),
-            };
-            let choices = if kind == FormKind::Form { choices } else { Vec::new() };
-            let options = choices
-                .into_iter()
-                .map(|it| FieldOption { label: choice_label(it).map(String::from), value: it.into() });
-            Field {
-                kind: Some(field_kind),
-                label: Some((*label).into()),
-                options: options.collect(),
-                ..Field::new(&format!("{FIELD_PREFIX}{name}"), values)
+        let mut form = Form::of_type(kind, FORM_TYPE);
+        for &(name, option_kind, _, label) in OPTION_FIELDS {
+            if !matches!(option_kind, OptionKind::Unsupported) {
+                form = form.with(self.to_field(name, option_kind, label, kind == FormKind::Form));
+            }
+        }
+        form
+    }
+
+    /// Builds the form field of one option, with its current values.
+    fn to_field(&self, name: &str, kind: OptionKind, label: &str, lists_choices: bool) -> Field {
+        let (field_kind, choices): (FieldKind, Vec<&str>) = match kind {
+            OptionKind::Text | OptionKind::Count => (FieldKind::TextSingle, Vec::new()),
+            OptionKind::Texts => {
+                (FieldKind::ListMulti, self.allowed_roster_groups().iter().map(String::as_str).collect())
+            }
+            OptionKind::Jids => (FieldKind::JidMulti, Vec::new()),
+            OptionKind::Flag | OptionKind::Unsupported => (FieldKind::Boolean, Vec::new()),
+            OptionKind::Choice(choices) => (FieldKind::ListSingle, choices.to_vec()),
+        };
+        let values: Vec<String> = if matches!(kind, OptionKind::Texts | OptionKind::Jids) {
+            self.values_of(name).to_vec()
+        } else {
+            match self.get(name) {
+                "" => Vec::new(),
+                value => vec![value.to_owned()],
             }
         };
-        OPTION_FIELDS
-            .iter()
-            .filter(|(_, option_kind, ..)| !matches!(option_kind, OptionKind::Unsupported))
-            .map(field)
-            .fold(Form::of_type(kind, FORM_TYPE), Form::with)
+        let choices = if lists_choices { choices } else { Vec::new() };
+        let options = choices
+            .into_iter()
+            .map(|choice| FieldOption { label: choice_label(choice).map(String::from), value: choice.into() });
+        Field {
+            kind: Some(field_kind),
+            label: Some(label.into()),
+            options: options.collect(),
+            ..Field::new(&format!("{FIELD_PREFIX}{name}"), values)
+        }
     }
 
     /// Builds the form that is stored, with only the values that differ from the defaults.
@@ -216,7 +236,7 @@ pub(super) fn is_option_field(field: &Field) -> bool {
     field_definition(field).is_some()
 }
 
-fn field_definition(field: &Field) -> Option<&'static (&'static str, OptionKind, &'static str, &'static str)> {
+fn field_definition(field: &Field) -> Option<&'static OptionDefinition> {
     let name = field.name.as_deref()?.strip_prefix(FIELD_PREFIX)?;
     OPTION_FIELDS.iter().find(|(known, ..)| *known == name)
 }
@@ -230,7 +250,7 @@ fn normalize(kind: OptionKind, values: &[String]) -> Option<Vec<String>> {
     let value = match (kind, &values[..]) {
         (OptionKind::Jids, all) if all.iter().any(|it| vesta_xmpp::Jid::parse(it).is_err()) => return None,
         (OptionKind::Texts | OptionKind::Jids, all) => {
-            return (all.len() <= ROSTER_GROUPS_MAX).then(|| all.iter().map(|it| (*it).to_owned()).collect());
+            return (all.len() <= LIST_VALUES_MAX).then(|| all.iter().map(|it| (*it).to_owned()).collect());
         }
         (_, []) => return Some(Vec::new()),
         (OptionKind::Text, [value]) | (OptionKind::Count, [value @ "max"]) => (*value).to_owned(),

@@ -19,7 +19,8 @@ pub(crate) fn answer_from_items(
     let ids = requested_ids(request)?;
     items.retain(|(id, _)| ids.is_empty() || ids.contains(&id.as_str()));
     if let Some(count) = requested_count(request)? {
-        items.drain(..items.len().saturating_sub(count));
+        let older_count = items.len().saturating_sub(count);
+        items.drain(..older_count);
     }
     let (range, set) = paging::select_page(pubsub, &items, |(id, payload)| {
         (id, payload.as_ref().map_or(0, |it| it.to_bytes("").len() as u64))
@@ -43,13 +44,15 @@ impl Transaction<'_> {
         if node.is_some_and(|it| !it.options.is_enabled("deliver_notifications")) {
             return;
         }
-        let subscriptions = node.and_then(|it| it.members.get(account)).into_iter().flat_map(|it| &it.subscriptions);
+        let member = node.and_then(|node| node.members.get(account));
+        let subscriptions = member.into_iter().flat_map(|member| &member.subscriptions);
         let subscribers =
             subscriptions.filter(|it| it.delivery_enabled && it.is_active(now)).map(|it| it.jid.clone()).collect();
+        // Unless the account's bare JID has subscribed, the sessions' capabilities decide which of them are notified.
         let uses_capabilities = node.is_none_or(|it| it.subscription(account, now).is_none());
-        self.queue_notification(name, MessageType::Headline, &[items_event(name, change)], subscribers)
-            .pep_contacts
-            .set(account, uses_capabilities);
+        let event = items_event(name, change);
+        let notification = self.queue_notification(name, MessageType::Headline, &[event], subscribers);
+        notification.pep_contacts.set(account, uses_capabilities);
     }
 
     /// Sends a session `item` in place of a last item, unless the node's options disable last items. The node need not
@@ -70,8 +73,8 @@ impl Transaction<'_> {
 }
 
 impl Notification {
-    /// Moves `account` and its sessions to a copy whose item has another payload. Returns `None` if there is no
-    /// payload.
+    /// Removes `account` and its sessions from the recipients, and returns a separate notification for them, whose
+    /// item's payload has passed through `replace`. Returns `None`, and changes nothing, if there is no payload.
     pub(crate) fn split_off(&mut self, account: &Jid, replace: impl FnOnce(Element) -> Element) -> Option<Self> {
         let mut rest = self.message.to_element().ok()?;
         let event = rest.take_child(ns::PUBSUB_EVENT, "event")?;
@@ -79,10 +82,13 @@ impl Notification {
         let payload = replace(item.children().next()?.clone());
         let mut message = self.message.clone();
         let mut content = Vec::new();
-        let mut pep_contacts = Audience::default();
         items_event(&self.node, item.without_content().with_child(payload)).write(&mut content, ns::CLIENT);
-        rest.children().for_each(|child| child.write(&mut content, ns::CLIENT));
+        for child in rest.children() {
+            child.write(&mut content, ns::CLIENT);
+        }
         message.content = content.into();
+
+        let mut pep_contacts = Audience::default();
         pep_contacts.set(account, self.pep_contacts.contains(account));
         self.pep_contacts.set(account, false);
         let recipients = self.recipients.extract_if(.., |it| it.bare_str() == account.as_str()).collect();

@@ -42,6 +42,7 @@ impl AccountData for PubsubPersonalData {
         let mut after = database::Item::default();
         loop {
             let mut items = call.database().items_about(&rename.old, &after, old_prefix.len()).await?;
+            // These owners' items are rewritten directly in the database, so the owners must reload afterwards.
             let mut owners = BTreeSet::new();
             for item in &items {
                 let Some(node) = node_of_collection(&item.collection) else { continue };
@@ -52,9 +53,8 @@ impl AccountData for PubsubPersonalData {
                         owners.insert(owner);
                     }
                 }
-                if (self.is_setting_for)(node, &item.key, &rename.old)
-                    && let Ok(owner) = BareJid::parse(&item.owner)
-                {
+                let is_notification_setting = (self.is_setting_for)(node, &item.key, &rename.old);
+                if is_notification_setting && let Ok(owner) = BareJid::parse(&item.owner) {
                     call.update_renamed_address(&owner, rename).await?;
                 }
             }

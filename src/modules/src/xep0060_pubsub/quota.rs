@@ -80,14 +80,18 @@ impl Transaction<'_> {
     pub(super) async fn load_total_item_bytes(&mut self, context: &Context<'_>) -> Result<u64, Refusal> {
         match self.state.total_item_bytes {
             Some(bytes) => Ok(bytes),
-            None => Ok(*self.state.total_item_bytes.insert(context.store().item_bytes(&context.account.jid).await?)),
+            None => {
+                let bytes = context.store().item_bytes(&context.account.jid).await?;
+                self.state.total_item_bytes = Some(bytes);
+                Ok(bytes)
+            }
         }
     }
 
     /// Checks that items of this total size, together with the nodes, fit into the quota after a change to `node`.
     pub(super) fn check_item_quota(&self, node: &str, bytes: u64) -> Result<(), Refusal> {
         let limit = self.profile.limits.bytes_max;
-        // Keys have the larger reserve, so that avatars cannot use theirs up.
+        // Keys have the larger reserve, so that there is still room for keys when avatars have filled the quota.
         let reserve = if !self.is_essential(node) {
             0
         } else if has_prefix(node, &KEY_NODE_PREFIXES) {
@@ -114,7 +118,8 @@ impl Transaction<'_> {
     ) -> Result<(), Refusal> {
         let after = self.metadata_size();
         let limit = self.profile.limits.bytes_max;
-        if after.member_bytes > before.member_bytes.max(limit) {
+        let members_have_grown = after.member_bytes > before.member_bytes;
+        if members_have_grown && after.member_bytes > limit {
             return Err(quota_exceeded(format!("The subscriptions and affiliations would exceed {limit} bytes.")));
         }
         if after.node_bytes > before.node_bytes {

@@ -51,6 +51,7 @@ vesta_engine::encoded! {
     NodeRow = "item" { node: String = "node", title: Option<String> = "name" }
 }
 
+/// Encodes an optional data form as an element's child.
 struct DataForm;
 
 impl Place<Option<Form>> for DataForm {
@@ -84,7 +85,8 @@ impl<T: Encoded + Send + Sync> ShardRequest for Get<T> {
     type Response = Self;
 
     fn to_iq(&self) -> (bool, Element) {
-        (false, self.encode())
+        let is_set = false;
+        (is_set, self.encode())
     }
 }
 
@@ -95,7 +97,8 @@ impl<T: Encoded + Send + Sync> ShardRequest for Set<T> {
     type Response = ();
 
     fn to_iq(&self) -> (bool, Element) {
-        (true, in_pubsub(self.0.encode()))
+        let is_set = true;
+        (is_set, in_pubsub(self.0.encode()))
     }
 }
 
@@ -106,8 +109,11 @@ impl ShardRequest for Create {
     type Response = ();
 
     fn to_iq(&self) -> (bool, Element) {
-        let configure = Element::new(ns::PUBSUB, "configure").with_child(self.1.to_element());
-        (true, in_pubsub(Element::new(ns::PUBSUB, "create").with("node", &self.0)).with_child(configure))
+        let Self(node, form) = self;
+        let configure = Element::new(ns::PUBSUB, "configure").with_child(form.to_element());
+        let create = Element::new(ns::PUBSUB, "create").with("node", node);
+        let is_set = true;
+        (is_set, in_pubsub(create).with_child(configure))
     }
 }
 
@@ -118,7 +124,8 @@ impl ShardRequest for ListNodes {
     type Response = NodeList;
 
     fn to_iq(&self) -> (bool, Element) {
-        (false, disco::Items::default().to_element())
+        let is_set = false;
+        (is_set, disco::Items::default().to_element())
     }
 }
 

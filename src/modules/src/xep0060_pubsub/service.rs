@@ -65,22 +65,22 @@ impl Service for Pubsub {
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
         let Some(from) = &stanza.from else { return };
         let mut notifications = Vec::new();
-        let outcome = match stanza.kind {
+        let is_to_service_domain = stanza.to.as_ref().is_some_and(Jid::is_domain);
+        let outcome = if !is_to_service_domain {
             // A node cannot be addressed by its internal JID, only through the service's domain.
-            _ if !stanza.to.as_ref().is_some_and(Jid::is_domain) => Err(Condition::ServiceUnavailable.into()),
-            StanzaType::Presence(PresenceType::Available) => {
-                self.handle_presence(context, from, &stanza, &mut notifications).await.map(|()| None)
+            Err(Condition::ServiceUnavailable.into())
+        } else if stanza.kind == StanzaType::Presence(PresenceType::Available) {
+            self.handle_presence(context, from, &stanza, &mut notifications).await.map(|()| None)
+        } else if matches!(stanza.kind, StanzaType::Presence(_)) || !stanza.kind.may_be_answered() {
+            return;
+        } else if is_service_itself(&context.account.jid) {
+            let is_forwarded = self.forward_instant_node_creation(context, &stanza);
+            if is_forwarded {
+                return;
             }
-            StanzaType::Presence(_) => return,
-            _ if !stanza.kind.may_be_answered() => return,
-            _ if is_service_itself(&context.account.jid) => {
-                if self.name_instant_node(context, &stanza) {
-                    return;
-                } else {
-                    self.handle_service_request(context, from, &stanza).await
-                }
-            }
-            _ => self.handle_node_request(context, from, &stanza, &mut notifications).await,
+            self.handle_service_request(context, from, &stanza).await
+        } else {
+            self.handle_node_request(context, from, &stanza, &mut notifications).await
         };
         let needs_response = match stanza.kind {
             StanzaType::Iq(_) => true,
@@ -99,7 +99,8 @@ impl Service for Pubsub {
         let mut notifications = Vec::new();
         let payload = payload_of(request).ok_or(Condition::BadRequest)?;
         let target = || node_address(&context.account.jid, &target_node_name(request)?);
-        let answer = match InternalRequest::decode(true, &payload) {
+        let is_set = true;
+        let answer = match InternalRequest::decode(is_set, &payload) {
             Some(InternalRequest::Forget { account }) => {
                 self.remove_account(context, &account, &mut notifications).await.map(|()| None)
             }
@@ -132,8 +133,11 @@ impl Service for Pubsub {
     }
 }
 
-/// Lets recipients recognise the notifications of a request that is retransmitted to a new leader (P2). They are
-/// numbered from the last, because the retransmission may find no old item to retract first.
+/// Derives each notification's deduplication key from the request's key. If the request is retransmitted to a new
+/// leader, recipients can then recognise the repeated notifications (P2).
+///
+/// The notifications are numbered from the last one. The first attempt may begin by retracting an old item, which the
+/// retransmission no longer finds, so numbering from the first one would give the same notification two numbers.
 fn pass_on_dedup_key(request: &Envelope, notifications: &mut [Notification]) {
     let Some(key) = request.unstored_dedup_key() else { return };
     for (number, notification) in (1_u64..).zip(notifications.iter_mut().rev()) {
@@ -156,7 +160,7 @@ impl Pubsub {
 
     /// §8.1.2: generates a name for an instant node, and forwards the request to that node's internal JID. Returns
     /// `false` for other stanzas.
-    fn name_instant_node(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
+    fn forward_instant_node_creation(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
         if stanza.kind != StanzaType::Iq(IqType::Set) {
             return false;
         }
@@ -177,6 +181,8 @@ impl Pubsub {
         true
     }
 
+    /// Runs a request to one node as a transaction. On success, commits it and stores its notifications in
+    /// `notifications`.
     async fn handle_node_request(
         &self,
         context: &mut Context<'_>,
@@ -199,7 +205,8 @@ impl Pubsub {
         };
         // Only now is it known whether the request has created the node or added a member. Nothing is committed yet, so
         // a failed check undoes the request.
-        if outcome.is_ok() && was_new && !nodes.state.nodes.is_empty() {
+        let has_created_node = was_new && !nodes.state.nodes.is_empty();
+        if outcome.is_ok() && has_created_node {
             self.node_check.reset();
             outcome = self.check_may_create_node(context, from).await.and(outcome);
         } else if outcome.is_ok() && !was_member && nodes.has_member(from) {
@@ -236,6 +243,7 @@ impl Pubsub {
         Ok(())
     }
 
+    /// Checks that `from` may become a member of one more node.
     async fn check_subscription_quota(&self, context: &Context<'_>, from: &Jid) -> Result<(), Refusal> {
         let limit = self.config.subscriptions_per_account;
         if context.store().data_count(context.account.jid.domain(), &member_key(from)).await? < limit {
@@ -245,6 +253,7 @@ impl Pubsub {
             .with_text(format!("An account can subscribe to at most {limit} nodes.")))
     }
 
+    /// Answers a request that names no node.
     async fn handle_service_request(
         &self,
         context: &mut Context<'_>,
@@ -265,11 +274,10 @@ impl Pubsub {
                 self.list_nodes(context, from, &payload).await.map(Some)
             }
             (ns::PING, StanzaType::Iq(IqType::Get), _) => Ok(None),
-            (ns::PUBSUB, StanzaType::Iq(IqType::Get), Some(verb)) => Ok(Some(memberships_result(
-                verb,
-                &load_memberships(context, &context.account.jid, from).await?,
-                context.now(),
-            ))),
+            (ns::PUBSUB, StanzaType::Iq(IqType::Get), Some(verb)) => {
+                let memberships = load_memberships(context, &context.account.jid, from).await?;
+                Ok(Some(memberships_result(verb, &memberships, context.now())))
+            }
             // No nodes are stored under the service's own JID, so a transaction on that JID is empty. It correctly
             // answers the remaining requests, which name no node.
             (ns::PUBSUB | ns::PUBSUB_OWNER, StanzaType::Iq(_), _) => {
@@ -322,6 +330,7 @@ impl Pubsub {
         Ok(forward_presence(context, &context.account.jid, from).await?)
     }
 
+    /// Removes a deleted account's memberships, and erases it as the node's creator.
     async fn remove_account(
         &self,
         context: &mut Context<'_>,
@@ -343,6 +352,7 @@ impl Pubsub {
 pub(super) async fn forward_presence(context: &Context<'_>, service: &BareJid, from: &Jid) -> Result<(), StoreError> {
     let memberships = load_memberships(context, service, from).await?;
     for (node, _) in memberships.into_iter().filter(|(_, member)| !member.subscriptions.is_empty()) {
+        // The IQ only serves to encode the payload, by which the presence is routed to the node.
         let marker = Envelope::iq(IqType::Get, "", Some(&Available { node }.encode()));
         let kind = StanzaType::Presence(PresenceType::Available);
         let presence = Envelope { kind, id: None, flags: Flags::OTHER, ..marker }.with_from(from.clone());
@@ -361,6 +371,6 @@ async fn load_memberships(
     for (_, value) in values_by_account(context, service.domain(), &member_key(jid)).await? {
         members.extend(parse_stored_xml(&value)?.children().map(Member::parse).collect::<Result<Vec<_>, _>>()?);
     }
-    members.sort_by(|one, other| one.0.cmp(&other.0));
+    members.sort_by(|(name, _), (other_name, _)| name.cmp(other_name));
     Ok(members)
 }

@@ -75,43 +75,36 @@ pub(crate) fn store_changes_for_nodes(
     let mut records = BTreeMap::new();
     let mut changes = Vec::new();
     let mut invalid = Vec::new();
-    for whole in nodes {
-        let mut options = profile.default_options(&whole.name);
-        for field in &whole.options.fields {
+    for snapshot in nodes {
+        let mut options = profile.default_options(&snapshot.name);
+        // Each field is applied separately, so that an invalid one does not discard the others.
+        for field in &snapshot.options.fields {
             match options.with_form_applied(&Form::new(FormKind::Submit).with(field.clone())) {
                 Ok(changed) => options = changed,
-                Err(_) => invalid.push(whole.name.clone()),
+                Err(_) => invalid.push(snapshot.name.clone()),
             }
         }
-        let mut members = whole.members();
+        let mut members = snapshot.members();
         members.remove(owner);
         for (jid, member) in &members {
             records
                 .entry(jid.clone())
                 .or_insert_with(|| Element::new("", "member"))
-                .push(member.to_element(&whole.name));
+                .push(member.to_element(&snapshot.name));
         }
         if !profile.is_pep {
-            changes.push(Change::DataPut { key: creator_key(&whole.creator), value: Default::default() });
+            changes.push(Change::DataPut { key: creator_key(&snapshot.creator), value: Default::default() });
         }
-        list.push(
-            Node {
-                options,
-                creator: whole.creator,
-                created_at: whole.created_at,
-                members,
-                item_index: None,
-                last_item: None,
-            }
-            .to_element(&whole.name),
-        );
-        let mut next = 0;
-        for item in whole.items {
-            let position = next.max(item.published_at.0.saturating_mul(1_000));
-            let value = item.to_bytes();
-            changes.push(Change::ItemPut { collection: item_collection(&whole.name), key: item.id, position, value });
-            next = position + 1;
-        }
+        let node = Node {
+            options,
+            creator: snapshot.creator,
+            created_at: snapshot.created_at,
+            members,
+            item_index: None,
+            last_item: None,
+        };
+        list.push(node.to_element(&snapshot.name));
+        push_item_changes(&mut changes, &snapshot.name, snapshot.items);
     }
     changes.extend(
         records.into_iter().map(|(jid, record)| Change::DataPut { key: member_key(&jid), value: record.to_bytes("") }),
@@ -119,6 +112,20 @@ pub(crate) fn store_changes_for_nodes(
     changes.push(Change::DataPut { key: NODES_KEY.into(), value: list.to_bytes("") });
     invalid.dedup();
     (changes, invalid)
+}
+
+/// Appends the changes that store a node's items, which are sorted oldest first.
+///
+/// An item's position is its publication time in microseconds, raised where necessary to keep the items in order.
+fn push_item_changes(changes: &mut Vec<Change>, node: &str, items: Vec<Item>) {
+    let mut first_free_position = 0;
+    for item in items {
+        let published_at_micros = item.published_at.0.saturating_mul(1_000);
+        let position = published_at_micros.max(first_free_position);
+        let value = item.to_bytes();
+        changes.push(Change::ItemPut { collection: item_collection(node), key: item.id, position, value });
+        first_free_position = position + 1;
+    }
 }
 
 /// Reads the items of some of the account's PEP nodes, without loading its other nodes into the cache.
@@ -153,6 +160,16 @@ pub async fn read_nodes(store: &dyn Store, owner: &BareJid) -> Result<Vec<NodeSn
             NodeSnapshot { options, items, ..NodeSnapshot::new(&name, node.creator, node.created_at) },
         );
     }
+    read_members_into(&mut nodes, store, owner).await?;
+    Ok(nodes.into_values().collect())
+}
+
+/// Adds the affiliations and subscriptions that are stored under `owner` to its nodes, which are keyed by name.
+async fn read_members_into(
+    nodes: &mut BTreeMap<String, NodeSnapshot>,
+    store: &dyn Store,
+    owner: &BareJid,
+) -> Result<(), StoreError> {
     for (key, value) in store.data_with_prefix(owner, MEMBER_KEY_PREFIX).await? {
         let jid = BareJid::parse(&key[MEMBER_KEY_PREFIX.len()..])
             .map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
@@ -165,5 +182,5 @@ pub async fn read_nodes(store: &dyn Store, owner: &BareJid) -> Result<Vec<NodeSn
             node.subscriptions.extend(member.subscriptions.into_iter().map(|it| (it.jid, it.is_pending)));
         }
     }
-    Ok(nodes.into_values().collect())
+    Ok(())
 }

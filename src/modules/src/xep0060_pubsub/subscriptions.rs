@@ -17,6 +17,7 @@ use crate::refusal::Refusal;
 /// How many resources of one account may be subscribed to a node.
 const SUBSCRIPTIONS_PER_MEMBER_MAX: usize = 16;
 
+/// Builds the form with a subscription's options, or with the default options for `None`.
 fn options_form(subscription: Option<&Subscription>) -> Element {
     let delivers = u8::from(subscription.is_none_or(|it| it.delivery_enabled)).to_string();
     let expires = subscription.and_then(|it| it.expires_at).map(|it| it.to_string());
@@ -31,6 +32,7 @@ pub(super) fn default_options() -> Option<Element> {
     wrap_in_pubsub(Element::new(ns::PUBSUB, "default").with_child(options_form(None)))
 }
 
+/// Applies the form that is submitted in `options`, if there is one, to a subscription.
 fn with_options(mut subscription: Subscription, options: Option<&Element>) -> Result<Subscription, Refusal> {
     let Some(form) = submitted_form(options)? else { return Ok(subscription) };
     let invalid = || pubsub_error(Condition::BadRequest, "invalid-options");
@@ -48,15 +50,14 @@ fn with_options(mut subscription: Subscription, options: Option<&Element>) -> Re
 /// with the user's membership in it.
 pub(super) fn memberships_result(verb: &Element, members: &[(String, Member)], now: Timestamp) -> Element {
     let mut list = Element::new(ns::PUBSUB, verb.name()).with_optional("node", verb.attribute("node"));
-    for (node, member) in members.iter().filter(|(node, _)| verb.attribute("node").is_none_or(|asked| asked == node)) {
+    for (node, member) in members {
+        let is_requested = verb.attribute("node").is_none_or(|asked| asked == node);
+        if !is_requested {
+            continue;
+        }
         if verb.name() == "subscriptions" {
-            list = list.with_children(
-                member
-                    .subscriptions
-                    .iter()
-                    .filter(|it| !it.has_expired(now))
-                    .map(|it| it.to_element(ns::PUBSUB, Some(node))),
-            );
+            let unexpired = member.subscriptions.iter().filter(|it| !it.has_expired(now));
+            list = list.with_children(unexpired.map(|it| it.to_element(ns::PUBSUB, Some(node))));
         } else if member.affiliation != Affiliation::None {
             list.push(
                 Element::new(ns::PUBSUB, "affiliation")
@@ -68,19 +69,21 @@ pub(super) fn memberships_result(verb: &Element, members: &[(String, Member)], n
     Element::new(ns::PUBSUB, "pubsub").with_child(list)
 }
 
+/// The JID in a request's `jid` attribute. `None` if it is missing, is invalid, or is not one of the requester's.
+fn own_jid_in_request(request: &Request<'_>) -> Option<Jid> {
+    let jid = Jid::parse(request.action_element.attribute("jid")?).ok()?;
+    if jid.bare_str() == request.from.bare_str() { Some(jid) } else { None }
+}
+
 impl Transaction<'_> {
+    /// §6.1: subscribes the requester, or records a pending subscription and asks the owners to approve it.
     pub(super) async fn subscribe(
         &mut self,
         context: &mut Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
-        let jid = request
-            .action_element
-            .attribute("jid")
-            .and_then(|jid| Jid::parse(jid).ok())
-            .filter(|jid| jid.bare_str() == request.from.bare_str());
         let name = request.node()?;
-        let jid = jid.ok_or_else(|| pubsub_error(Condition::BadRequest, "invalid-jid"))?;
+        let jid = own_jid_in_request(request).ok_or_else(|| pubsub_error(Condition::BadRequest, "invalid-jid"))?;
         let is_pending = self.read_access_for(context, name, &jid).await? == Access::NeedsApproval;
         if !is_pending {
             self.check_access(context, name, &jid).await?;
@@ -90,16 +93,20 @@ impl Transaction<'_> {
         if !node.options.is_enabled("subscribe") {
             return Err(unsupported("subscribe"));
         }
-        if is_pending && before.is_some() && !request.is_retransmitted {
+        let is_already_pending = is_pending && before.is_some();
+        // A retransmitted request may find the subscription that its own first attempt has stored.
+        if is_already_pending && !request.is_retransmitted {
             return Err(pubsub_error(Condition::NotAuthorized, "pending-subscription"));
         }
-        let is_new = !is_pending && before.is_none_or(|it| it.is_pending);
-        let subscription =
-            Subscription { is_pending, ..before.cloned().unwrap_or_else(|| Subscription::new(jid.clone(), false)) };
+        let becomes_active = !is_pending && before.is_none_or(|it| it.is_pending);
+        let subscription = match before {
+            Some(existing) => Subscription { is_pending, ..existing.clone() },
+            None => Subscription::new(jid.clone(), is_pending),
+        };
         let subscription = with_options(subscription, request.pubsub.child(ns::PUBSUB, "options"))?;
         let result = subscription.to_element(ns::PUBSUB, Some(name));
         self.save_subscription(context, name, subscription)?;
-        if is_new {
+        if becomes_active {
             self.announce_subscription(name, &jid, "subscribed", Vec::new())?;
         }
         if is_pending {
@@ -110,6 +117,7 @@ impl Transaction<'_> {
         Ok(wrap_in_pubsub(result))
     }
 
+    /// Adds or replaces a subscription, and drops the member's expired ones.
     pub(super) fn save_subscription(
         &mut self,
         context: &Context<'_>,
@@ -138,12 +146,15 @@ impl Transaction<'_> {
             return Err(Condition::Forbidden.into());
         }
         match self.node(request.node()?)?.subscription(&jid, context.now()) {
+            // This service assigns no subscription ids, so any id is invalid.
             Some(_) if request.action_element.attribute("subid").is_some() => {
                 Err(pubsub_error(Condition::NotAcceptable, "invalid-subid"))
             }
             Some(subscription) => Ok(subscription.clone()),
+            // The first attempt may have ended the subscription already. A stand-in lets the retransmission succeed.
             None if request.is_retransmitted && request.action_element.name() == "unsubscribe" => {
-                Ok(Subscription::new(jid, false))
+                let is_pending = false;
+                Ok(Subscription::new(jid, is_pending))
             }
             None => Err(cancel_error(Condition::UnexpectedRequest, "not-subscribed")),
         }
@@ -166,6 +177,7 @@ impl Transaction<'_> {
         ))
     }
 
+    /// §6.3: returns a subscription's options, or changes them if `is_set`.
     pub(super) fn subscription_options(
         &mut self,
         context: &Context<'_>,
@@ -175,14 +187,15 @@ impl Transaction<'_> {
         let name = request.node()?;
         let subscription = self.subscription_for_request(context, request)?;
         if is_set {
-            return self
-                .save_subscription(context, name, with_options(subscription, Some(request.action_element))?)
-                .map(|()| None);
+            let changed = with_options(subscription, Some(request.action_element))?;
+            self.save_subscription(context, name, changed)?;
+            return Ok(None);
         }
         let options = Element::new(ns::PUBSUB, "options").with("node", name).with("jid", subscription.jid.as_str());
         Ok(wrap_in_pubsub(options.with_child(options_form(Some(&subscription)))))
     }
 
+    /// §5.6, §5.7: lists the requester's subscriptions or affiliations in the nodes of this transaction.
     pub(super) fn own_memberships(&self, context: &Context<'_>, request: &Request<'_>) -> Option<Element> {
         let member = |node: &super::node::Node| {
             let member = node.members.get(request.from.bare_str()).cloned().unwrap_or_default();

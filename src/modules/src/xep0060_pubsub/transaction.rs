@@ -86,6 +86,7 @@ pub(crate) fn action_element(pubsub: &Element) -> Option<&Element> {
     let mut same_namespace_children = pubsub.children().filter(|child| child.namespace() == pubsub.namespace());
     let is_modifier = |child: &Element| matches!(child.name(), "configure" | "options" | "publish-options");
     let first = same_namespace_children.next()?;
+    // `<configure/>` and `<options/>` modify the operation that follows them, but are operations when they stand alone.
     Some(if is_modifier(first) { same_namespace_children.next().unwrap_or(first) } else { first })
 }
 
@@ -170,34 +171,40 @@ impl<'p> Transaction<'p> {
         stanza: &Envelope,
         pubsub: &Element,
     ) -> Result<Option<Element>, Refusal> {
+        // Names for the values of `is_owner_request` and `is_set` in the table below.
+        const USER: bool = false;
+        const OWNER: bool = true;
+        const GET: bool = false;
+        const SET: bool = true;
+
         let verb = action_element(pubsub).ok_or_else(|| bad_request("The request is empty."))?;
         let request =
             &Request { from, pubsub, action_element: verb, is_retransmitted: stanza.flags.has(Flags::MAYBE_APPLIED) };
-        let is_owner_request = pubsub.namespace() == ns::PUBSUB_OWNER;
         let is_set = stanza.kind == StanzaType::Iq(IqType::Set);
-        let before = is_set.then(|| self.metadata_size());
+        // Only a `set` can grow the nodes or the members.
+        let size_before = is_set.then(|| self.metadata_size());
+        let is_owner_request = pubsub.namespace() == ns::PUBSUB_OWNER;
         let answer = match (is_owner_request, verb.name(), is_set) {
-            (false, "create", true) => self.create_node(context, request),
-            (false, "publish", true) => self.publish(context, request).await,
-            (false, "retract", true) => self.retract(context, request).await,
-            (false, "items", false) => self.retrieve_items(context, request).await,
-            (false, "subscribe", true) => self.subscribe(context, request).await,
-            (false, "unsubscribe", true) => self.unsubscribe(context, request),
-            (false, "options", _) => self.subscription_options(context, request, is_set),
-            (false, "default", false) => Ok(super::subscriptions::default_options()),
-            (false, "subscriptions" | "affiliations", false) => Ok(self.own_memberships(context, request)),
-            (true, "default", false) => Ok(self.default_configuration()),
-            (true, "configure", _) => self.configure_node(context, request, is_set).await,
-            (true, "delete", true) => self.delete_node(context, request).await,
-            (true, "purge", true) => self.purge(context, request).await,
-            (true, "subscriptions", _) => self.manage_subscriptions(context, request, is_set).await,
-            (true, "affiliations", _) => self.manage_affiliations(request, is_set),
+            (USER, "create", SET) => self.create_node(context, request),
+            (USER, "publish", SET) => self.publish(context, request).await,
+            (USER, "retract", SET) => self.retract(context, request).await,
+            (USER, "items", GET) => self.retrieve_items(context, request).await,
+            (USER, "subscribe", SET) => self.subscribe(context, request).await,
+            (USER, "unsubscribe", SET) => self.unsubscribe(context, request),
+            (USER, "options", _) => self.subscription_options(context, request, is_set),
+            (USER, "default", GET) => Ok(super::subscriptions::default_options()),
+            (USER, "subscriptions" | "affiliations", GET) => Ok(self.own_memberships(context, request)),
+            (OWNER, "default", GET) => Ok(self.default_configuration()),
+            (OWNER, "configure", _) => self.configure_node(context, request, is_set).await,
+            (OWNER, "delete", SET) => self.delete_node(context, request).await,
+            (OWNER, "purge", SET) => self.purge(context, request).await,
+            (OWNER, "subscriptions", _) => self.manage_subscriptions(context, request, is_set).await,
+            (OWNER, "affiliations", _) => self.manage_affiliations(request, is_set),
             (_, "collection", _) => Err(unsupported("collections")),
             _ => Err(bad_request("Unknown publish-subscribe request.")),
         }?;
-        if let Some(before) = before
-            && (self.has_node_changes || !self.changed_members.is_empty())
-        {
+        let has_metadata_changes = self.has_node_changes || !self.changed_members.is_empty();
+        if has_metadata_changes && let Some(before) = size_before {
             self.check_metadata_growth(context, verb.attribute("node").unwrap_or_default(), before).await?;
         }
         Ok(answer)
@@ -210,23 +217,9 @@ impl<'p> Transaction<'p> {
             context.remove_entity().await?;
             return Ok(self.notifications);
         }
-        for jid in &self.changed_members {
-            let nodes =
-                self.state.nodes.iter().filter_map(|(name, node)| Some(node.members.get(jid)?.to_element(name)));
-            let key = member_key(jid);
-            let record = Element::new("", "member").with_children(nodes);
-            self.changes.push(if record.nodes().is_empty() {
-                Change::DataRemove { key }
-            } else {
-                Change::DataPut { key, value: record.to_bytes("") }
-            });
-        }
+        self.queue_member_records();
         if self.has_node_changes {
-            let nodes = self.state.nodes.iter().map(|(name, node)| node.to_element(name));
-            self.changes.push(Change::DataPut {
-                key: NODES_KEY.into(),
-                value: Element::new("", "nodes").with_children(nodes).to_bytes(""),
-            });
+            self.queue_node_list();
             let was_stored = std::mem::replace(&mut self.state.is_stored, true);
             if !was_stored && !self.profile.is_pep {
                 context.create_entity().await?;
@@ -240,6 +233,28 @@ impl<'p> Transaction<'p> {
         Ok(notifications)
     }
 
+    /// Adds the store changes that rewrite the record of each changed member. A record without a node is removed.
+    fn queue_member_records(&mut self) {
+        for jid in &self.changed_members {
+            let memberships =
+                self.state.nodes.iter().filter_map(|(name, node)| Some(node.members.get(jid)?.to_element(name)));
+            let key = member_key(jid);
+            let record = Element::new("", "member").with_children(memberships);
+            self.changes.push(if record.nodes().is_empty() {
+                Change::DataRemove { key }
+            } else {
+                Change::DataPut { key, value: record.to_bytes("") }
+            });
+        }
+    }
+
+    /// Adds the store change that rewrites the list of nodes.
+    fn queue_node_list(&mut self) {
+        let nodes = self.state.nodes.iter().map(|(name, node)| node.to_element(name));
+        let list = Element::new("", "nodes").with_children(nodes);
+        self.changes.push(Change::DataPut { key: NODES_KEY.into(), value: list.to_bytes("") });
+    }
+
     /// Ends the transaction without writing. The cache is kept if nothing was changed.
     pub(crate) fn close(self, context: &mut Context<'_>) {
         if self.changes.is_empty() && !self.has_node_changes && self.changed_members.is_empty() {
@@ -247,6 +262,7 @@ impl<'p> Transaction<'p> {
         }
     }
 
+    /// Caches the state for the next transaction, unless the account has never had a node.
     fn save_to_cache(mut self, context: &mut Context<'_>) {
         if !self.state.is_stored {
             return;
@@ -260,7 +276,9 @@ impl<'p> Transaction<'p> {
         }
         let mut bytes = 0;
         for (name, node) in &mut self.state.nodes {
-            node.item_index.take_if(|index| index.len() > CACHED_INDEX_ENTRIES_MAX);
+            if node.item_index.as_ref().is_some_and(|index| index.len() > CACHED_INDEX_ENTRIES_MAX) {
+                node.item_index = None;
+            }
             bytes += name.len() + node.memory_bytes();
         }
         context.account.cache_sized(self.state, bytes);
@@ -313,9 +331,10 @@ impl<'p> Transaction<'p> {
             _ => roster.is_presence_subscriber(jid),
         };
         let mut rosters = Vec::new();
-        if matches!(model, AccessModel::Presence | AccessModel::Roster)
-            && jids.iter().any(|jid| self.affiliation(node, jid) == Affiliation::None)
-        {
+        // A roster decides only about JIDs that have no affiliation.
+        let needs_rosters = matches!(model, AccessModel::Presence | AccessModel::Roster)
+            && jids.iter().any(|jid| self.affiliation(node, jid) == Affiliation::None);
+        if needs_rosters {
             if self.profile.is_pep {
                 // The shared groups are loaded only if the personal roster does not already admit everybody.
                 let personal = context.personal_contacts().await?;
@@ -397,12 +416,14 @@ impl<'p> Transaction<'p> {
         } else {
             node.members.insert(bare.clone(), member);
         }
+        // The stored node records whether it has any members, so it changes with the first member and with the last.
         self.has_node_changes |= node.members.is_empty() != was_empty;
         self.changed_members.insert(bare);
         Ok(())
     }
 }
 
+/// Reads the nodes and their members from the store.
 async fn load_state(context: &mut Context<'_>, profile: &ServiceProfile) -> Result<State, StoreError> {
     let value = if profile.is_pep {
         context.read_value(NODES_KEY).await?
@@ -413,17 +434,24 @@ async fn load_state(context: &mut Context<'_>, profile: &ServiceProfile) -> Resu
     let Some(value) = value else { return Ok(State::default()) };
     let list = parse_stored_xml(&value)?;
     let mut nodes: BTreeMap<_, _> = list.children().map(Node::parse).collect::<Result<_, _>>()?;
-    if list.children().any(|node| node.attribute("members").is_some()) {
-        for (key, value) in context.store().data_with_prefix(&context.account.jid, MEMBER_KEY_PREFIX).await? {
-            let jid = BareJid::parse(&key[MEMBER_KEY_PREFIX.len()..])
-                .map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
-            for member in parse_stored_xml(&value)?.children().map(Member::parse) {
-                let (name, member) = member?;
-                if let Some(node) = nodes.get_mut(&name) {
-                    node.members.insert(jid.clone(), member);
-                }
-            }
+    let has_members = list.children().any(|node| node.attribute("members").is_some());
+    if has_members {
+        for (key, record) in context.store().data_with_prefix(&context.account.jid, MEMBER_KEY_PREFIX).await? {
+            add_member_record(&mut nodes, &key, &record)?;
         }
     }
     Ok(State { nodes, total_item_bytes: None, is_stored: true })
+}
+
+/// Adds the memberships in one JID's stored record to the nodes that they name.
+fn add_member_record(nodes: &mut BTreeMap<String, Node>, key: &str, record: &[u8]) -> Result<(), StoreError> {
+    let jid = BareJid::parse(&key[MEMBER_KEY_PREFIX.len()..])
+        .map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
+    for element in parse_stored_xml(record)?.children() {
+        let (name, member) = Member::parse(element)?;
+        if let Some(node) = nodes.get_mut(&name) {
+            node.members.insert(jid.clone(), member);
+        }
+    }
+    Ok(())
 }
