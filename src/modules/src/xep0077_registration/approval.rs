@@ -27,6 +27,7 @@ use crate::entity::hash_name;
 
 /// The most pending registrations of a host.
 const PENDING_MAX: u32 = 1_000;
+/// A registration that nobody has approved is rejected after 30 days.
 const LIFETIME_MS: u64 = 30 * 24 * 3_600_000;
 
 pub(super) fn declare(it: &mut Declarations) {
@@ -60,6 +61,7 @@ fn pending_domain(host: &str) -> String {
     format!("{}.registrations.invalid", hash_name(host))
 }
 
+/// The JID with the localpart of `name` at another domain.
 fn with_domain(name: &BareJid, domain: &str) -> Result<BareJid, StoreError> {
     Jid::from_parts(name.local(), domain, None)
         .map(|it| it.to_bare())
@@ -76,9 +78,12 @@ pub(super) async fn enqueue(context: &mut Context<'_>, password: &Secret) -> Res
     }
     let credentials = context.prepare_registration(password).await?;
     let pending = with_domain(&context.account.jid, &domain)?;
-    if context.account_exists().await?
-        || !store.create_account(context.fence(), &pending, &credentials, context.now()).await?
-    {
+    if context.account_exists().await? {
+        return Err(AccountError::Exists.into());
+    }
+    let is_created = store.create_account(context.fence(), &pending, &credentials, context.now()).await?;
+    if !is_created {
+        // Another registration of this name is already waiting.
         return Err(AccountError::Exists.into());
     }
     context.count_event("registration", "queued", 1);
@@ -102,6 +107,7 @@ pub async fn awaits_approval(store: &dyn Store, account: &BareJid) -> Result<boo
     store.account_exists(&with_domain(account, &pending_domain(account.domain()))?).await
 }
 
+/// Carries out decisions on the future account's shard, and rejects a pending registration when its name is erased.
 struct Approvals;
 
 #[async_trait]
@@ -120,12 +126,7 @@ impl Respond<Decide, Error> for Approvals {
         let store = context.store();
         let account = context.account.jid.clone();
         let pending = with_domain(&account, &pending_domain(account.domain()))?;
-        let mut credentials = Credentials { verifiers: Default::default() };
-        for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
-            if let Some(verifier) = store.verifier(&pending, hash).await? {
-                credentials.verifiers.insert(hash, verifier);
-            }
-        }
+        let credentials = read_credentials(store, &pending).await?;
         if credentials.verifiers.is_empty() {
             return Err(not_found!(
                 "registration-not-found",
@@ -149,12 +150,24 @@ impl Respond<Decide, Error> for Approvals {
     }
 }
 
+/// Reads the verifiers of a pending registration. There are none if no such registration is stored.
+async fn read_credentials(store: &dyn Store, pending: &BareJid) -> Result<Credentials, StoreError> {
+    let mut credentials = Credentials { verifiers: Default::default() };
+    for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
+        if let Some(verifier) = store.verifier(pending, hash).await? {
+            credentials.verifiers.insert(hash, verifier);
+        }
+    }
+    Ok(credentials)
+}
+
 #[derive(Serialize, JsonSchema)]
 struct Row {
     account: Account,
     requested: Time,
 }
 
+/// Lists a host's pending registrations, under the addresses that their accounts would get.
 async fn pending(call: &CommandContext, host: &str) -> coded::Result<Vec<Row>> {
     let records = call.database().accounts(&pending_domain(host), None, 2 * PENDING_MAX).await?;
     records
@@ -190,7 +203,8 @@ async fn reject(call: CommandContext, OneAccount { account }: OneAccount) -> cod
 
 async fn reject_expired(call: CommandContext, host: BareJid) -> coded::Result<()> {
     for Row { account, requested } in pending(&call, host.as_str()).await? {
-        if requested.0 + LIFETIME_MS < call.now().0 {
+        let expires_at_ms = requested.0 + LIFETIME_MS;
+        if expires_at_ms < call.now().0 {
             call.send_json(&account, Decide { is_approved: false }).await?;
             tracing::info!(%account, "a registration has expired without approval");
         }
