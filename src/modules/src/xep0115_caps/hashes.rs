@@ -9,6 +9,11 @@ pub(super) const CAPS2_NAMESPACE: &str = "urn:xmpp:caps";
 const HASHES_NAMESPACE: &str = "urn:xmpp:hashes:2";
 const NOTIFY_SUFFIX: &str = "+notify";
 
+// The ASCII separators in the hash input of XEP-0390. A record is a form's field or an identity.
+const RECORD_END: &str = "\x1e";
+const FORM_END: &str = "\x1d";
+const SECTION_END: &str = "\x1c";
+
 /// The capabilities that a presence advertises.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct AdvertisedCaps {
@@ -33,29 +38,35 @@ impl AdvertisedCaps {
     /// Reads the capabilities in `parent`. Prefers XEP-0390's if their hash function is supported, otherwise
     /// XEP-0115's.
     pub(super) fn parse(parent: &Element) -> Option<Self> {
-        let version_2 = |element: &Element| {
-            let name = element.attribute("algo")?;
-            let hash = element.text().trim().to_owned();
-            Some(Self {
-                node: format!("{CAPS2_NAMESPACE}#{name}.{hash}"),
-                is_version_2: true,
-                hash_function: hash_function(name),
-                hash,
-            })
-        };
-        let version_1 = parent.child(ns::CAPS, "c").and_then(|c| {
-            let node = c.attribute("node")?;
-            let hash = c.attribute("ver")?.to_owned();
-            Some(Self {
-                node: format!("{node}#{hash}"),
-                is_version_2: false,
-                hash_function: c.attribute("hash").and_then(hash_function),
-                hash,
-            })
-        });
-        let hashes = parent.child(CAPS2_NAMESPACE, "c").into_iter().flat_map(Element::children).filter_map(version_2);
+        let version_1 = parent.child(ns::CAPS, "c").and_then(Self::parse_version_1);
+        let hash_elements = parent.child(CAPS2_NAMESPACE, "c").into_iter().flat_map(Element::children);
+        let candidates = hash_elements.filter_map(Self::parse_version_2).chain(version_1);
         // This takes the first candidate with a supported hash function, or else the first of all.
-        hashes.chain(version_1).min_by_key(|it| it.hash_function.is_none())
+        candidates.min_by_key(|it| it.hash_function.is_none())
+    }
+
+    /// Reads a `<c/>` of XEP-0115.
+    fn parse_version_1(element: &Element) -> Option<Self> {
+        let node = element.attribute("node")?;
+        let hash = element.attribute("ver")?.to_owned();
+        Some(Self {
+            node: format!("{node}#{hash}"),
+            is_version_2: false,
+            hash_function: element.attribute("hash").and_then(hash_function),
+            hash,
+        })
+    }
+
+    /// Reads one `<hash/>` in a `<c/>` of XEP-0390.
+    fn parse_version_2(element: &Element) -> Option<Self> {
+        let name = element.attribute("algo")?;
+        let hash = element.text().trim().to_owned();
+        Some(Self {
+            node: format!("{CAPS2_NAMESPACE}#{name}.{hash}"),
+            is_version_2: true,
+            hash_function: hash_function(name),
+            hash,
+        })
     }
 
     /// Identifies the feature set independently of the client. `None` if the hash function is not supported.
@@ -74,20 +85,19 @@ impl AdvertisedCaps {
 /// The `<c/>` elements that advertise `info`, with the disco nodes that they name.
 pub(super) fn build_caps_elements(software: &str, info: &Info) -> Vec<(Element, String)> {
     let digest = |function: Hash, input: String| encode_base64(&function.compute_digest(input.as_bytes()));
-    let version_1 = hash_input_v1(info).map(|input| digest(Hash::Sha1, input)).map(|hash| {
-        (
-            Element::new(ns::CAPS, "c").with("hash", "sha-1").with("node", software).with("ver", &hash),
-            format!("{software}#{hash}"),
-        )
-    });
-    let version_2 = hash_input_v2(info).map(|input| digest(Hash::Sha256, input)).map(|hash| {
-        (
-            Element::new(CAPS2_NAMESPACE, "c")
-                .with_child(Element::new(HASHES_NAMESPACE, "hash").with("algo", "sha-256").with_text(&hash)),
-            format!("{CAPS2_NAMESPACE}#sha-256.{hash}"),
-        )
-    });
-    version_1.into_iter().chain(version_2).collect()
+    let mut elements = Vec::new();
+    if let Some(input) = hash_input_v1(info) {
+        let hash = digest(Hash::Sha1, input);
+        let element = Element::new(ns::CAPS, "c").with("hash", "sha-1").with("node", software).with("ver", &hash);
+        elements.push((element, format!("{software}#{hash}")));
+    }
+    if let Some(input) = hash_input_v2(info) {
+        let hash = digest(Hash::Sha256, input);
+        let hash_element = Element::new(HASHES_NAMESPACE, "hash").with("algo", "sha-256").with_text(&hash);
+        let element = Element::new(CAPS2_NAMESPACE, "c").with_child(hash_element);
+        elements.push((element, format!("{CAPS2_NAMESPACE}#sha-256.{hash}")));
+    }
+    elements
 }
 
 /// The PEP nodes for which `info` has a `+notify` feature.
@@ -105,6 +115,7 @@ fn is_unique<T: PartialEq>(sorted: &[T]) -> bool {
     sorted.windows(2).all(|pair| pair[0] != pair[1])
 }
 
+/// The category, type, language and name of each identity, sorted.
 fn identities(info: &Info) -> Vec<[&str; 4]> {
     sorted(
         info.identities
@@ -124,18 +135,7 @@ fn hash_input_v1(info: &Info) -> Option<String> {
     let mut forms: Vec<_> = info.forms.iter().filter(|form| has_form_type(form)).collect();
     forms.sort_by_key(|form| form.form_type());
     let identity_parts: Vec<_> = identities.iter().map(|identity| identity.join("/")).collect();
-    let mut form_parts = Vec::new();
-    for form in &forms {
-        form_parts.push(form.form_type()?);
-        let fields = form
-            .fields
-            .iter()
-            .filter_map(|field| Some((field.name.as_deref()?, sorted(field.values.iter().map(String::as_str)))));
-        for (name, values) in sorted(fields.filter(|(name, _)| *name != "FORM_TYPE")) {
-            form_parts.push(name);
-            form_parts.extend(values);
-        }
-    }
+    let form_parts = form_parts_v1(&forms)?;
     // The hash input does not delimit its sections, so a response could move a feature into another section and keep
     // the hash. Such a response must not reach the shared cache.
     let hides_notify_feature = identity_parts
@@ -153,24 +153,53 @@ fn hash_input_v1(info: &Info) -> Option<String> {
     Some(parts.iter().flat_map(|part| [*part, "<"]).collect())
 }
 
+/// The forms' share of the hash input of XEP-0115: each form's type, then its sorted fields with their sorted values.
+/// `None` if a form has no type.
+fn form_parts_v1<'a>(forms: &[&'a Form]) -> Option<Vec<&'a str>> {
+    let mut parts = Vec::new();
+    for &form in forms {
+        parts.push(form.form_type()?);
+        let fields = form
+            .fields
+            .iter()
+            .filter_map(|field| Some((field.name.as_deref()?, sorted(field.values.iter().map(String::as_str)))));
+        for (name, values) in sorted(fields.filter(|(name, _)| *name != "FORM_TYPE")) {
+            parts.push(name);
+            parts.extend(values);
+        }
+    }
+    Some(parts)
+}
+
 /// The hash input of XEP-0390 §4.1. `None` if `info` has a form that the XEP forbids.
 fn hash_input_v2(info: &Info) -> Option<String> {
     if info.forms.iter().any(|form| !has_form_type(form) || !form.reported.is_empty() || !form.items.is_empty()) {
         return None;
     }
-    // ASCII separators end the parts: 0x1f a text, 0x1e a field or an identity, 0x1d a form, and 0x1c a section.
-    let unit = |text: &str| format!("{text}\x1f");
-    let join = |parts: Vec<String>, end: &str| sorted(parts.into_iter()).concat() + end;
-    let form = |form: &Form| {
-        let fields = form.fields.iter().map(|it| {
-            unit(it.name.as_deref().unwrap_or("")) + &join(it.values.iter().map(|value| unit(value)).collect(), "\x1e")
-        });
-        join(fields.collect(), "\x1d")
-    };
-    let features = join(info.features.iter().map(|feature| unit(feature)).collect(), "\x1c");
-    let identities =
-        join(identities(info).into_iter().map(|parts| parts.map(unit).concat() + "\x1e").collect(), "\x1c");
-    Some(features + &identities + &join(info.forms.iter().map(form).collect(), "\x1c"))
+    let features = join_sorted(info.features.iter().map(|feature| encode_text(feature)), SECTION_END);
+    let encode_identity = |parts: [&str; 4]| parts.map(encode_text).concat() + RECORD_END;
+    let identities = join_sorted(identities(info).into_iter().map(encode_identity), SECTION_END);
+    let forms = join_sorted(info.forms.iter().map(encode_form), SECTION_END);
+    Some(features + &identities + &forms)
+}
+
+/// Encodes a form for the hash input of XEP-0390.
+fn encode_form(form: &Form) -> String {
+    let fields = form.fields.iter().map(|field| {
+        let name = encode_text(field.name.as_deref().unwrap_or(""));
+        let values = join_sorted(field.values.iter().map(|value| encode_text(value)), RECORD_END);
+        name + &values
+    });
+    join_sorted(fields, FORM_END)
+}
+
+fn encode_text(text: &str) -> String {
+    format!("{text}\x1f")
+}
+
+/// Sorts and concatenates the parts, and appends `end`.
+fn join_sorted(parts: impl Iterator<Item = String>, end: &str) -> String {
+    sorted(parts).concat() + end
 }
 
 #[cfg(test)]

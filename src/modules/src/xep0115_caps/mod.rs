@@ -126,6 +126,18 @@ impl DiscoNodes for ServerCapsNodes {
     }
 }
 
+/// The key of a feature set in the router's cache and in the database.
+fn storage_key(cache_key: &str) -> String {
+    [KEY_PREFIX, &hash_name(cache_key)].concat()
+}
+
+/// The disco#info in a client's response. `None` after a timeout or an error, or if the result is malformed.
+fn info_from_response(response: &IqResponse) -> Option<Info> {
+    let result = response.stanza.as_ref().filter(|stanza| stanza.kind == StanzaType::Iq(IqType::Result))?;
+    let payload = result.payload_element().ok()??;
+    Info::parse(&payload).ok()
+}
+
 fn advertised_caps(session: &Session) -> Option<AdvertisedCaps> {
     let presence = &session.available.as_ref()?.stanza;
     // A presence without a payload advertises nothing, and need not be parsed.
@@ -202,7 +214,10 @@ impl Capabilities {
         }
     }
 
-    /// Looks up a session's capabilities, or asks its client.
+    /// Looks up the interests of a session, caches them for the session, and returns them.
+    ///
+    /// Returns `None` if the session advertises no capabilities, or if they are unknown. For unknown capabilities, the
+    /// client is queried, `before` stays in effect meanwhile, and `listener` gets the answer.
     async fn resolve_interests(
         self: &Arc<Self>,
         context: &mut Context<'_>,
@@ -236,17 +251,23 @@ impl Capabilities {
         None
     }
 
+    /// Looks up advertised capabilities in the router's cache, and then in the database if that is reachable.
     async fn find_interests(&self, context: &Context<'_>, advertised: &AdvertisedCaps) -> Option<Interests> {
-        let key = [KEY_PREFIX, &hash_name(&advertised.cache_key()?)].concat();
+        let key = storage_key(&advertised.cache_key()?);
         let cached = self.cache().get(&key).cloned();
         if cached.is_some() || context.store().is_away() {
             return cached;
         }
-        let found = context.store().data_by_account(&context.host.domain, &key, None, 1).await;
-        let (_, value) = found
-            .inspect_err(|error| tracing::debug!(%error, "cannot look up capabilities; asking the client"))
-            .ok()?
-            .pop()?;
+        // Any account's copy will do, because only verified capabilities are stored.
+        let after = None;
+        let limit = 1;
+        let (_, value) = match context.store().data_by_account(&context.host.domain, &key, after, limit).await {
+            Ok(mut rows) => rows.pop()?,
+            Err(error) => {
+                tracing::debug!(%error, "cannot look up capabilities; asking the client");
+                return None;
+            }
+        };
         let interests = Interests::new(String::from_utf8_lossy(&value).lines().map(str::to_owned).collect());
         self.add_to_cache(key, interests.clone());
         Some(interests)
@@ -264,6 +285,7 @@ impl Capabilities {
             return Ok(());
         }
         let stored = context.store().data_with_prefix(&context.account.jid, KEY_PREFIX).await?;
+        // Remove enough of the stored hashes to leave room for the new one.
         let mut changes: Vec<_> =
             stored.into_iter().skip(STORED_HASHES_MAX - 1).map(|(key, _)| Change::DataRemove { key }).collect();
         changes.push(Change::DataPut {
@@ -295,9 +317,9 @@ impl Hook<IqResponse> for CapsQuery {
         let before = session_caps(context, self.session_id)
             .filter(|cached_caps| cached_caps.node == self.advertised_caps.node)
             .map(|cached_caps| cached_caps.interests.clone());
+        // The answer is obsolete if the session has ended, or has advertised other capabilities since the query.
         let (Some(session), Some(before)) = (session, before) else { return Flow::Continue };
-        let result = response.stanza.as_ref().filter(|stanza| stanza.kind == StanzaType::Iq(IqType::Result));
-        let Some(info) = result.and_then(|stanza| Info::parse(&stanza.payload_element().ok()??).ok()) else {
+        let Some(info) = info_from_response(response) else {
             // A detached client could not answer, so it is queried again at the next notification.
             if context.activity(&session) == Activity::Detached {
                 set_session_caps(context, self.session_id, None);
@@ -307,9 +329,7 @@ impl Hook<IqResponse> for CapsQuery {
         let interests = interests_from_disco_info(&info);
         match self.advertised_caps.cache_key() {
             Some(key) if self.advertised_caps.is_verified_by(&info) => {
-                if let Err(error) =
-                    self.caps.store_interests(context, [KEY_PREFIX, &hash_name(&key)].concat(), &interests).await
-                {
+                if let Err(error) = self.caps.store_interests(context, storage_key(&key), &interests).await {
                     tracing::debug!(%error, "cannot store capabilities; other routers will ask the client");
                 }
             }

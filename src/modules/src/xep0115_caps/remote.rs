@@ -6,19 +6,27 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use vesta_engine::hooks::{Context, Flow, Hook, Interceptor, IqResponse};
-use vesta_xmpp::payload::disco::Info;
 use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, PresenceType, StanzaType, ns};
 
 use super::hashes::AdvertisedCaps;
-use super::{Capabilities, DISCO_TIMEOUT, InterestListener, Interests, KEY_PREFIX, interests_from_disco_info};
-use crate::entity::hash_name;
+use super::{
+    Capabilities, DISCO_TIMEOUT, InterestListener, Interests, info_from_response, interests_from_disco_info,
+    storage_key,
+};
 
 /// Maximum number of remote resources tracked per account. Further ones are treated as unknown.
 const TRACKED_RESOURCES_MAX: usize = 1_024;
 
-/// Each available remote resource with its disco node and, once known, the PEP nodes from which it wants notifications.
+/// The available resources of the account's remote contacts.
 #[derive(Default)]
-struct RemoteResources(HashMap<Jid, (String, Option<Interests>)>);
+struct RemoteResources(HashMap<Jid, ResourceCaps>);
+
+struct ResourceCaps {
+    /// The disco node that the resource advertises.
+    node: String,
+    /// The PEP nodes from which the resource wants notifications. `None` until they are known.
+    interests: Option<Interests>,
+}
 
 /// The addresses that get a node's notification for a remote contact: the resources that want it, or the bare JID if no
 /// resource is known (XEP-0163 §4.3.2).
@@ -29,15 +37,13 @@ pub(crate) fn notification_recipients(context: &Context<'_>, contact: &Jid, node
         return vec![contact.clone()];
     }
     contact_resources
-        .filter(|(_, (_, interests))| interests.as_ref().is_some_and(|it| it.contains(node)))
+        .filter(|(_, caps)| caps.interests.as_ref().is_some_and(|it| it.contains(node)))
         .map(|(resource, _)| resource.clone())
         .collect()
 }
 
-fn update_resources<T>(
-    context: &mut Context<'_>,
-    change: impl FnOnce(&mut HashMap<Jid, (String, Option<Interests>)>) -> T,
-) -> T {
+/// Applies `change` to the account's cached resources. An empty map is not cached again.
+fn update_resources<T>(context: &mut Context<'_>, change: impl FnOnce(&mut HashMap<Jid, ResourceCaps>) -> T) -> T {
     let mut resources = context.account.take_cached::<RemoteResources>().unwrap_or_default();
     let result = change(&mut resources.0);
     if !resources.0.is_empty() {
@@ -51,21 +57,24 @@ fn update_resources<T>(
 pub(crate) struct RemoteCapsTracker(pub(crate) Arc<Capabilities>, pub(crate) Arc<dyn InterestListener>);
 
 impl RemoteCapsTracker {
+    /// Tracks a resource that is new or has changed its capabilities. Looks them up, or queries the resource.
     async fn handle_available(&self, context: &mut Context<'_>, resource: &Jid, advertised_caps: AdvertisedCaps) {
         let is_new = update_resources(context, |resources| {
             let is_new = match resources.get(resource) {
-                Some((node, _)) => *node != advertised_caps.node,
+                Some(known) => known.node != advertised_caps.node,
                 None => resources.len() < TRACKED_RESOURCES_MAX,
             };
             if is_new {
-                resources.insert(resource.clone(), (advertised_caps.node.clone(), None));
+                resources
+                    .insert(resource.clone(), ResourceCaps { node: advertised_caps.node.clone(), interests: None });
             }
             is_new
         });
         if !is_new {
             return;
         }
-        if let Some(interests) = self.0.find_interests(context, &advertised_caps).await {
+        let Self(capabilities, _) = self;
+        if let Some(interests) = capabilities.find_interests(context, &advertised_caps).await {
             return self.record_interests(context, resource, &advertised_caps, interests).await;
         }
         let query = Element::new(ns::DISCO_INFO, "query").with("node", &advertised_caps.node);
@@ -75,6 +84,8 @@ impl RemoteCapsTracker {
         }
     }
 
+    /// Stores a resource's interests and tells the listener, unless the resource has meanwhile gone offline or
+    /// advertised other capabilities.
     async fn record_interests(
         &self,
         context: &mut Context<'_>,
@@ -83,15 +94,16 @@ impl RemoteCapsTracker {
         interests: Interests,
     ) {
         let is_current = update_resources(context, |resources| {
-            let Some((node, known_interests)) = resources.get_mut(resource) else { return false };
-            if *node != advertised.node {
+            let Some(known) = resources.get_mut(resource) else { return false };
+            if known.node != advertised.node {
                 return false;
             }
-            *known_interests = Some(interests.clone());
+            known.interests = Some(interests.clone());
             true
         });
         if is_current {
-            self.1.on_contact_interests(context, resource, &interests).await;
+            let Self(_, listener) = self;
+            listener.on_contact_interests(context, resource, &interests).await;
         }
     }
 }
@@ -112,9 +124,10 @@ impl Interceptor for RemoteCapsTracker {
         let is_available = stanza.kind == StanzaType::Presence(PresenceType::Available);
         let presence = if is_available { stanza.to_element().ok() } else { None };
         match presence.and_then(|it| AdvertisedCaps::parse(&it)) {
-            Some(advertised) if context.presence_is_visible_to(from).await.is_ok_and(|it| it) => {
+            Some(advertised) if context.presence_is_visible_to(from).await.unwrap_or(false) => {
                 self.handle_available(context, from, advertised).await
             }
+            // The resource is offline or advertises nothing, or its user may not see the account's presence.
             _ => {
                 update_resources(context, |resources| resources.remove(from));
             }
@@ -124,6 +137,7 @@ impl Interceptor for RemoteCapsTracker {
     }
 }
 
+/// A pending disco#info query to a remote resource.
 struct CapsQuery {
     tracker: RemoteCapsTracker,
     resource: Jid,
@@ -133,8 +147,7 @@ struct CapsQuery {
 #[async_trait]
 impl Hook<IqResponse> for CapsQuery {
     async fn on(&self, context: &mut Context<'_>, response: &mut IqResponse) -> Flow {
-        let result = response.stanza.as_ref().filter(|stanza| stanza.kind == StanzaType::Iq(IqType::Result));
-        let Some(info) = result.and_then(|stanza| Info::parse(&stanza.payload_element().ok()??).ok()) else {
+        let Some(info) = info_from_response(response) else {
             update_resources(context, |resources| resources.remove(&self.resource));
             return Flow::Continue;
         };
@@ -142,7 +155,8 @@ impl Hook<IqResponse> for CapsQuery {
         if let Some(key) = self.advertised_caps.cache_key()
             && self.advertised_caps.is_verified_by(&info)
         {
-            self.tracker.0.add_to_cache([KEY_PREFIX, &hash_name(&key)].concat(), interests.clone());
+            let RemoteCapsTracker(capabilities, _) = &self.tracker;
+            capabilities.add_to_cache(storage_key(&key), interests.clone());
         }
         self.tracker.record_interests(context, &self.resource, &self.advertised_caps, interests).await;
         Flow::Continue
