@@ -59,10 +59,16 @@ fn steps_strategy(
     prop::collection::vec(step, 1..40)
 }
 
+/// Two messages must stay in order if they are equal in these properties.
+#[derive(Clone, Copy, PartialEq)]
+struct SentMessage {
+    kind: MessageKind,
+    to_resource: bool,
+}
+
 /// The messages that Romeo has sent and those that Juliet has received, by number.
 struct Conversation {
-    /// Each message's kind, and whether it went to the full JID.
-    sent_messages: Vec<(MessageKind, bool)>,
+    sent_messages: Vec<SentMessage>,
     /// The kind of message whose order is checked.
     ordered_kind: MessageKind,
     delivered_numbers: BTreeSet<usize>,
@@ -73,7 +79,8 @@ impl Conversation {
     /// Records a delivery. Checks that first deliveries are in order, and that no session receives a message twice.
     fn record_delivery(&mut self, number: usize) -> TestCaseResult {
         prop_assert!(self.delivered_in_session.insert(number), "message {} was delivered twice in one session", number);
-        if self.delivered_numbers.insert(number) && self.sent_messages[number].0 == self.ordered_kind {
+        let is_first_delivery = self.delivered_numbers.insert(number);
+        if is_first_delivery && self.sent_messages[number].kind == self.ordered_kind {
             let later = self
                 .delivered_numbers
                 .range(number + 1..)
@@ -94,11 +101,14 @@ fn message_number(stanza: &Envelope) -> Option<usize> {
 
 fn read_stanzas(juliet: Actor<'_>, conversation: &mut Conversation, stanzas: usize) -> TestCaseResult {
     for stanza in std::iter::from_fn(|| juliet.take_received()).take(stanzas) {
-        message_number(&stanza).map_or(Ok(()), |number| conversation.record_delivery(number))?;
+        if let Some(number) = message_number(&stanza) {
+            conversation.record_delivery(number)?;
+        }
     }
     Ok(())
 }
 
+/// Runs the steps, and checks that every message arrives. `is_slow` simulates slow clients.
 fn run_scenario(steps: &[Step], ordered_kind: MessageKind, is_slow: bool) -> TestCaseResult {
     let world = World::new(vec![
         Arc::new(Archive::new(&xep0313_archive::Config::default())),
@@ -122,7 +132,7 @@ fn run_scenario(steps: &[Step], ordered_kind: MessageKind, is_slow: bool) -> Tes
         match (*step, juliet) {
             (Step::Send { kind, to_resource }, _) => {
                 let number = conversation.sent_messages.len();
-                conversation.sent_messages.push((kind, to_resource));
+                conversation.sent_messages.push(SentMessage { kind, to_resource });
                 let to = if to_resource { "juliet@example.com/balcony" } else { "juliet@example.com" };
                 let hint = match kind {
                     MessageKind::Archived => "",
@@ -144,6 +154,7 @@ fn run_scenario(steps: &[Step], ordered_kind: MessageKind, is_slow: bool) -> Tes
             (Step::Bind | Step::SendPresence | Step::LoseConnection { .. }, _) => {}
         }
     }
+    // Juliet finally comes online, and reads until no new message arrives.
     while world.complete_next_write() {}
     let juliet = juliet.unwrap_or_else(|| world.connect("juliet@example.com/balcony"));
     juliet.sends("<presence/>");

@@ -7,11 +7,12 @@
 //! steps loses no message, and a session that has received one is not sent it again. If a client reads the archive
 //! before it sends that presence, the messages that it found there are not flushed to it.
 //!
-//! - `normal`, `chat`: stored
-//! - with chat states (XEP-0085) and nothing else: dropped: it is not meant to be stored, and no sender would act on an
-//!   error
-//! - with the hint `no-store` (XEP-0334): bounced, so that the sender knows
-//! - `groupchat`, `headline`, `error`: never reach this module: RFC 6121 §8.5.2.2 applies first
+//! - A message of type `normal` or `chat` is stored.
+//! - A message with nothing but chat states (XEP-0085) is dropped. It is not meant to be stored, and no sender would
+//!   act on an error.
+//! - A message with the hint `no-store` (XEP-0334) is bounced, so that the sender knows.
+//! - Messages of type `groupchat`, `headline` and `error` never reach this module, because RFC 6121 §8.5.2.2 applies
+//!   first.
 
 #[cfg(test)]
 mod interleavings;
@@ -109,6 +110,7 @@ impl OfflineMessages {
     /// Whether the account's quota allows another offline message from this sender.
     async fn has_capacity(&self, context: &mut Context<'_>, sender: Option<BareJid>) -> Result<bool, StoreError> {
         let offline_count = context.offline_message_count().await?;
+        // The counts are taken out of the cache, so they are forgotten if they are stale or no longer needed.
         let cached = context.account.take_cached::<SenderCounts>().filter(|it| it.offline_count <= offline_count);
         if offline_count < self.messages_max {
             return Ok(true);
@@ -120,20 +122,20 @@ impl OfflineMessages {
         let per_sender_quota = self.messages_max / 10;
         let mut counts = cached.map(|it| it.counts).unwrap_or_default();
         let mut has_capacity = false;
-        if let Some(sender) = sender
-            && per_sender_quota > 0
-            && offline_count - self.messages_max < reserve
-        {
+        let has_reserve_left = per_sender_quota > 0 && offline_count - self.messages_max < reserve;
+        if has_reserve_left && let Some(sender) = sender {
             let count = match counts.get(&sender) {
                 Some(count) => *count,
                 None => match context.offline_message_count_from(&sender).await {
-                    // The message may be acked already, and its write is retried. The reserve still bounds the total.
+                    // The database is unreachable, but the sender may have its ack already. So the message is accepted,
+                    // and its write is retried later. The reserve still bounds the total.
                     Err(StoreError::Unavailable(_)) => return Ok(true),
                     count => count?,
                 },
             };
             has_capacity = count < per_sender_quota;
-            counts.insert(sender, count + u64::from(has_capacity));
+            let new_count = if has_capacity { count + 1 } else { count };
+            counts.insert(sender, new_count);
         }
         context.account.cache(SenderCounts { offline_count, counts });
         Ok(has_capacity)
@@ -172,6 +174,7 @@ impl Module for OfflineMessages {
 impl Hook<UndeliverableMessage> for OfflineMessages {
     async fn on(&self, context: &mut Context<'_>, event: &mut UndeliverableMessage) -> Flow {
         match disposition(event.stanza.flags) {
+            // The engine bounces a message that no hook has handled or marked as waiting.
             Disposition::Bounce => Flow::Continue,
             Disposition::Drop => Flow::Handled,
             // A nonexistent account must appear to store the message, so that senders cannot probe for accounts (T14).

@@ -49,11 +49,12 @@ pub(super) fn register(hooks: &mut Hooks) {
     hooks.iq_namespace(NAMESPACE, Arc::new(Retrieval));
 }
 
-/// Nodes sort in the order of arrival.
+/// The `node` that identifies a message to the client. It is padded with zeros, so that nodes sort by arrival.
 fn node_of(id: StoredId) -> String {
     format!("{:020}", id.0)
 }
 
+/// Reads one page of offline messages. A message is `None` if the engine cannot parse it for delivery.
 async fn read(context: &mut Context<'_>, query: &StoredQuery) -> Result<Vec<(StoredId, Option<Envelope>)>, StoreError> {
     context.load_message_store().await?;
     context.load_former_names().await?;
@@ -98,6 +99,7 @@ impl DiscoNodes for Retrieval {
             return Ok(None);
         }
         let session = begin(context, request).await?;
+        // Only the messages that the session may see have a sender.
         let headers = headers(context, session).await?.into_iter().filter(|(_, sender)| sender.is_some());
         if query.namespace() == ns::DISCO_ITEMS {
             let item = |(id, name)| Item { jid: context.account.jid.clone().into(), node: Some(node_of(id)), name };
@@ -119,17 +121,21 @@ impl IqResponder for Retrieval {
     }
 }
 
+/// Sends or removes the messages that a request names. Also responds to the request, unless it returns an error.
 async fn handle(context: &mut Context<'_>, request: &IqRequest<'_>) -> Result<(), StanzaError> {
     let payload = request.payload()?;
     let session = begin(context, request).await?;
     // Openfire ignores the IQ's type, and older clients rely on that.
-    let (ids, removes) = match payload.children().next().map(|it| (it.name(), it.attribute("action"))) {
+    let first_child = payload.children().next().map(|child| (child.name(), child.attribute("action")));
+    let (ids, removes) = match first_child {
         Some(("item", action)) => {
             let removes = action == Some("remove");
             (named_ids(context, &payload, removes).await?, removes)
         }
         Some((verb @ ("fetch" | "purge"), _)) => {
-            (headers(context, session).await?.into_iter().map(|(id, _)| id).collect(), verb == "purge")
+            let all_ids = headers(context, session).await?.into_iter().map(|(id, _)| id).collect();
+            let removes = verb == "purge";
+            (all_ids, removes)
         }
         _ => return Err(StanzaError::new(Condition::BadRequest).with_text("Send items, <fetch/> or <purge/>.")),
     };
@@ -146,13 +152,13 @@ async fn named_ids(context: &Context<'_>, payload: &Element, removes: bool) -> R
     let action = if removes { "remove" } else { "view" };
     let mut ids = Vec::new();
     for item in payload.children() {
-        let text = || {
+        let malformed = || {
             StanzaError::new(Condition::BadRequest).with_text(format!("Each item needs a node and action='{action}'."))
         };
         if item.attribute("action") != Some(action) {
-            return Err(text());
+            return Err(malformed());
         }
-        let node = item.attribute("node").ok_or_else(text)?;
+        let node = item.attribute("node").ok_or_else(malformed)?;
         ids.push(StoredId(node.parse().map_err(|_| Condition::ItemNotFound)?));
     }
     ids.sort();
@@ -164,6 +170,20 @@ async fn named_ids(context: &Context<'_>, payload: &Element, removes: bool) -> R
         }
     }
     Ok(ids)
+}
+
+/// Turns an offline message into the copy that a session is sent, labelled with the message's node.
+fn copy_for_session(id: StoredId, mut message: Envelope) -> Result<Envelope, StanzaError> {
+    const NO_STORED_ID: u64 = 0;
+
+    // An `<offline/>` element that the sender has included could make the client remove another message.
+    message.remove_children(|namespace, _| namespace == NAMESPACE).map_err(|_| Condition::InternalServerError)?;
+    let item = Element::new(NAMESPACE, "item").with("node", node_of(id));
+    message.append(&Element::new(NAMESPACE, "offline").with_child(item));
+    // The message stays stored, so this copy is neither deduplicated nor stored again.
+    message.set_stored_id(NO_STORED_ID);
+    message.flags.set(Flags::SESSION_COPY);
+    Ok(message)
 }
 
 /// Sends messages as fast as the client reads them, and then the request's result.
@@ -181,22 +201,13 @@ impl Transfer {
                 return self.continue_later(context, ids[0]);
             }
             for (id, message) in read(context, &StoredQuery { ids: Some(ids.to_vec()), ..OFFLINE_QUERY }).await? {
-                let Some(mut message) = message.filter(|it| context.session_may_receive(&self.session, it)) else {
+                let Some(message) = message.filter(|it| context.session_may_receive(&self.session, it)) else {
                     continue;
                 };
                 if !context.has_capacity(self.session.key) {
                     return self.continue_later(context, id);
                 }
-                // A sender's own element could make the client remove another message.
-                message
-                    .remove_children(|namespace, _| namespace == NAMESPACE)
-                    .map_err(|_| Condition::InternalServerError)?;
-                let item = Element::new(NAMESPACE, "item").with("node", node_of(id));
-                message.append(&Element::new(NAMESPACE, "offline").with_child(item));
-                // The message stays stored, so this copy is neither deduplicated nor stored again.
-                message.set_stored_id(0);
-                message.flags.set(Flags::SESSION_COPY);
-                context.deliver(self.session.key, message);
+                context.deliver(self.session.key, copy_for_session(id, message)?);
             }
         }
         context.deliver(self.session.key, self.request.result(None));
@@ -206,7 +217,8 @@ impl Transfer {
     /// Schedules the rest of the transfer, from the message `next` on. Any progress resets the count of retries.
     fn continue_later(&self, context: &mut Context<'_>, next: StoredId) -> Result<(), StanzaError> {
         let ids = Vec::from_iter(self.ids.iter().copied().filter(|id| *id >= next));
-        let retries = if ids.len() == self.ids.len() { self.retries + 1 } else { 0 };
+        let has_progressed = ids.len() < self.ids.len();
+        let retries = if has_progressed { 0 } else { self.retries + 1 };
         if retries > RETRIES_MAX {
             return Err(StanzaError::new(Condition::ResourceConstraint).with_text("The client has stopped reading."));
         }
