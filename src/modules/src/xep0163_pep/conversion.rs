@@ -94,13 +94,14 @@ impl Pep {
         Ok(Transaction::open(context, &self.profile).await?)
     }
 
+    /// Stores the converted items, and marks the account so that the import does not run again.
     async fn import_legacy_items(
         &self,
         context: &mut Context<'_>,
         mut nodes: Transaction<'_>,
         publications: Vec<Publication>,
     ) -> Result<(), Refusal> {
-        match publish(context, &mut nodes, publications).await {
+        match put_items(context, &mut nodes, publications).await {
             Err(refusal) if refusal.error.condition == Condition::ResourceConstraint => return Err(refusal),
             Err(Refusal { error, .. }) => {
                 tracing::warn!(account = %context.account.jid, ?error, "cannot import bookmarks or an avatar into PEP; raise modules.pep.limits");
@@ -120,7 +121,7 @@ impl Pep {
         mut nodes: Transaction<'_>,
         publications: Vec<Publication>,
     ) -> Result<(), Refusal> {
-        publish(context, &mut nodes, publications).await?;
+        put_items(context, &mut nodes, publications).await?;
         self.commit_and_notify(context, nodes).await
     }
 
@@ -130,10 +131,10 @@ impl Pep {
         context: &mut Context<'_>,
         nodes: Transaction<'_>,
     ) -> Result<Vec<Notification>, StoreError> {
-        for (_, forget) in
-            self.conversions.derived_caches.iter().filter(|(node, _)| nodes.changed_item_nodes.contains(*node))
-        {
-            forget(context.account);
+        for (node, drop_cache) in &self.conversions.derived_caches {
+            if nodes.changed_item_nodes.contains(*node) {
+                drop_cache(context.account);
+            }
         }
         nodes.commit(context).await
     }
@@ -162,7 +163,8 @@ impl Pep {
     }
 }
 
-async fn publish(
+/// Adds the items to a transaction, and creates their nodes where necessary. Does not commit.
+async fn put_items(
     context: &mut Context<'_>,
     nodes: &mut Transaction<'_>,
     publications: Vec<Publication>,
@@ -175,6 +177,7 @@ async fn publish(
     Ok(())
 }
 
+/// Removes the target node's items that the mirror no longer wants, and publishes those that are new or changed.
 async fn update_mirror(
     context: &mut Context<'_>,
     nodes: &mut Transaction<'_>,
@@ -187,14 +190,12 @@ async fn update_mirror(
     for item in target.iter().filter(|item| !wanted.iter().any(|(id, _)| *id == item.id)) {
         nodes.remove_item(context, mirror.target_node, &item.id, should_notify).await?;
     }
-    wanted.retain(|(id, payload)| !target.iter().any(|item| item.id == *id && item.payload.as_ref() == Some(payload)));
-    publish(
-        context,
-        nodes,
-        wanted
-            .into_iter()
-            .map(|(id, payload)| Publication { node: mirror.target_node, options: &[], id, payload })
-            .collect(),
-    )
-    .await
+    let is_unchanged =
+        |id: &str, payload: &Element| target.iter().any(|item| item.id == id && item.payload.as_ref() == Some(payload));
+    wanted.retain(|(id, payload)| !is_unchanged(id, payload));
+    let publications = wanted
+        .into_iter()
+        .map(|(id, payload)| Publication { node: mirror.target_node, options: &[], id, payload })
+        .collect();
+    put_items(context, nodes, publications).await
 }

@@ -42,11 +42,14 @@ struct Progress {
 }
 
 impl Progress {
+    /// Asks the next members, unless the session's outbox is full, and schedules the rest. Stops if the session has
+    /// ended.
     fn ask_next_batch(mut self, context: &mut Context<'_>) {
         let Some(session) = context.sessions().into_iter().find(|it| it.key.number == self.session_number) else {
             return;
         };
-        if self.asked_count == 0 || context.has_capacity(session.key) {
+        let is_first_batch = self.asked_count == 0;
+        if is_first_batch || context.has_capacity(session.key) {
             let end = self.members.len().min(self.asked_count + BATCH_SIZE);
             context.fan_out_signal(
                 INTEREST_SIGNAL,
@@ -58,9 +61,10 @@ impl Progress {
         }
         let delay =
             if context.activity(&session) == Activity::Detached { DETACHED_POLL_INTERVAL } else { BATCH_INTERVAL };
-        if self.asked_count < self.members.len()
-            && let Err(error) = context.call_after(delay, Arc::new(self))
-        {
+        if self.asked_count >= self.members.len() {
+            return;
+        }
+        if let Err(error) = context.call_after(delay, Arc::new(self)) {
             tracing::warn!(session = %session.jid, %error, "cannot ask all group members for their last items; the next login does");
         }
     }

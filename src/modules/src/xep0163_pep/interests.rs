@@ -19,17 +19,23 @@ type NodeNames = Arc<[String]>;
 /// Decodes the node lists in `interest` signals, and caches the latest, because a session that logs in sends the same
 /// list to all its contacts.
 #[derive(Default)]
-pub(super) struct Decoder(Mutex<Option<(Vec<u8>, NodeNames)>>);
+pub(super) struct Decoder(Mutex<Option<Decoded>>);
+
+/// The body of a signal, with the node names in it.
+struct Decoded {
+    body: Vec<u8>,
+    names: NodeNames,
+}
 
 impl Decoder {
     pub(super) fn decode(&self, body: &Bytes) -> Option<NodeNames> {
         let latest = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, names)) = latest().as_ref().filter(|(cached, _)| cached == body) {
-            return Some(names.clone());
+        if let Some(cached) = latest().as_ref().filter(|cached| cached.body == *body) {
+            return Some(cached.names.clone());
         }
         let nodes = parse_stored_xml(body).ok()?;
         let names: NodeNames = nodes.children().filter_map(|node| node.attribute("name")).map(String::from).collect();
-        *latest() = Some((body.to_vec(), names.clone()));
+        *latest() = Some(Decoded { body: body.to_vec(), names: names.clone() });
         Some(names)
     }
 }

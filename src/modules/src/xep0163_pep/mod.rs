@@ -178,6 +178,8 @@ impl Pep {
         outcome
     }
 
+    /// Sends each notification to its explicit recipients, and then to its PEP audience: the account's own sessions,
+    /// contacts on other servers, and, through a signal, local contacts.
     pub(crate) async fn send_notifications(&self, context: &mut Context<'_>, notifications: Vec<Notification>) {
         for mut notification in notifications {
             notification.send(context);
@@ -190,16 +192,7 @@ impl Pep {
                 notification.pep_contacts.set(&account, false);
                 self.deliver_event(context, account, &notification.node, content.clone()).await;
             }
-            let is_remote = |contact: &&Jid| context.domain_kind(contact.domain()).is_some_and(|kind| !kind.is_local());
-            let remote = notification.pep_contacts.exceptions.iter().filter(is_remote);
-            let remote: Vec<_> = remote
-                .flat_map(|contact| remote::notification_recipients(context, contact, &notification.node))
-                .collect();
-            if !remote.is_empty() {
-                let message =
-                    Notification::build_message(context.account.jid.clone(), MessageType::Headline, content.clone());
-                context.fan_out(vesta_xmpp::Envelope { id: Some(context.random_id().into()), ..message }, &remote);
-            }
+            notify_remote_contacts(context, &notification);
             let signal = context.signal_audience(EVENT_SIGNAL, &notification.node, content, notification.pep_contacts);
             if let Err(error) = Box::pin(signal).await {
                 tracing::warn!(account = %context.account.jid, %error, "cannot notify all who see the account's groups; check the database");
@@ -256,6 +249,7 @@ impl Pep {
         }
     }
 
+    /// Validates a publication, and then passes the request to the node's overlay or to the stored nodes.
     async fn process_request(
         &self,
         context: &mut Context<'_>,
@@ -268,14 +262,16 @@ impl Pep {
         if let (Some("publish"), Some(node)) = (action.map(Element::name), node) {
             self.check_writable(node)?;
             if let Some((_, check)) = self.conversions.item_checks.iter().find(|(name, _)| *name == node)
-                && request.from.bare_str() == context.account.jid.as_str()
+                && is_own_jid(context, request.from)
                 && let Some(item) = action.and_then(|it| it.child(ns::PUBSUB, "item"))
             {
                 check(item).map_err(|text| StanzaError::new(Condition::BadRequest).with_text(text))?;
             }
         }
-        if let (Some(overlay), Ok(pubsub)) = (node.and_then(|node| self.overlay_for(node)), &payload)
-            && (request.from.bare_str() == context.account.jid.as_str() || overlay.serves_other_readers())
+        let overlay = node.and_then(|node| self.overlay_for(node));
+        if let Some(overlay) = overlay
+            && let Ok(pubsub) = &payload
+            && (is_own_jid(context, request.from) || overlay.serves_other_readers())
         {
             return overlay.process_request(self, context, request, pubsub, notifications).await;
         }
@@ -297,21 +293,23 @@ impl Pep {
             Ok(pubsub) => nodes.handle_payload(context, request.from, request.stanza, pubsub).await,
             Err(refusal) => Err(refusal),
         };
-        match outcome {
-            Ok(result) => {
-                self.commit(context, nodes, notifications).await?;
-                if let Some((_, observer)) =
-                    self.conversions.publish_observers.iter().find(|(name, _)| Some(*name) == node)
-                    && request.from.bare_str() == context.account.jid.as_str()
-                    && let Some(item) =
-                        action.filter(|it| it.name() == "publish").and_then(|it| it.child(ns::PUBSUB, "item"))
-                {
-                    observer.published(context, item).await?;
-                }
-                Ok(result)
+        let result = match outcome {
+            Ok(result) => result,
+            Err(refusal) => {
+                return Err(self.mask_error_for_strangers(context, nodes, request.from, node, refusal).await);
             }
-            Err(refusal) => Err(self.mask_error_for_strangers(context, nodes, request.from, node, refusal).await),
+        };
+        self.commit(context, nodes, notifications).await?;
+
+        let observer = self.conversions.publish_observers.iter().find(|(name, _)| Some(*name) == node);
+        let published_item = action.filter(|it| it.name() == "publish").and_then(|it| it.child(ns::PUBSUB, "item"));
+        if let Some((_, observer)) = observer
+            && let Some(item) = published_item
+            && is_own_jid(context, request.from)
+        {
+            observer.published(context, item).await?;
         }
+        Ok(result)
     }
 
     pub(crate) fn check_writable(&self, node: &str) -> Result<(), StanzaError> {
@@ -321,9 +319,54 @@ impl Pep {
         Ok(())
     }
 
+    /// Provides a session with the last items of the nodes in which it has become interested. Contacts and group
+    /// members are asked for theirs, and the account's own are sent at once.
+    async fn collect_last_items(
+        &self,
+        context: &mut Context<'_>,
+        session: &Session,
+        nodes: &[&String],
+    ) -> Result<(), Refusal> {
+        let (contacts, group_members) = context.contacts().await?.subscriptions();
+        let body = interests::encode(nodes.iter().copied());
+        context.fan_out_signal(INTEREST_SIGNAL, session.jid.resource(), body.clone(), &contacts);
+        group_members::request_for_session(context, session, body, group_members.into());
+        let mut unsent = Vec::new();
+        for node in nodes {
+            let is_sent_by_overlay = match self.overlay_for(node) {
+                Some(overlay) => overlay.send_last_item(self, context, node, &session.jid).await?,
+                None => false,
+            };
+            if !is_sent_by_overlay {
+                unsent.push(node.as_str());
+            }
+        }
+        self.send_last_items(context, &session.jid, unsent).await
+    }
+
     fn overlay_for(&self, node: &str) -> Option<&dyn NodeOverlay> {
         self.conversions.overlays.iter().map(Arc::as_ref).find(|overlay| overlay.covers(node))
     }
+}
+
+/// Sends a notification to those contacts in its PEP audience who are on other servers.
+fn notify_remote_contacts(context: &Context<'_>, notification: &Notification) {
+    let is_remote = |contact: &&Jid| context.domain_kind(contact.domain()).is_some_and(|kind| !kind.is_local());
+    let contacts = notification.pep_contacts.exceptions.iter().filter(is_remote);
+    let recipients: Vec<_> =
+        contacts.flat_map(|contact| remote::notification_recipients(context, contact, &notification.node)).collect();
+    if recipients.is_empty() {
+        return;
+    }
+    let content = notification.message.content.clone();
+    let mut message = Notification::build_message(context.account.jid.clone(), MessageType::Headline, content);
+    message.id = Some(context.random_id().into());
+    context.fan_out(message, &recipients);
+}
+
+/// Whether `jid` is the context's account, or one of its resources.
+fn is_own_jid(context: &Context<'_>, jid: &Jid) -> bool {
+    jid.bare_str() == context.account.jid.as_str()
 }
 
 fn log_failure(context: &Context<'_>, outcome: Result<(), Refusal>) -> Flow {
@@ -351,6 +394,7 @@ impl Hook<Signal> for Pep {
         } else if let (Ok(to), Some(nodes)) =
             (signal.from.with_resource(&signal.topic), self.interest_decoder.decode(&signal.body))
         {
+            // In an `interest` signal, the topic is the resource of the interested session.
             let outcome = self.send_last_items(context, &to, nodes.iter().map(String::as_str).collect()).await;
             log_failure(context, outcome);
         }
@@ -381,21 +425,7 @@ impl InterestListener for Pep {
         if nodes.is_empty() || context.store().is_away() {
             return;
         }
-        let outcome = async {
-            let (contacts, group_members) = context.contacts().await?.subscriptions();
-            let body = interests::encode(nodes.iter().copied());
-            context.fan_out_signal(INTEREST_SIGNAL, session.jid.resource(), body.clone(), &contacts);
-            group_members::request_for_session(context, session, body, group_members.into());
-            let mut unsent = Vec::new();
-            for node in &nodes {
-                match self.overlay_for(node) {
-                    Some(overlay) if overlay.send_last_item(self, context, node, &session.jid).await? => {}
-                    _ => unsent.push(node.as_str()),
-                }
-            }
-            self.send_last_items(context, &session.jid, unsent).await
-        }
-        .await;
+        let outcome = self.collect_last_items(context, session, &nodes).await;
         log_failure(context, outcome);
     }
 }
@@ -411,10 +441,12 @@ impl Hook<InboundSubscription> for Pep {
             return Flow::Continue;
         };
         let interests = crate::xep0115_caps::interests_by_session(context);
-        // Only the approval of a pending request counts.
-        if !interests.is_empty()
-            && context.roster().await.is_ok_and(|roster| roster.get(&contact).is_some_and(|item| item.pending_out))
-        {
+        if interests.is_empty() {
+            return Flow::Continue;
+        }
+        let approves_pending_request =
+            context.roster().await.is_ok_and(|roster| roster.get(&contact).is_some_and(|item| item.pending_out));
+        if approves_pending_request {
             for (session, nodes) in interests {
                 context.signal(
                     INTEREST_SIGNAL,
@@ -437,8 +469,7 @@ impl Hook<InboundMessage> for Pep {
 
     async fn on(&self, context: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
         let Some(form) = authorization_form(&event.stanza) else { return Flow::Continue };
-        let Some(from) = event.stanza.from.as_ref().filter(|from| from.bare_str() == context.account.jid.as_str())
-        else {
+        let Some(from) = event.stanza.from.as_ref().filter(|from| is_own_jid(context, from)) else {
             return Flow::Continue;
         };
         let outcome = async {
@@ -446,7 +477,10 @@ impl Hook<InboundMessage> for Pep {
             nodes.apply_authorization_form(context, from, &form).await?;
             self.commit_and_notify(context, nodes).await
         };
-        Box::pin(outcome).await.map_or_else(|refusal| Flow::Reject(refusal.into()), |()| Flow::Handled)
+        match Box::pin(outcome).await {
+            Ok(()) => Flow::Handled,
+            Err(refusal) => Flow::Reject(refusal.into()),
+        }
     }
 }
 
@@ -491,6 +525,9 @@ impl Hook<GranteeRemoved> for Pep {
             nodes.remove_account(context, &event.account).await?;
             Ok::<_, Refusal>(nodes.commit(context).await?)
         };
-        removal.await.map_or_else(|_| Flow::Reject(Condition::ResourceConstraint.into()), |_| Flow::Continue)
+        match removal.await {
+            Ok(_) => Flow::Continue,
+            Err(_) => Flow::Reject(Condition::ResourceConstraint.into()),
+        }
     }
 }

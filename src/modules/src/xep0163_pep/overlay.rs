@@ -11,9 +11,10 @@ use crate::xep0060_pubsub::Notification;
 /// Takes over the requests to some of an account's nodes.
 #[async_trait]
 pub(crate) trait NodeOverlay: Send + Sync {
+    /// Whether the overlay takes over the requests to this node.
     fn covers(&self, node: &str) -> bool;
 
-    /// Whether the overlay also gets the requests of others than the account.
+    /// Whether the overlay also gets other users' requests, and not only the account's own.
     fn serves_other_readers(&self) -> bool {
         false
     }
