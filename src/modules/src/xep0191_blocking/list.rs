@@ -57,8 +57,8 @@ impl Traffic {
 pub struct BlockList {
     /// The blocked addresses, as clients see them.
     pub(super) items: BTreeSet<String>,
-    /// The traffic that passes anyway. With all kinds, an address is exempt from broader items. With some, its own item
-    /// is partial.
+    /// For each address, the kinds of traffic that pass despite a block. An exception for all kinds exempts the address
+    /// from broader items, such as its domain. An exception for only some kinds limits the address's own item.
     pub(super) exceptions: BTreeMap<String, BTreeSet<Traffic>>,
 }
 
@@ -73,6 +73,7 @@ fn matching_items(address: &str) -> [&str; 4] {
     [address, bare, domain, BlockList::EVERYONE]
 }
 
+/// Whether `items` covers `address` through its bare JID, its domain, or the item for everyone.
 fn has_broader_item(items: &BTreeSet<String>, address: &str) -> bool {
     matching_items(address).into_iter().any(|item| item != address && items.contains(item))
 }
@@ -153,6 +154,7 @@ impl BlockList {
             let exception = self.exceptions.get(item);
             let is_exempt = exception.is_some_and(is_everything);
             if self.items.contains(item) {
+                // A full exemption only overrides broader items, so it has no effect on the address's own item.
                 return !is_exempt && exception.is_some_and(|traffic| traffic.contains(&kind));
             }
             if is_exempt {
@@ -176,7 +178,9 @@ impl BlockList {
     /// it is unblocked.
     pub(super) fn block(&mut self, addresses: &BTreeSet<String>) {
         self.exceptions.retain(|address, traffic| {
-            !has_broader_item(addresses, address) && (is_everything(traffic) || !addresses.contains(address))
+            let is_within_new_block = has_broader_item(addresses, address);
+            let limits_new_block = addresses.contains(address) && !is_everything(traffic);
+            !is_within_new_block && !limits_new_block
         });
         self.items.extend(addresses.iter().cloned());
     }
@@ -191,6 +195,7 @@ impl BlockList {
                 self.exceptions.insert(address.clone(), Traffic::ALL.into());
             }
         }
+        // An exception is obsolete once no item matches its address.
         self.exceptions.retain(|address, _| matching_items(address).iter().any(|item| self.items.contains(*item)));
     }
 }

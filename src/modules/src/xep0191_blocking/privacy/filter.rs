@@ -13,6 +13,7 @@ use vesta_xmpp::{Envelope, IqType, Jid, PresenceType, StanzaType};
 use super::{ACTIVE_LIST_SLOT, PrivacyLists, Rule, Target};
 use crate::xep0191_blocking::{Traffic, decide, traffic_of};
 
+/// The name of a session's active list. `None` if the session uses the default list.
 pub(super) fn active_list(session: &Session) -> Option<&str> {
     str::from_utf8(session.slots.get(ACTIVE_LIST_SLOT)?).ok().filter(|it| !it.is_empty())
 }
@@ -28,11 +29,31 @@ impl IndexedList {
     fn new<'a>(rules: impl IntoIterator<Item = &'a Rule>) -> Self {
         let mut list = Self::default();
         for (order, rule) in (0..).zip(rules) {
-            let rules = rule.address().map_or(&mut list.others, |it| list.by_address.entry(it.clone()).or_default());
+            let rules = match rule.address() {
+                Some(address) => list.by_address.entry(address.clone()).or_default(),
+                None => &mut list.others,
+            };
             rules.push(Rule { order, ..rule.clone() });
         }
         list
     }
+}
+
+/// Indexes a session's active list. `None` if the default list applies to the session.
+fn list_of_session(lists: &PrivacyLists, session: &Session) -> Option<IndexedList> {
+    let name = active_list(session)?;
+    if lists.default.as_deref() == Some(name) {
+        return None;
+    }
+    let rules = lists.by_name.get(name)?;
+    // A user who becomes invisible (XEP-0126) does not mean to unblock anybody. So a list that only governs outgoing
+    // presence is preceded by the default list's blocks.
+    let is_for_invisibility = rules.iter().all(|rule| rule.traffic == [Traffic::PresenceOut]);
+    if !is_for_invisibility {
+        return Some(IndexedList::new(rules));
+    }
+    let blocks = lists.default_rules().iter().filter(|rule| rule.blocked_address().is_some());
+    Some(IndexedList::new(blocks.chain(rules)))
 }
 
 /// The lists that an account and its sessions use.
@@ -49,19 +70,13 @@ impl PrivacyRules {
         // ended, or may lack a change that this event has made.
         let sessions = context.session.cloned().into_iter().chain(context.sessions());
         let sessions = BTreeMap::from_iter(sessions.map(|it| (it.jid.resource().to_owned(), it)));
-        let own_list = |(resource, session): (String, Arc<Session>)| {
-            let rules = lists.by_name.get(active_list(&session).filter(|it| lists.default.as_deref() != Some(it))?)?;
-            // A user who becomes invisible (XEP-0126) does not mean to unblock anybody.
-            let is_for_invisibility = rules.iter().all(|it| it.traffic == [Traffic::PresenceOut]);
-            let blocks =
-                lists.default_rules().iter().filter(|it| is_for_invisibility && it.blocked_address().is_some());
-            Some((resource, IndexedList::new(blocks.chain(rules))))
-        };
-        Self {
-            default: IndexedList::new(lists.default_rules()),
-            by_resource: sessions.into_iter().filter_map(own_list).collect(),
-            routes: context.routes.clone(),
+        let mut by_resource = BTreeMap::new();
+        for (resource, session) in sessions {
+            if let Some(list) = list_of_session(lists, &session) {
+                by_resource.insert(resource, list);
+            }
         }
+        Self { default: IndexedList::new(lists.default_rules()), by_resource, routes: context.routes.clone() }
     }
 
     fn lists(&self) -> impl Iterator<Item = &IndexedList> {
@@ -74,8 +89,9 @@ impl PrivacyRules {
         let list = scope.and_then(|it| self.by_resource.get(it.resource?)).unwrap_or(&self.default);
         let contact = LazyCell::new(|| scope.map_or_else(|| Item::new(peer.clone()), |it| it.contact(peer)));
         let traffic = traffic_of(direction, stanza);
-        // Unless a rule names them, rooms exchange presence, and the server's services answer requests and send
-        // signals.
+        // Some traffic is denied only by a rule that names the peer's address: presence to and from a local service,
+        // a local service's IQ responses, and presence to an external full JID without a subscription, such as an
+        // occupant JID in a remote room.
         let is_exempt = || match (self.routes.kind(peer.domain()), traffic) {
             (Some(DomainKind::Service), Traffic::PresenceIn | Traffic::PresenceOut) => true,
             (Some(DomainKind::Service), _) => matches!(stanza.kind, StanzaType::Iq(IqType::Result | IqType::Error)),
@@ -130,10 +146,9 @@ impl Rules for PrivacyRules {
 
     fn filtered_addresses(&self) -> Option<Vec<&str>> {
         let IndexedList { by_address, others } = &self.default;
-        others
-            .iter()
-            .all(|it| it.allows || !it.covers(Traffic::Message))
-            .then(|| by_address.keys().map(Jid::as_str).collect())
+        // A rule that denies messages without naming an address may apply to anybody.
+        let denies_only_named_addresses = others.iter().all(|rule| rule.allows || !rule.covers(Traffic::Message));
+        if denies_only_named_addresses { Some(by_address.keys().map(Jid::as_str).collect()) } else { None }
     }
 
     fn size_bytes(&self) -> usize {

@@ -40,7 +40,8 @@ pub(super) fn named(element: &str, name: &str) -> Element {
     Element::new(NAMESPACE, element).with("name", name)
 }
 
-/// Raises the orders that do not exceed the previous one, or if that overflows, counts from 0.
+/// Makes the rules' orders strictly increasing, by raising each order that does not exceed the previous one. If that
+/// could overflow, numbers all rules from 0 instead.
 fn make_orders_unique(rules: &mut [Rule]) {
     let mut next = 0;
     let may_overflow = rules.iter().any(|it| it.order.checked_add(rules.len() as u32).is_none());
@@ -50,22 +51,53 @@ fn make_orders_unique(rules: &mut [Rule]) {
     }
 }
 
+/// A sort key that is highest for a full JID, and lowest for the item that matches everyone.
+fn specificity(address: &str) -> (bool, bool, bool) {
+    let is_specific = address != BlockList::EVERYONE;
+    let has_resource = address.contains('/');
+    let has_localpart = address.contains('@');
+    (is_specific, has_resource, has_localpart)
+}
+
+/// Appends the rules that treat `jid` as the block list does. Their orders are assigned later.
+fn push_rules_for_address(rules: &mut Vec<Rule>, list: &BlockList, jid: Jid) {
+    let allows = list.allows(jid.as_str(), Traffic::Other);
+    let traffic = Vec::from_iter(Traffic::ALL.into_iter().filter(|kind| list.allows(jid.as_str(), *kind) != allows));
+    let target = if jid.as_str() == BlockList::EVERYONE { Target::Everyone } else { Target::Address(jid) };
+    // The kinds of traffic that are treated differently get a rule ahead of the general one.
+    if !traffic.is_empty() {
+        rules.push(Rule { order: 0, target: target.clone(), allows: !allows, traffic });
+    }
+    rules.push(Rule { order: 0, target, allows, traffic: Vec::new() });
+}
+
+/// Returns the key under which a rule is stored.
+///
+/// If the rule names an account, the key holds that account, and the localpart is removed from the rule's address.
+/// `add_stored` restores it from the key.
+fn move_account_into_key(rule: &mut Rule) -> String {
+    let prefix = if rule.allows { ALLOW_PREFIX } else { DENY_PREFIX };
+    if let Target::Address(jid) = &mut rule.target
+        && jid.local().is_some()
+        && let Ok(without_name) = Jid::from_parts(None, jid.domain(), jid.resource())
+    {
+        // The digest keeps a rename from overwriting the rules that the new name already has.
+        let account = jid.bare_str();
+        let key = format!("{prefix}:{}:{account}", &hash_name(account)[..KEY_DIGEST_DIGITS]);
+        *jid = without_name;
+        return key;
+    }
+    STORAGE_KEY.to_owned()
+}
+
 impl From<&BlockList> for PrivacyLists {
     fn from(list: &BlockList) -> Self {
         let mut addresses = Vec::from_iter(list.addresses());
         let mut rules = Vec::new();
         // The first matching rule decides, so the most specific addresses come first.
-        addresses.sort_by_key(|it| Reverse((*it != BlockList::EVERYONE, it.contains('/'), it.contains('@'))));
+        addresses.sort_by_key(|address| Reverse(specificity(address)));
         for jid in addresses.into_iter().flat_map(Jid::from_prepared) {
-            let allows = list.allows(jid.as_str(), Traffic::Other);
-            let traffic =
-                Vec::from_iter(Traffic::ALL.into_iter().filter(|it| list.allows(jid.as_str(), *it) != allows));
-            let target = if jid.as_str() == BlockList::EVERYONE { Target::Everyone } else { Target::Address(jid) };
-            // The kinds of traffic that are treated differently get a rule ahead of the general one.
-            if !traffic.is_empty() {
-                rules.push(Rule { order: 0, target: target.clone(), allows: !allows, traffic });
-            }
-            rules.push(Rule { order: 0, target, allows, traffic: Vec::new() });
+            push_rules_for_address(&mut rules, list, jid);
         }
         let mut lists = Self::default();
         lists.prepend_to_default(rules);
@@ -86,6 +118,7 @@ impl PrivacyLists {
         self.default.as_ref().and_then(|name| self.by_name.get(name)).map_or(&[], Vec::as_slice)
     }
 
+    /// Puts rules at the start of the default list. If there is no default list, creates one under an unused name.
     fn prepend_to_default(&mut self, mut rules: Vec<Rule>) {
         if rules.is_empty() {
             return;
@@ -121,6 +154,7 @@ impl PrivacyLists {
         }
     }
 
+    /// Removes the default list's blocks of these addresses, or all its blocks if none is given.
     fn remove_blocks(&mut self, addresses: &BTreeSet<String>) {
         let Some(rules) = self.default.as_ref().and_then(|name| self.by_name.get_mut(name)) else { return };
         rules.retain(|rule| !rule.blocked_address().is_some_and(|it| addresses.is_empty() || addresses.contains(it)));
@@ -142,6 +176,7 @@ impl PrivacyLists {
     pub fn take_from(values: &mut Vec<(String, Bytes)>) -> Result<Self, StoreError> {
         let mut lists = Self::default();
         let mut block_list = BlockList::default();
+        // `read_stored` returns whether it has consumed the value.
         values.retain(|(key, value)| !block_list.read_stored(key, value));
         for (key, value) in values.extract_if(.., |(key, _)| key.split(':').next() == Some(STORAGE_KEY)) {
             // The key of the rules about one account is `privacy-lists:ACTION:DIGEST:ACCOUNT`.
@@ -149,10 +184,14 @@ impl PrivacyLists {
             let added = lists.add_stored(account, &parse_stored_xml(&value)?);
             added.map_err(|cause| StoreError::Broken(format!("a privacy list is corrupt: {cause}")))?;
         }
-        lists.by_name.values_mut().for_each(|rules| rules.sort_by_key(|it| it.order));
+        for rules in lists.by_name.values_mut() {
+            rules.sort_by_key(|rule| rule.order);
+        }
         Ok(if lists.by_name.is_empty() { Self::from(&block_list) } else { lists })
     }
 
+    /// Adds the lists and rules in one stored value. `account` is the account in the value's key, if it has one, and
+    /// replaces the bare JID of each rule's address.
     fn add_stored(&mut self, account: Option<&str>, query: &Element) -> Result<(), String> {
         for list in query.children() {
             let name = attribute_or_empty(list, "name");
@@ -182,20 +221,11 @@ impl PrivacyLists {
         let all_rules =
             self.by_name.iter().flat_map(|(name, rules)| rules.iter().map(move |rule| (name, rule.clone())));
         for (name, mut rule) in all_rules {
-            let mut key = STORAGE_KEY.to_owned();
             if let Target::Group(group) = &rule.target {
+                // An empty value under this key records that the account's lists name the group.
                 parts.entry(crate::groups::privacy_reference_key(group)).or_default();
             }
-            if let Target::Address(jid) = &mut rule.target
-                && jid.local().is_some()
-                && let Ok(without_name) = Jid::from_parts(None, jid.domain(), jid.resource())
-            {
-                // The digest keeps a rename from overwriting the rules that the new name already has.
-                let prefix = if rule.allows { ALLOW_PREFIX } else { DENY_PREFIX };
-                let account = jid.bare_str();
-                key = format!("{prefix}:{}:{account}", &hash_name(account)[..KEY_DIGEST_DIGITS]);
-                *jid = without_name;
-            }
+            let key = move_account_into_key(&mut rule);
             parts.entry(key).or_default().by_name.entry(name.clone()).or_default().push(rule);
         }
         parts.into_iter().map(|(key, part)| (key, part.to_element().to_bytes(""))).collect()
@@ -203,11 +233,9 @@ impl PrivacyLists {
 
     /// The changes that store the lists and their block list in place of the account's current ones.
     pub fn changes_from(&self, stored: Vec<(String, Bytes)>, block_list: &BlockList) -> Vec<Change> {
-        [
-            changes_between(stored.into_iter().collect(), self.stored_values()),
-            self.block_list().changes_from(block_list),
-        ]
-        .concat()
+        let mut changes = changes_between(stored.into_iter().collect(), self.stored_values());
+        changes.extend(self.block_list().changes_from(block_list));
+        changes
     }
 
     pub(super) async fn read_values(context: &Context<'_>) -> Result<Vec<(String, Bytes)>, StoreError> {

@@ -35,6 +35,11 @@ pub(crate) fn register(hooks: &mut Hooks, rules_max: usize) {
     hooks.add_ban_predicate(DENY_PREFIX, |_| true);
 }
 
+/// Whether a session has sent any request about privacy lists.
+fn uses_privacy_lists(session: &Session) -> bool {
+    session.slots.get(ACTIVE_LIST_SLOT).is_some()
+}
+
 fn bad_request(text: impl Into<String>) -> StanzaError {
     StanzaError::new(Condition::BadRequest).with_text(text)
 }
@@ -48,7 +53,8 @@ impl IqHandler for Requests {
             Some(lists) => lists,
             None => Arc::new(PrivacyLists::from(&*BlockList::load(context).await?)),
         };
-        if session.slots.get(ACTIVE_LIST_SLOT).is_none() {
+        // Even an empty slot marks the session as a user of privacy lists, which gets pushes of the default list.
+        if !uses_privacy_lists(session) {
             set_active(context, session, None).await?;
         }
         let answer = Element::new(NAMESPACE, "query");
@@ -71,6 +77,7 @@ impl IqHandler for Requests {
 }
 
 impl Requests {
+    /// Edits or removes a list, or chooses the active or the default list.
     async fn change(
         &self,
         context: &mut Context<'_>,
@@ -90,11 +97,15 @@ impl Requests {
             (_, Some(name)) if !lists.by_name.contains_key(name) => return Err(Condition::ItemNotFound.into()),
             // A `<list/>` without rules removes the list.
             ("list", Some(name)) => {
-                if others.iter().any(|it| active_list(it).or(lists.default.as_deref()) == Some(name)) {
+                let is_used_by_others =
+                    others.iter().any(|other| active_list(other).or(lists.default.as_deref()) == Some(name));
+                if is_used_by_others {
                     return Err(in_use());
                 }
                 lists.by_name.remove(name);
-                lists.default.take_if(|it| it == name);
+                if lists.default.as_deref() == Some(name) {
+                    lists.default = None;
+                }
                 if active_list(session) == Some(name) {
                     set_active(context, session, None).await?;
                 }
@@ -105,7 +116,8 @@ impl Requests {
             }
             ("default", _) => {
                 let replaces_default = lists.default.as_deref().is_some_and(|current| name != Some(current));
-                if replaces_default && others.iter().any(|it| active_list(it).is_none()) {
+                let others_use_default = others.iter().any(|other| active_list(other).is_none());
+                if replaces_default && others_use_default {
                     return Err(in_use());
                 }
                 lists.default = name.map(str::to_owned);
@@ -118,16 +130,28 @@ impl Requests {
         if let ("list", Some(name)) = (change.name(), name) {
             push(context, name, |_| true);
         }
-        let blocked = new.items() - old.items();
-        for (verb, items) in [("block", &blocked), ("unblock", &(old.items() - new.items()))] {
-            if !items.is_empty() {
-                push_change(context, verb, items);
-            }
-        }
-        apply_change(context, &blocked).await
+        apply_block_list_change(context, &old, &new).await
     }
 }
 
+/// Tells the sessions that use XEP-0191 how the block list has changed, and puts the stored change into force.
+async fn apply_block_list_change(
+    context: &mut Context<'_>,
+    old: &BlockList,
+    new: &BlockList,
+) -> Result<(), StanzaError> {
+    let blocked = new.items() - old.items();
+    let unblocked = old.items() - new.items();
+    if !blocked.is_empty() {
+        push_change(context, "block", &blocked);
+    }
+    if !unblocked.is_empty() {
+        push_change(context, "unblock", &unblocked);
+    }
+    apply_change(context, &blocked).await
+}
+
+/// Records a session's active list. `None` is stored as the empty name.
 async fn set_active(context: &Context<'_>, session: &Session, name: Option<&str>) -> Result<(), StanzaError> {
     context.set_slot(session, ACTIVE_LIST_SLOT, Some(name.unwrap_or_default().to_owned().into())).await
 }
@@ -145,6 +169,25 @@ fn parse_list(name: &str, list: &Element) -> Result<Vec<Rule>, StanzaError> {
     Ok(rules)
 }
 
+/// The quantities of an account's privacy lists that have a limit.
+struct ListSizes {
+    lists: usize,
+    rules: usize,
+    /// The size of the addresses, group names and subscription states in the rules.
+    value_bytes: usize,
+}
+
+impl ListSizes {
+    fn of(lists: &PrivacyLists) -> Self {
+        let rules = lists.by_name.values().flatten();
+        Self {
+            lists: lists.by_name.len(),
+            rules: rules.clone().count(),
+            value_bytes: rules.filter_map(|rule| rule.target.type_and_value()).map(|(_, value)| value.len()).sum(),
+        }
+    }
+}
+
 /// Stores the lists and their block list. Lists that exceed a limit, as after an import, can still shrink.
 pub(crate) async fn save(
     context: &mut Context<'_>,
@@ -152,17 +195,12 @@ pub(crate) async fn save(
     lists: &PrivacyLists,
     rules_max: usize,
 ) -> Result<(), StanzaError> {
-    // The number of lists, the number of rules, and the bytes of the rules' values.
-    let sizes = |lists: &PrivacyLists| {
-        let rules = lists.by_name.values().flatten();
-        [
-            lists.by_name.len(),
-            rules.clone().count(),
-            rules.filter_map(|it| it.target.type_and_value()).map(|(_, value)| value.len()).sum(),
-        ]
-    };
-    let limits = sizes(before).into_iter().zip([LISTS_MAX, rules_max, LIST_BYTES_MAX]);
-    if sizes(lists).into_iter().zip(limits).any(|(new, (old, limit))| new > old.max(limit)) {
+    let old = ListSizes::of(before);
+    let new = ListSizes::of(lists);
+    let grows_past_limit = new.lists > old.lists.max(LISTS_MAX)
+        || new.rules > old.rules.max(rules_max)
+        || new.value_bytes > old.value_bytes.max(LIST_BYTES_MAX);
+    if grows_past_limit {
         let text = format!("An account can have {LISTS_MAX} privacy lists, with {rules_max} rules and 256 KiB in all.");
         return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
     }
@@ -172,6 +210,7 @@ pub(crate) async fn save(
     Ok(context.write(changes).await?)
 }
 
+/// Tells the selected sessions that the named list has changed.
 fn push(context: &Context<'_>, name: &str, is_recipient: fn(&Session) -> bool) {
     let sessions = Vec::from_iter(context.sessions().iter().filter(|it| is_recipient(it)).map(|it| it.key));
     let query = Element::new(NAMESPACE, "query").with_child(named("list", name));
@@ -180,7 +219,7 @@ fn push(context: &Context<'_>, name: &str, is_recipient: fn(&Session) -> bool) {
 
 /// Tells the sessions that use privacy lists that blocking has changed the default list.
 pub(crate) fn push_default_list(context: &Context<'_>, name: Option<&str>) {
-    push(context, name.unwrap_or(super::lists::BLOCK_LIST_NAME), |it| it.slots.get(ACTIVE_LIST_SLOT).is_some());
+    push(context, name.unwrap_or(super::lists::BLOCK_LIST_NAME), uses_privacy_lists);
 }
 
 /// A later session with the same resource must not inherit the active list.
@@ -205,12 +244,14 @@ struct RenamedGroups;
 #[async_trait]
 impl IqHandler for RenamedGroups {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
+        let is_set = true;
         let ReferenceRequest::GroupRenamed { old, new } =
-            ReferenceRequest::decode(true, &request.payload()?).ok_or(Condition::BadRequest)?;
+            ReferenceRequest::decode(is_set, &request.payload()?).ok_or(Condition::BadRequest)?;
         let Some(before) = PrivacyLists::load(context).await? else { return Ok(None) };
         let mut lists = PrivacyLists::clone(&before);
         let old = Target::Group(old);
         let new = Target::Group(new);
+        // A list that already has a rule for the new name is left alone.
         for (name, rules) in before.by_name.iter().filter(|(_, rules)| rules.iter().all(|it| it.target != new)) {
             let mut with_copies = Vec::new();
             for rule in rules {
@@ -223,9 +264,10 @@ impl IqHandler for RenamedGroups {
         }
         // The user's limits must not stop an administrator's rename. With the new lists also passed as the old
         // ones, `save` sees no growth and so applies no limit.
-        save(context, &lists, &lists, 0).await?;
+        let unused_rules_max = 0;
+        save(context, &lists, &lists, unused_rules_max).await?;
         for (name, _) in lists.by_name.iter().filter(|(name, rules)| before.by_name.get(*name) != Some(rules)) {
-            push(context, name, |it| it.slots.get(ACTIVE_LIST_SLOT).is_some());
+            push(context, name, uses_privacy_lists);
         }
         context.reload_filters().await?;
         Ok(None)

@@ -1,5 +1,7 @@
 //! A rule of a privacy list (XEP-0016 §2.1).
 
+use std::collections::BTreeSet;
+
 use vesta_xmpp::payload::roster::Subscription;
 use vesta_xmpp::{Element, Jid};
 
@@ -45,8 +47,10 @@ impl Target {
     /// # Errors
     /// The reason for which they are invalid.
     pub fn parse(item: &Element) -> Result<Self, String> {
+        if item.name() != "item" {
+            return Err("a list may contain only items".into());
+        }
         match (item.attribute("type"), item.attribute("value").unwrap_or_default()) {
-            _ if item.name() != "item" => Err("a list may contain only items".into()),
             (None, "") => Ok(Self::Everyone),
             (Some("jid"), value) => Jid::parse(value).map(Self::Address).map_err(|it| format!("invalid address: {it}")),
             (Some("group"), name) if !name.is_empty() => Ok(Self::Group(name.into())),
@@ -74,18 +78,22 @@ impl Target {
 
 impl Rule {
     pub(super) fn parse(item: &Element) -> Result<Self, String> {
-        let traffic = item.children().map(|it| Traffic::from_name(it.name()).filter(|it| *it != Traffic::Other));
-        let action = item.attribute("action").filter(|it| ["allow", "deny"].contains(it));
-        Ok(Self {
-            target: Target::parse(item)?,
-            order: item.attribute("order").and_then(|it| it.parse().ok()).ok_or("the order must be a whole number")?,
-            allows: action.ok_or("the action must be allow or deny")? == "allow",
-            traffic: traffic
-                .collect::<Option<std::collections::BTreeSet<_>>>()
-                .ok_or("unknown kind of stanza")?
-                .into_iter()
-                .collect(),
-        })
+        let target = Target::parse(item)?;
+        let order = item.attribute("order").and_then(|it| it.parse().ok()).ok_or("the order must be a whole number")?;
+        let allows = match item.attribute("action") {
+            Some("allow") => true,
+            Some("deny") => false,
+            _ => return Err("the action must be allow or deny".into()),
+        };
+        let mut traffic = BTreeSet::new();
+        for child in item.children() {
+            match Traffic::from_name(child.name()) {
+                // XEP-0016 has no element for the remaining traffic.
+                None | Some(Traffic::Other) => return Err("unknown kind of stanza".into()),
+                Some(kind) => traffic.insert(kind),
+            };
+        }
+        Ok(Self { order, target, allows, traffic: traffic.into_iter().collect() })
     }
 
     pub(super) fn to_element(&self) -> Element {
@@ -106,7 +114,8 @@ impl Rule {
         if let Target::Address(jid) = &self.target { Some(jid) } else { None }
     }
 
-    /// The address, if the rule belongs in the block list. Spark blocks a contact by denying just these two kinds.
+    /// The address, if the rule belongs in the block list. Denying messages and outgoing presence is enough for that,
+    /// because it is how the client Spark blocks a contact.
     pub(super) fn blocked_address(&self) -> Option<&str> {
         let blocks = !self.allows && self.covers(Traffic::Message) && self.covers(Traffic::PresenceOut);
         if blocks { self.address().map(Jid::as_str) } else { None }
