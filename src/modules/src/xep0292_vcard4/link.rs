@@ -1,9 +1,10 @@
 //! Links the vCard4's node to the vcard-temp, by the rules of [`merge`].
 //!
-//! - read the vcard-temp: its gaps are filled from the vCard4, if the reader may read that
-//! - save the vcard-temp: an existing vCard4 gets the changes
-//! - read the vCard4: a reader who would get none gets the converted vcard-temp
-//! - publish the vCard4: the vcard-temp gets the changes if the node is open, and otherwise loses the outdated fields
+//! - When the vcard-temp is read, its gaps are filled from the vCard4, if the reader may read the vCard4.
+//! - When the vcard-temp is saved, an existing vCard4 gets the changes.
+//! - When the vCard4 is read, a reader who would get none gets the converted vcard-temp.
+//! - When the vCard4 is published, the vcard-temp gets the changes if the node is open. Otherwise the vcard-temp loses
+//!   the outdated fields.
 
 use std::sync::Arc;
 
@@ -68,6 +69,7 @@ impl VCardTempLink {
         Ok(Some(from_vcard_temp(&card)).filter(|converted| !converted.nodes().is_empty()))
     }
 
+    /// Removes the contact details that an app has set, unless the configuration publishes them.
     async fn redact(&self, context: &Context<'_>, card: &mut Element) -> Result<(), StanzaError> {
         if !self.config.publish_app_contact_details {
             privacy::redact(context, &context.account.jid, card).await?;
@@ -88,7 +90,7 @@ impl VCardTempLink {
         let mut public = stored.clone();
         self.redact(context, &mut public).await?;
         let public = Values::of_vcard_temp(&public);
-        let own = Values::of_vcard_temp(&stored);
+        let unredacted = Values::of_vcard_temp(&stored);
         let new = Values::of_vcard4(&after.card);
         let has_new_access = before.as_ref().is_some_and(|before| before.is_open != after.is_open);
         // Without a vCard4, the user has seen the converted vcard-temp.
@@ -98,7 +100,8 @@ impl VCardTempLink {
         let mut card = stored.clone();
         for property in &PROPERTIES {
             let is_changed = old.get(property) != new.get(property) || (has_new_access && new.has(property));
-            let is_set_by_app = own.get(property) != public.get(property);
+            // Redaction hides only values that an app has set, so a difference reveals such a value.
+            let is_set_by_app = unredacted.get(property) != public.get(property);
             if !is_changed || is_set_by_app {
                 continue;
             }
@@ -119,6 +122,7 @@ impl VCardTempLink {
         Ok(())
     }
 
+    /// Stores the vcard-temp as written by the user, after telling the observers.
     async fn save(&self, context: &mut Context<'_>, card: Element) -> Result<(), StanzaError> {
         let is_from_app = false;
         privacy::record_source(context, &card, is_from_app).await?;
@@ -163,8 +167,10 @@ impl NodeOverlay for VCardTempLink {
             Ok(answer) => {
                 answer.iter().flat_map(Element::children).all(|items| items.child(ns::PUBSUB, "item").is_none())
             }
+            // A refusal counts as no item, but a temporary failure does not.
             Err(refusal) => refusal.error.condition != Condition::ResourceConstraint,
         };
+        // A reader who gets no stored vCard4 is given the converted vcard-temp.
         if finds_nothing
             && asks_for_current_item(pubsub)
             && let Some(card) = self.converted_card(context).await?
@@ -177,6 +183,7 @@ impl NodeOverlay for VCardTempLink {
     }
 }
 
+/// Whether a request retrieves items without paging, and names no item other than `current`.
 fn asks_for_current_item(pubsub: &Element) -> bool {
     let Some(items) = pubsub.child(ns::PUBSUB, "items") else { return false };
     pubsub.child(ns::RSM, "set").is_none() && items.children().all(|item| item.attribute("id") == Some(ITEM_ID))

@@ -12,6 +12,7 @@ use crate::xep0054_vcard::vcard4::{NAMESPACE, PROPERTIES, Property, from_vcard_t
 
 /// A card of either format, reduced to the values that both can express. Types such as "work" are left out, because
 /// clients drop them.
+#[derive(PartialEq)]
 pub(super) struct Values(Element);
 
 impl Values {
@@ -86,6 +87,7 @@ pub(super) struct Edit<'a> {
 impl Edit<'_> {
     /// The vCard4 with this edit's changes.
     pub(super) fn apply_to(&self, vcard4: &Element) -> Element {
+        // The changes are relative to the card that the writer has seen.
         let mut seen = self.stored.clone();
         let mut filled = Vec::new();
         if self.is_by_client {
@@ -95,8 +97,10 @@ impl Edit<'_> {
         let old = Values::of_vcard_temp(&seen);
         let new = Values::of_vcard_temp(self.submitted);
         let public = Values::of_vcard_temp(self.public);
-        // A bot that only sets an avatar writes nothing back, and does not mean to delete the profile.
-        let may_delete = !self.is_by_client || PROPERTIES.iter().any(|it| old.has(it) && old.get(it) == new.get(it));
+        // A client that edits the profile writes back the properties that it has not changed. A bot that only sets an
+        // avatar writes none back, and does not mean to delete the profile.
+        let is_written_back = |property: &Property| old.has(property) && old.get(property) == new.get(property);
+        let may_delete = !self.is_by_client || PROPERTIES.iter().any(is_written_back);
 
         let mut updated = vcard4.clone();
         for property in PROPERTIES.iter().filter(|it| old.get(it) != new.get(it)) {
@@ -109,12 +113,13 @@ impl Edit<'_> {
         updated
     }
 
-    /// An element whose value the edit has kept stays as it was, with its parameters.
+    /// Replaces a property in `updated` with the submitted one. An element of `vcard4` whose value the edit has kept
+    /// stays as it was, with its parameters.
     fn replace_property(&self, updated: &mut Element, property: &Property, vcard4: &Element) {
         updated.retain_children(|element| element.name() != property.name);
         for new in named(&from_vcard_temp(self.submitted), property.name) {
             let value = Values::of_element(new);
-            let kept = named(vcard4, property.name).find(|old| Values::of_element(old).0 == value.0);
+            let kept = named(vcard4, property.name).find(|old| Values::of_element(old) == value);
             updated.push(kept.unwrap_or(new).clone());
         }
     }
