@@ -74,21 +74,13 @@ impl IqHandler for QueryHandler {
 
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         if !request.is_set() {
-            let mut query = Query::filter_form();
-            let field = Element::new(ns::DATA_FORMS, "field").with("var", FULL_TEXT_FIELD).with("type", "text-single");
-            let form =
-                query.take_child(ns::DATA_FORMS, "x").map(|it| it.with_children(self.is_searchable.then_some(field)));
-            return Ok(Some(query.with_children(form)));
+            return Ok(Some(self.filter_form()));
         }
         // The results go to the requesting session, ahead of the IQ result.
         let Some(session) = context.session else { return Err(Condition::NotAllowed.into()) };
         let payload = request.payload()?;
         let mut query = Query::parse(&payload)?;
-        let form = if self.is_searchable {
-            payload.child(ns::DATA_FORMS, "x").and_then(|it| Form::parse(it).ok())
-        } else {
-            None
-        };
+        let form = self.search_form(&payload);
         let text = form.as_ref().and_then(|form| form.value(FULL_TEXT_FIELD));
         if text.is_some() {
             query.unknown_fields.retain(|name| name != FULL_TEXT_FIELD);
@@ -104,15 +96,11 @@ impl IqHandler for QueryHandler {
             }
             return Ok(Some(fin.to_element()));
         }
-        let (results, fin) = self.search(context, &query, text, Some).await?;
-        // Record how far the client has read, so that those messages are not also delivered as offline messages. A
-        // session that is available for messages has already received its offline messages.
-        if !session.accepts_messages()
-            && text.is_none()
-            && let Some(newest) = newest_read_id(context, session, &query, &fin).await?
-            && session.reads_archive < Some(newest)
-        {
-            context.record_archive_read(session.key, newest).await?;
+        // The owner sees the messages unredacted.
+        let redact = Some;
+        let (results, fin) = self.search(context, &query, text, redact).await?;
+        if text.is_none() {
+            record_read_position(context, session, &query, &fin).await?;
         }
         for result in results {
             context.deliver(session.key, result);
@@ -121,8 +109,26 @@ impl IqHandler for QueryHandler {
     }
 }
 
-/// The ids of the messages with these words. The index also has the words of the retracted messages that are kept for
-/// audits.
+/// Records how far the client has read, so that those messages are not also delivered as offline messages.
+async fn record_read_position(
+    context: &mut Context<'_>,
+    session: &Session,
+    query: &Query,
+    fin: &Fin,
+) -> Result<(), StanzaError> {
+    // A session that is available for messages has already received its offline messages.
+    if session.accepts_messages() {
+        return Ok(());
+    }
+    let Some(newest) = newest_read_id(context, session, query, fin).await? else { return Ok(()) };
+    if session.reads_archive < Some(newest) {
+        context.record_archive_read(session.key, newest).await?;
+    }
+    Ok(())
+}
+
+/// The ids of the messages that contain these words and are not retracted. The search index also holds retracted
+/// messages that are kept for audits, so they have to be filtered out here.
 async fn search_unretracted(
     context: &Context<'_>,
     text: &str,
@@ -147,6 +153,23 @@ async fn search_unretracted(
     }
 }
 
+/// The ids of the messages that satisfy `query` and contain the words of `text`.
+async fn ids_matching_text(
+    context: &Context<'_>,
+    text: &str,
+    query: &StoredQuery,
+    is_count_only: bool,
+) -> Result<Vec<StoredId>, StanzaError> {
+    // One page and one extra match suffice, unless the matches are counted or narrowed down to named ids afterwards.
+    let is_one_page = !is_count_only && query.ids.is_none();
+    let limit = if is_one_page { query.limit + 1 } else { QUERY_IDS_MAX as u32 };
+    let mut found = search_unretracted(context, text, StoredQuery { limit, ..query.clone() }).await?;
+    if let Some(named_ids) = &query.ids {
+        found.retain(|id| named_ids.contains(id));
+    }
+    Ok(found)
+}
+
 impl QueryHandler {
     /// Takes the page limits from `config`.
     pub(crate) fn new(config: &Config) -> Self {
@@ -157,6 +180,24 @@ impl QueryHandler {
             is_searchable: config.is_searchable,
             extension: None,
         }
+    }
+
+    /// Builds the `<query/>` that lists the supported filter fields.
+    fn filter_form(&self) -> Element {
+        let mut query = Query::filter_form();
+        let Some(mut form) = query.take_child(ns::DATA_FORMS, "x") else { return query };
+        if self.is_searchable {
+            form.push(Element::new(ns::DATA_FORMS, "field").with("var", FULL_TEXT_FIELD).with("type", "text-single"));
+        }
+        query.with_child(form)
+    }
+
+    /// The form in a `<query/>`, which may hold a search text. `None` if the store has no search index.
+    fn search_form(&self, payload: &Element) -> Option<Form> {
+        if !self.is_searchable {
+            return None;
+        }
+        Form::parse(payload.child(ns::DATA_FORMS, "x")?).ok()
     }
 
     /// Runs a `<query/>` on the archive of the context's account, and returns the result messages and the `<fin/>`.
@@ -191,17 +232,12 @@ impl QueryHandler {
         let paging = query.page.clone().unwrap_or_default();
         let ids = context.load_archive_ids().await?;
         let mut store_query = self.build_store_query(context, ids, query, &paging).await?;
+        let is_count_only = paging.max == Some(0);
         if let Some(text) = text {
-            let is_one_page = paging.max != Some(0) && store_query.ids.is_none();
-            let search_query = StoredQuery {
-                limit: if is_one_page { store_query.limit + 1 } else { QUERY_IDS_MAX as u32 },
-                ..store_query.clone()
-            };
-            let mut found = search_unretracted(context, text, search_query).await?;
-            found.retain(|id| store_query.ids.as_ref().is_none_or(|named| named.contains(id)));
-            store_query.ids = Some(found);
+            let matching_ids = ids_matching_text(context, text, &store_query, is_count_only).await?;
+            store_query.ids = Some(matching_ids);
         }
-        if paging.max == Some(0) {
+        if is_count_only {
             return Ok((Vec::new(), count_only_fin(context, &store_query).await?));
         }
         let (messages, complete) = read_page(context, store_query).await?;
@@ -212,11 +248,11 @@ impl QueryHandler {
             last: archive_id(messages.last()),
             ..rsm::Page::default()
         };
-        let redact = |message: &StoredMessage| {
+        let to_result = |message: &StoredMessage| {
             let stanza = redact(parse_stored(context, message, ids)?)?;
             Some(result_message(context, message, query, context.format_archive_id(ids, message.id), stanza))
         };
-        let mut results: Vec<_> = messages.iter().filter_map(redact).collect();
+        let mut results: Vec<_> = messages.iter().filter_map(to_result).collect();
         if query.flip_page {
             results.reverse();
         }
@@ -240,21 +276,23 @@ impl QueryHandler {
             // XEP-0059 §2.4: paging by index is not supported.
             Position::Index(_) => return Err(Condition::FeatureNotImplemented.into()),
         }
+        // Both the query form and the paging can bound the ids, and the tighter bound applies.
         let after_ids = [query.after_id.as_ref(), after];
         let before_ids = [query.before_id.as_ref(), before];
         let requested_ids: Vec<_> =
             [&after_ids[..], &before_ids, &query.ids.iter().map(Some).collect::<Vec<_>>()].concat();
-        let id = |id: Option<&String>| context.parse_archive_id(ids, id?);
-        self.check_ids_exist(context, requested_ids.into_iter().filter(Option::is_some).map(id)).await?;
-        // A query up to the present must find the newest messages, even if their ids are dated later.
+        let parse_id = |id: Option<&String>| context.parse_archive_id(ids, id?);
+        self.check_ids_exist(context, requested_ids.into_iter().filter(Option::is_some).map(parse_id)).await?;
+        // Message ids can be dated ahead of the clock. A query that ends about now must still find the newest messages,
+        // so its end is then ignored.
         let recently = DateTime::from_unix_ms(context.now().0.saturating_sub(RECENT_END_MS));
         let end = query.end.filter(|end| *end < recently || !context.are_message_ids_ahead());
         Ok(StoredQuery {
             view: View::Archived,
             peer: query.with.clone(),
-            after: after_ids.into_iter().filter_map(id).chain(query.start.and_then(last_id_before)).max(),
-            before: before_ids.into_iter().filter_map(id).chain(end.and_then(first_id_after)).min(),
-            ids: (!query.ids.is_empty()).then(|| query.ids.iter().map(Some).filter_map(id).collect()),
+            after: after_ids.into_iter().filter_map(parse_id).chain(query.start.and_then(last_id_before)).max(),
+            before: before_ids.into_iter().filter_map(parse_id).chain(end.and_then(first_id_after)).min(),
+            ids: (!query.ids.is_empty()).then(|| query.ids.iter().map(Some).filter_map(parse_id).collect()),
             limit: paging.max.unwrap_or(self.page_size_default).min(self.page_size_max),
             backwards: matches!(paging.position, Position::Last | Position::Before(_)),
         })
@@ -298,12 +336,14 @@ async fn newest_read_id(
     let is_forwards = page.is_none_or(|page| matches!(page.position, Position::First | Position::After(_)));
     let is_filtered = query.with.is_some() || !query.ids.is_empty() || query.end.is_some() || query.before_id.is_some();
     let is_count_only = page.is_some_and(|page| page.max == Some(0));
-    if is_filtered || is_count_only || !(fin.complete || is_forwards) {
+    let skips_older_messages = !is_forwards && !fin.complete;
+    if is_filtered || is_count_only || skips_older_messages {
         return Ok(None);
     }
     let start = query.start.and_then(last_id_before);
-    // A client's clock may be ahead.
-    if start.is_some_and(|before| before >= StoredId::first_at_or_after(context.now())) {
+    // If a client's clock is ahead, its query starts in the future. It cannot have the messages up to that time.
+    let starts_in_future = start.is_some_and(|before| before >= StoredId::first_at_or_after(context.now()));
+    if starts_in_future {
         return Ok(None);
     }
     let after = match page.map(|page| &page.position) {
@@ -320,16 +360,31 @@ async fn newest_read_id(
         [query.after_id.as_ref(), after].into_iter().flatten().filter_map(|id| context.parse_archive_id(ids, id));
     let query_start = after_ids.chain(start).max();
     // There may be offline messages that the client has seen neither on this page nor on earlier ones.
-    if let Some(from) = query_start.filter(|from| offline_count > 0 && session.reads_archive < Some(*from)) {
-        let after = session.reads_archive;
-        let before = Some(StoredId(from.0 + 1));
-        let between = StoredQuery { view: View::Waiting, after, before, limit: 1, ..unfiltered_query() };
-        if !context.store().log_page(&context.account.jid, &between).await?.is_empty() {
-            return Ok(None);
-        }
+    if let Some(from) = query_start
+        && offline_count > 0
+        && has_unread_offline_message(context, session, from).await?
+    {
+        return Ok(None);
     }
     let last = fin.page.last.as_deref().and_then(|id| context.parse_archive_id(ids, id));
     Ok(last.max(query_start))
+}
+
+/// Whether an offline message lies after the session's recorded read position, and at or before the id `up_to`.
+async fn has_unread_offline_message(
+    context: &Context<'_>,
+    session: &Session,
+    up_to: StoredId,
+) -> Result<bool, StoreError> {
+    let after = session.reads_archive;
+    if after >= Some(up_to) {
+        return Ok(false);
+    }
+    // The bound `before` is exclusive.
+    let before = Some(StoredId(up_to.0 + 1));
+    let between = StoredQuery { view: View::Waiting, after, before, limit: 1, ..unfiltered_query() };
+    let found = context.store().log_page(&context.account.jid, &between).await?;
+    Ok(!found.is_empty())
 }
 
 #[async_trait]
@@ -342,12 +397,21 @@ impl IqHandler for MetadataHandler {
 
 /// Builds `<metadata/>`: the first and last message in the archive of the context's account.
 pub(crate) async fn load_archive_metadata(context: &Context<'_>) -> Result<Element, StanzaError> {
-    Ok(Metadata { start: archive_bound(context, false).await?, end: archive_bound(context, true).await? }.to_element())
+    let start = archive_bound(context, Bound::Oldest).await?;
+    let end = archive_bound(context, Bound::Newest).await?;
+    Ok(Metadata { start, end }.to_element())
 }
 
-/// The oldest or the newest message.
-async fn archive_bound(context: &Context<'_>, newest: bool) -> Result<Option<BoundaryMessage>, StanzaError> {
-    let query = StoredQuery { limit: 1, backwards: newest, ..unfiltered_query() };
+/// An end of the archive.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Bound {
+    Oldest,
+    Newest,
+}
+
+/// The message at one end of the archive. `None` if the archive is empty.
+async fn archive_bound(context: &Context<'_>, bound: Bound) -> Result<Option<BoundaryMessage>, StanzaError> {
+    let query = StoredQuery { limit: 1, backwards: bound == Bound::Newest, ..unfiltered_query() };
     let found = context.store().log_page(&context.account.jid, &query).await?;
     let ids = context.load_archive_ids().await?;
     Ok(found.first().map(|message| BoundaryMessage {
@@ -369,6 +433,7 @@ async fn read_page(context: &Context<'_>, store_query: StoredQuery) -> Result<(V
     let backwards = store_query.backwards;
     let store_query = StoredQuery { limit: store_query.limit + 1, ..store_query };
     let mut messages = context.store().log_page(&context.account.jid, &store_query).await?;
+    // A backward page is truncated at its oldest end, so it is reversed for the truncation and restored afterwards.
     if backwards {
         messages.reverse();
     }

@@ -102,19 +102,22 @@ async fn load_into_cache(context: &mut Context<'_>) -> Result<(), StoreError> {
         return Ok(());
     }
     let stored = context.read_value(STORAGE_KEY).await?;
-    let read = |bytes: &[u8]| Preferences::parse(&Element::parse(bytes).ok()?).ok();
-    let preferences = match stored.as_deref().map(read) {
-        // A value is stored, but it is corrupt.
-        Some(None) => {
-            return Err(StoreError::Broken(format!(
-                "the archive preferences of {} can't be read",
-                context.account.jid
-            )));
+    let preferences = match stored {
+        Some(bytes) => {
+            let corrupt =
+                || StoreError::Broken(format!("the archive preferences of {} can't be read", context.account.jid));
+            Some(parse_stored(&bytes).ok_or_else(corrupt)?)
         }
-        found => found.flatten(),
+        None => None,
     };
     context.account.cache(CachedPreferences(preferences));
     Ok(())
+}
+
+/// Parses stored preferences. `None` if they are corrupt.
+fn parse_stored(bytes: &[u8]) -> Option<Preferences> {
+    let element = Element::parse(bytes).ok()?;
+    Preferences::parse(&element).ok()
 }
 
 fn cached_preferences<'a>(context: &'a Context<'_>) -> Option<&'a Preferences> {

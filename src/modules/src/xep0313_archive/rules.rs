@@ -15,7 +15,7 @@ const RULES: &[Rule] = &[
     (Flags::STORE,              true,  "XEP-0334 §4.4"),
     (Flags::BODY,               true,  "XEP-0313 §5.1.1"),
     // Encryption (XEP-0373, 0380, 0384), corrections (0308), retractions (0424), reactions (0444), invitations (0249).
-    (Flags::VISIBLE_CONTENT,            true,  "XEP-0313 §5.1.1: elements that supplement conversations"),
+    (Flags::VISIBLE_CONTENT,    true,  "XEP-0313 §5.1.1: elements that supplement conversations"),
     (Flags::SUBJECT,            true,  "RFC 6121 §5.2.4: a message may be nothing but its subject"),
     // Transient payloads on their own. These rows only document the default, which is not to archive.
     (Flags::RECEIPT,            false, "XEP-0184 §5.5: a receipt is about another message"),
@@ -25,8 +25,11 @@ const RULES: &[Rule] = &[
 
 /// Whether a message may be archived, judging by its type and the flags that were set when its XML was scanned.
 pub(super) fn is_archivable(stanza: &Envelope) -> bool {
-    matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal))
-        && RULES.iter().find(|(flags, ..)| stanza.flags.has(*flags)).is_some_and(|(_, is_archived, _)| *is_archived)
+    if !matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal)) {
+        return false;
+    }
+    let first_match = RULES.iter().find(|(flags, ..)| stanza.flags.has(*flags));
+    first_match.is_some_and(|(_, is_archived, _)| *is_archived)
 }
 
 #[cfg(test)]
