@@ -34,6 +34,7 @@ impl DeviceCommand {
         platforms.flat_map(|platform| [true, false].map(|is_register| Self { is_register, platform }))
     }
 
+    /// The command with this node. The error lists the valid nodes.
     pub(super) fn find(server: &AppServer, node: &str) -> Result<Self, StanzaError> {
         Self::all(server).find(|it| it.node() == node).ok_or_else(|| {
             let nodes = Vec::from_iter(Self::all(server).map(Self::node)).join(", ");
@@ -49,35 +50,38 @@ impl DeviceCommand {
         format!("{} a device ({})", if self.is_register { "Register" } else { "Unregister" }, self.platform.name())
     }
 
+    /// The form that asks a client for the command's arguments.
     fn input_form(self, server: &AppServer) -> Form {
-        // The last argument says whether the field is required.
-        let text = |name, label: &str, required| Field {
+        let optional = |name, label: &str| Field {
             kind: Some(FieldKind::TextSingle),
             label: Some(label.into()),
-            required,
+            required: false,
             ..Field::new(name, None::<String>)
         };
-        let mut fields = match (self.is_register, self.platform) {
-            (true, Platform::WebPush) => vec![
-                text("endpoint", "Endpoint", true),
-                text("p256dh", "Public key", true),
-                text("auth", "Authentication secret", true),
-            ],
-            (true, _) => vec![text("token", "Device token", true)],
-            (false, _) => vec![text("token", "Device token or endpoint", false), text("node", "Node", false)],
+        let required = |name, label: &str| Field { required: true, ..optional(name, label) };
+        let mut fields = if !self.is_register {
+            vec![optional("token", "Device token or endpoint"), optional("node", "Node")]
+        } else if self.platform == Platform::WebPush {
+            vec![
+                required("endpoint", "Endpoint"),
+                required("p256dh", "Public key"),
+                required("auth", "Authentication secret"),
+            ]
+        } else {
+            vec![required("token", "Device token")]
         };
         let options =
             Vec::from_iter(server.app_names(self.platform).into_iter().map(|value| FieldOption { label: None, value }));
-        let app = text("app", "App", self.is_register && options.len() > 1);
+        let must_choose_app = self.is_register && options.len() > 1;
         fields.extend([
-            text("device-id", "Installation id", false),
-            Field { kind: Some(FieldKind::ListSingle), options, ..app },
+            optional("device-id", "Installation id"),
+            Field { kind: Some(FieldKind::ListSingle), options, required: must_choose_app, ..optional("app", "App") },
         ]);
         Form { title: Some(self.title()), fields, ..Form::new(FormKind::Form) }
     }
 }
 
-/// Forwards a command from the service to its sender's account.
+/// Forwards a command from the service to its sender's account, as a signal whose topic is the sender's resource.
 pub(super) fn forward(
     context: &Context<'_>,
     request: &Envelope,
@@ -107,6 +111,7 @@ impl Hook<Signal> for Executor {
         let session = context.sessions().into_iter().find(|it| it.jid.resource() == &*signal.topic);
         let (Some(session), Ok(body)) = (session, Element::parse(&signal.body)) else { return Flow::Continue };
         let outcome = self.execute(context, &session.jid, &body).await;
+        // The signal carries only the id of the client's IQ, so the IQ is rebuilt in order to respond to it.
         let request = Envelope::iq(IqType::Set, body.attribute("id").unwrap_or_default(), None);
         respond(
             context,
@@ -118,11 +123,14 @@ impl Hook<Signal> for Executor {
 }
 
 impl Executor {
+    /// Executes the command in a signal's body. A request without a form gets the input form.
     async fn execute(&self, context: &mut Context<'_>, from: &Jid, body: &Element) -> IqAnswer {
         let request = Command::parse(body.children().next().ok_or(Condition::BadRequest)?)?;
         let command = DeviceCommand::find(&self.0, &request.node)?;
+        if request.action == Some(Action::Cancel) {
+            return Ok(Some(request.answer(Status::Canceled, None).to_element()));
+        }
         let (status, form) = match &request.form {
-            _ if request.action == Some(Action::Cancel) => (Status::Canceled, None),
             Some(form) if form.kind == FormKind::Cancel => (Status::Canceled, None),
             None => (Status::Executing, Some(command.input_form(&self.0))),
             Some(form) if field(form, &["muc", "channel"]).is_some() => {
@@ -139,6 +147,7 @@ impl Executor {
         Ok(Some(request.answer(status, form).to_element()))
     }
 
+    /// Saves the device in a form, and returns the address, node and secret with which the client enables it.
     async fn register(
         &self,
         context: &mut Context<'_>,
@@ -160,23 +169,25 @@ impl Executor {
 
 /// Removes the devices that match all of the form's fields.
 async fn unregister(context: &mut Context<'_>, platform: Platform, form: &Form) -> Result<(), StanzaError> {
-    let [token, installation, node, app] =
-        [TOKEN_FIELDS, INSTALLATION_FIELDS, &["node"], &["app"]].map(|names| field(form, names));
+    let token = field(form, TOKEN_FIELDS);
+    let installation = field(form, INSTALLATION_FIELDS);
+    let node = field(form, &["node"]);
+    let app = field(form, &["app"]);
     if token.or(installation).or(node).is_none() {
         return Err(bad_request("One of the fields token, device-id and node is required."));
     }
-    let is_selected = |it: &Registration| {
-        it.native.as_ref().is_some_and(|native| {
-            native.address.platform == platform
-                // An APNs token is hexadecimal, in either case.
-                && token.is_none_or(|token| token.eq_ignore_ascii_case(&native.address.token))
-                && (installation.is_none() || installation == native.installation.as_deref())
-                && (node.is_none() || node == it.target.node.as_deref())
-                && app.is_none_or(|app| app == native.address.app)
-        })
+    let is_selected = |registration: &Registration| {
+        let Some(native) = &registration.native else { return false };
+        native.address.platform == platform
+            // An APNs token is hexadecimal, in either case.
+            && token.is_none_or(|token| token.eq_ignore_ascii_case(&native.address.token))
+            && (installation.is_none() || installation == native.installation.as_deref())
+            && (node.is_none() || node == registration.target.node.as_deref())
+            && app.is_none_or(|app| app == native.address.app)
     };
-    match stored::remove(context, is_selected).await? {
-        0 => Err(StanzaError::new(Condition::ItemNotFound).with_text("This account has no such device.")),
-        _ => Ok(()),
+    let removed_count = stored::remove(context, is_selected).await?;
+    if removed_count == 0 {
+        return Err(StanzaError::new(Condition::ItemNotFound).with_text("This account has no such device."));
     }
+    Ok(())
 }

@@ -25,12 +25,14 @@ use crate::entity::{parse_boolean, service_address};
 pub(super) const TAKEOVER_SIGNAL: &str = "push-takeover";
 /// A token has more than one holder only if `share_tokens` was on.
 const HOLDERS_PER_TAKEOVER_MAX: u32 = 32;
+/// The most other tabs that a browser's registration records.
 const OTHER_RESOURCES_MAX: usize = 8;
 
 /// The names of the token's field. `device_id` is MongooseIM's.
 pub(super) const TOKEN_FIELDS: &[&str] = &["token", "endpoint", "device_id"];
 pub(super) const INSTALLATION_FIELDS: &[&str] = &["device-id", "android-id"];
 
+/// A host's built-in app server, `push.DOMAIN`.
 pub(super) struct AppServer {
     pub(super) address: BareJid,
     pub(super) gateway: Arc<dyn PushGateway>,
@@ -106,10 +108,7 @@ impl AppServer {
         let app = self.select_app(platform, field(form, &["app"]))?;
         let mut address =
             Device { app, platform, token: token.into(), p256dh: key("p256dh")?.into(), auth: key("auth")?.into() };
-        let is_silent = match field(form, &["silent"]).map_or(Some(false), parse_boolean) {
-            Some(true) if is_browser => return Err(bad_request("Web Push has no silent notifications.")),
-            value => value.ok_or_else(|| bad_request("The field silent must be true or false."))?,
-        };
+        let is_silent = read_silent_field(form, platform)?;
         // Clients register at every login, and the gateway's check may wait for DNS. So only a new device is checked.
         let is_known = stored::load_valid(context)
             .await?
@@ -131,6 +130,7 @@ impl AppServer {
         }))
     }
 
+    /// The name of a device's app. The client may omit it if the platform has only one app.
     fn select_app(&self, platform: Platform, requested: Option<&str>) -> Result<String, StanzaError> {
         match (requested, self.app_names(platform).as_slice()) {
             (_, []) => Err(bad_request(format!("No app on this server uses {}.", platform.name()))),
@@ -158,20 +158,14 @@ impl AppServer {
         if new.target.node.is_none() {
             new.target.node = Some(new_node(context, &new, &kept));
         }
-        let mut holders = Vec::new();
-        if let Some(key) = token_hash.as_deref().map(stored::token_key)
-            && !self.share_tokens
-        {
-            holders =
-                context.store().data_by_account(&context.host.domain, &key, None, HOLDERS_PER_TAKEOVER_MAX).await?;
-        }
+        let holders = self.holders_to_evict(context, token_hash.as_deref()).await?;
         let relay = [Jid::from_parts(token_hash.as_deref(), self.address.domain(), None)
             .map_err(|_| Condition::InternalServerError)?];
         let is_already_newest = all.last() == Some(&new);
         if !is_already_newest {
             stored::save_with(context, kept, new.clone(), self.registrations_max).await?;
         }
-        for (holder, _) in holders.iter().filter(|(holder, _)| *holder != context.account.jid) {
+        for holder in &holders {
             context.signal(TAKEOVER_SIGNAL, holder.as_str(), Default::default(), &relay);
         }
         let mut histories = Histories::take(context.account, &all);
@@ -180,8 +174,36 @@ impl AppServer {
         context.count_event("push", "registered", usize::from(replaced.is_empty()));
         Ok(new)
     }
+
+    /// The other accounts that hold a token, and must give it up. There are none if accounts may share tokens.
+    async fn holders_to_evict(
+        &self,
+        context: &Context<'_>,
+        token_hash: Option<&str>,
+    ) -> Result<Vec<BareJid>, StanzaError> {
+        let Some(token_hash) = token_hash else { return Ok(Vec::new()) };
+        if self.share_tokens {
+            return Ok(Vec::new());
+        }
+        let key = stored::token_key(token_hash);
+        let after = None;
+        let values =
+            context.store().data_by_account(&context.host.domain, &key, after, HOLDERS_PER_TAKEOVER_MAX).await?;
+        Ok(values.into_iter().map(|(holder, _)| holder).filter(|holder| *holder != context.account.jid).collect())
+    }
 }
 
+/// Whether the form asks for notifications without an alert. The default is no.
+fn read_silent_field(form: &Form, platform: Platform) -> Result<bool, StanzaError> {
+    let Some(value) = field(form, &["silent"]) else { return Ok(false) };
+    let is_silent = parse_boolean(value).ok_or_else(|| bad_request("The field silent must be true or false."))?;
+    if is_silent && platform == Platform::WebPush {
+        return Err(bad_request("Web Push has no silent notifications."));
+    }
+    Ok(is_silent)
+}
+
+/// The device that the account has registered earlier under the requested node.
 async fn registered_device(
     context: &mut Context<'_>,
     requested: &Registration,
@@ -229,13 +251,20 @@ fn new_node(context: &Context<'_>, new: &Registration, others: &[Registration]) 
 #[async_trait]
 impl Hook<Signal> for AppServer {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
-        if context.account.jid.domain() == self.address.domain() {
-            // This is the relay address, which passes the signal on to the earlier holder.
-            context.signal(TAKEOVER_SIGNAL, "", Default::default(), Jid::parse(&signal.topic).ok().as_slice());
-        } else if let Some(hash) = signal.from.local()
-            && signal.from.domain() == self.address.domain()
-            && let Err(error) = stored::remove(context, |it| it.token_hash().as_deref() == Some(hash)).await
-        {
+        let is_relay = context.account.jid.domain() == self.address.domain();
+        if is_relay {
+            let earlier_holder = Jid::parse(&signal.topic).ok();
+            context.signal(TAKEOVER_SIGNAL, "", Default::default(), earlier_holder.as_slice());
+            return Flow::Continue;
+        }
+        // This account is the earlier holder. The local part of the relay's address is the token's hash.
+        let Some(hash) = signal.from.local() else { return Flow::Continue };
+        let is_from_relay = signal.from.domain() == self.address.domain();
+        if !is_from_relay {
+            return Flow::Continue;
+        }
+        let outcome = stored::remove(context, |it| it.token_hash().as_deref() == Some(hash)).await;
+        if let Err(error) = outcome {
             tracing::warn!(account = %context.account.jid, %error, "cannot remove a device that another account has registered; check the database");
         }
         Flow::Continue
@@ -248,9 +277,12 @@ impl IqHandler for AppServer {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let DeadToken { node, token, since } =
             DeadToken::from_element(&request.payload()?).ok_or(Condition::BadRequest)?;
-        let is_dead = |it: &Registration| {
-            it.target.node.as_ref() == Some(&node)
-                && it.native.as_ref().is_some_and(|it| it.address.token == token && it.registered_at <= since)
+        // A device that has registered again since the token was found dead stays.
+        let is_dead = |registration: &Registration| {
+            let Some(native) = &registration.native else { return false };
+            registration.target.node.as_ref() == Some(&node)
+                && native.address.token == token
+                && native.registered_at <= since
         };
         let count = stored::remove(context, is_dead).await?;
         context.count_event("push", "unregistered", count);

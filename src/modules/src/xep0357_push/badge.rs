@@ -23,8 +23,8 @@ pub(crate) async fn unread_total_changed(context: &mut Context<'_>) {
     }
 }
 
-/// The inbox's unread total. Without the inbox, the messages that the device has missed, or the offline messages if
-/// they are more.
+/// The number for the badge, which is the inbox's unread total. On a host without the inbox, it is the larger of
+/// `missed_messages` and the number of offline messages. `None` if the store fails.
 pub(super) async fn count(context: &mut Context<'_>, missed_messages: u64) -> Option<u64> {
     let count = match crate::xep0430_inbox::unread_total(context).await.transpose() {
         Some(total) => total,

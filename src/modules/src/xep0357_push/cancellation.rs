@@ -1,5 +1,7 @@
-//! Cancels notifications that still wait, as they do during a provider's outage: those of a retracted message, and
-//! those of a registration that has ended, which a phone's next user must not get.
+//! Cancels notifications that are still queued, as they are during a provider's outage.
+//!
+//! A retracted message's notifications are cancelled. So are those of a registration that has ended, because the
+//! phone's next user must not get them.
 
 use std::sync::Arc;
 
@@ -10,6 +12,7 @@ use vesta_engine::push::{Content, PushGateway};
 use super::history::Histories;
 use super::{Config, stored};
 
+/// Cancels the gateway's queued notifications when a device or a whole account is removed.
 struct Canceller(Arc<dyn PushGateway>);
 
 pub(super) fn register(hooks: &mut Hooks, gateway: Arc<dyn PushGateway>) {
@@ -34,7 +37,8 @@ impl Hook<Signal> for Canceller {
             tracing::warn!(account = %context.account.jid, %error, "cannot load push registrations; check the database");
             Default::default()
         });
-        self.0.cancel(&context.account.jid, &|it| stored::enabled_tokens(&all).all(|token| token != it.device.token));
+        let is_enabled = |token: &str| stored::enabled_tokens(&all).any(|enabled| enabled == token);
+        self.0.cancel(&context.account.jid, &|queued| !is_enabled(&queued.device.token));
         Flow::Continue
     }
 }

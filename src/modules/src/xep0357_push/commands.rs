@@ -109,6 +109,7 @@ struct Device {
     registered: Time,
 }
 
+/// The id by which commands name a device: the start of its token's hash. `None` for a third-party registration.
 fn device_id(registration: &Registration) -> Option<String> {
     Some(registration.token_hash()?.chars().take(DEVICE_ID_DIGITS).collect())
 }
@@ -139,6 +140,7 @@ struct OneDevice {
 }
 
 impl OneDevice {
+    /// Checks that the account exists, and that the caller may manage it.
     async fn check(&self, call: &CommandContext) -> Result<()> {
         call.require_account(&self.account).await?;
         call.require_may_manage(&self.account).await

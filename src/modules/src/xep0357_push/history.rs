@@ -33,23 +33,27 @@ pub(super) enum Admission {
     Deferred(Option<Duration>),
 }
 
+/// The use of one quota in the current period.
 #[derive(Default)]
 struct Quota {
     used: u8,
     deferred: Vec<Content>,
 }
 
+/// One registration's recent notifications.
 #[derive(Default)]
 pub(super) struct History {
     period_start: Timestamp,
     /// For calls, messages and badges.
     quotas: [Quota; 3],
+    /// Whether a timer will end the current period.
     has_timer: bool,
     newest_stored_id: u64,
+    /// The hashes of the latest room messages, newest first.
     room_messages: VecDeque<u64>,
     /// The number of messages since the device was last active.
     pub(super) missed_messages: u64,
-    /// The last badge that was sent since then.
+    /// The last badge that was sent since the device was last active.
     pub(super) badge: Option<u64>,
 }
 
@@ -87,7 +91,8 @@ impl History {
         }
         quota.deferred.retain(|it| it.conversation != content.conversation);
         quota.deferred.push(content.clone());
-        quota.deferred.drain(..quota.deferred.len().saturating_sub(DEFERRED_MAX));
+        let excess = quota.deferred.len().saturating_sub(DEFERRED_MAX);
+        quota.deferred.drain(..excess);
         let needs_timer = !self.has_timer;
         self.has_timer = true;
         Admission::Deferred(needs_timer.then_some(remaining))
@@ -125,6 +130,7 @@ impl Histories {
         histories
     }
 
+    /// Returns the histories to the account's cache, with an estimate of their size.
     pub(super) fn put_back(self, account: &mut Account) {
         const ENTRY_BYTES: usize = size_of::<(Target, History)>() + ROOM_MESSAGES_REMEMBERED * size_of::<u64>();
         let bytes = self.0.iter().map(|(target, _)| ENTRY_BYTES + target.node.as_ref().map_or(0, String::len)).sum();
@@ -142,11 +148,13 @@ impl Histories {
 
     /// The history of a registration, which is created if it is missing.
     pub(super) fn of(&mut self, target: &Target) -> &mut History {
-        let at = self.0.iter().position(|(it, _)| it == target).unwrap_or(self.0.len());
-        if at == self.0.len() {
+        let known = self.0.iter().position(|(it, _)| it == target);
+        let index = known.unwrap_or(self.0.len());
+        if known.is_none() {
             self.0.reserve_exact(1);
             self.0.push((target.clone(), History::default()));
         }
-        &mut self.0[at].1
+        let (_, history) = &mut self.0[index];
+        history
     }
 }

@@ -20,9 +20,11 @@ use crate::xep0492_notification_settings::{self as settings, Level};
 /// Bounds the parsing when a session with a long queue is detached.
 const UNACKED_EXAMINED_MAX: usize = 128;
 
+/// Watches an account's messages and sessions, and notifies its sleeping devices.
 #[derive(Clone)]
 pub(super) struct Notifier(pub(super) Arc<Config>, pub(super) Arc<RoomTitles>);
 
+/// The account's valid registrations. If the store fails, this logs the error and returns none.
 async fn load_registrations(context: &mut Context<'_>) -> Registrations {
     stored::load_valid(context).await.unwrap_or_else(|error| {
         tracing::warn!(account = %context.account.jid, %error, "cannot load push registrations; check the database");
@@ -80,12 +82,15 @@ async fn is_muted(context: &mut Context<'_>, registration: &Registration, summar
 /// The key by which a repeated message is recognized. `None` if the message has no id for that.
 fn message_key(stanza: &Envelope, Content { sender, id, body, .. }: &Content) -> Option<MessageKey> {
     let stored_id = stanza.stored_id();
-    let hasher = BuildHasherDefault::<DefaultHasher>::new();
-    if is_groupchat(stanza) {
-        (stored_id > 0 || id.is_some()).then(|| MessageKey::Room(hasher.hash_one((stored_id, sender, id, body))))
-    } else {
-        (stored_id > 0).then_some(MessageKey::Stored(stored_id))
+    let is_stored = stored_id > 0;
+    if !is_groupchat(stanza) {
+        return is_stored.then_some(MessageKey::Stored(stored_id));
     }
+    if !is_stored && id.is_none() {
+        return None;
+    }
+    let hasher = BuildHasherDefault::<DefaultHasher>::new();
+    Some(MessageKey::Room(hasher.hash_one((stored_id, sender, id, body))))
 }
 
 /// The content for a native device, which shows a contact by the name in the user's roster.
@@ -128,11 +133,11 @@ impl Notifier {
             let is_native = registration.native.is_some();
             // A third-party notification is a wake-up, which the client needs again when it loses its connection.
             let may_repeat = !is_native && (is_unacked || !is_groupchat(stanza));
-            if !may_repeat
-                && let Some(key) = key
-                && !history.insert(key)
-            {
-                continue;
+            if !may_repeat && let Some(key) = key {
+                let is_new = history.insert(key);
+                if !is_new {
+                    continue;
+                }
             }
             if is_muted(context, registration, &summary).await {
                 context.count_event("push", "muted", 1);
@@ -142,7 +147,8 @@ impl Notifier {
             let content = if is_native {
                 native_content(context, &summary).await
             } else {
-                // Without a conversation, one deferred notification stands for all.
+                // A deferred notification replaces the earlier one of its conversation. A third-party app server needs
+                // only one in all, so its notifications name no conversation.
                 Content { conversation: None, retraction_keys: Default::default(), ..summary.content.clone() }
             };
             self.send_or_defer(context, registration, history, content).await;
@@ -150,6 +156,7 @@ impl Notifier {
         histories.put_back(context.account);
     }
 
+    /// Sends a notification now if the rate limit allows it, and otherwise at the end of the period.
     async fn send_or_defer(
         &self,
         context: &mut Context<'_>,
@@ -160,16 +167,20 @@ impl Notifier {
         let Admission::Deferred(delay) = history.admit(&content, context.now()) else {
             return self.send(context, registration, history, content).await;
         };
-        let timer = || Arc::new(PeriodEnd { notifier: self.clone(), target: registration.target.clone() });
-        if let Some(delay) = delay
-            && context.call_after(delay, timer()).is_err()
-        {
-            history.timer_failed();
-            return context.count_event("push", "dropped", 1);
+        if let Some(delay) = delay {
+            let timer = Arc::new(PeriodEnd { notifier: self.clone(), target: registration.target.clone() });
+            let is_scheduled = context.call_after(delay, timer).is_ok();
+            if !is_scheduled {
+                history.timer_failed();
+                context.count_event("push", "dropped", 1);
+                return;
+            }
         }
         context.count_event("push", "deferred", 1);
     }
 
+    /// Publishes a notification to a third-party app server, or passes it to the gateway with the current badge. A
+    /// badge update is skipped if the number is unknown or unchanged.
     async fn send(
         &self,
         context: &mut Context<'_>,
@@ -191,7 +202,8 @@ impl Notifier {
         let account = context.account.jid.clone();
         let node = registration.target.node.clone().unwrap_or_default();
         let notification = Notification { account, node, device: native.address.clone(), content };
-        match Box::pin(self.1.get(context, notification.content.conversation.as_deref())).await {
+        let Self(_, room_titles) = self;
+        match Box::pin(room_titles.get(context, notification.content.conversation.as_deref())).await {
             Some(title) => gateway.0.send_from_room(notification, title),
             None => gateway.0.send(notification),
         }
@@ -277,17 +289,18 @@ async fn unacked_to_notify(
     session: &Session,
     registration: &Registration,
 ) -> Vec<Arc<Envelope>> {
-    let mut kinds = Vec::new();
+    let mut kinds_found = Vec::new();
     let mut found = Vec::new();
     let unacked = context.unacked_stanzas(session).into_iter().rev().filter(|it| is_notifiable(context, it));
     let unacked = Vec::from_iter(unacked.take(UNACKED_EXAMINED_MAX));
     for stanza in unacked {
         let Some(summary) = Summary::new(context, &stanza) else { continue };
         let kind = (summary.content.kind, summary.is_alert);
-        if !kinds.contains(&kind) && !is_muted(context, registration, &summary).await {
-            kinds.push(kind);
+        if !kinds_found.contains(&kind) && !is_muted(context, registration, &summary).await {
+            kinds_found.push(kind);
             found.insert(0, stanza);
-            if registration.native.is_none() {
+            let is_third_party = registration.native.is_none();
+            if is_third_party {
                 break;
             }
         }

@@ -34,6 +34,7 @@ impl Target {
     }
 }
 
+/// A client's request to have notifications sent to an app server.
 #[derive(Clone, PartialEq)]
 pub(super) struct Registration {
     pub(super) target: Target,
@@ -95,6 +96,7 @@ impl Registration {
         self.native.as_ref().map(|native| native.address.token.as_str())
     }
 
+    /// The device id that the client sent when it logged in with SASL2.
     fn login_device(&self) -> Option<&str> {
         self.device.as_deref().filter(|id| !id.is_empty())
     }
@@ -109,17 +111,18 @@ impl Registration {
 
     /// Whether two native devices are one installation of an app. `None` if they have no ids to compare.
     pub(super) fn is_same_installation(&self, other: &Self) -> Option<bool> {
-        match (&self.native, &other.native) {
-            (Some(ours), Some(theirs)) if ours.address.app == theirs.address.app => {
-                let ids = ours.installation.as_deref().zip(theirs.installation.as_deref());
-                ids.or(self.login_device().zip(other.login_device())).map(|(ours, theirs)| ours == theirs)
-            }
-            _ => Some(false),
+        let (Some(ours), Some(theirs)) = (&self.native, &other.native) else { return Some(false) };
+        if ours.address.app != theirs.address.app {
+            return Some(false);
         }
+        if let (Some(our_id), Some(their_id)) = (&ours.installation, &theirs.installation) {
+            return Some(our_id == their_id);
+        }
+        Some(self.login_device()? == other.login_device()?)
     }
 
-    /// Identifies a native device's token without revealing it. A browser's secret is included, so its endpoint alone
-    /// takes nothing over.
+    /// Identifies a native device's token without revealing it. The hash covers a browser's secret too, so that an
+    /// account that knows only the endpoint cannot take the device over.
     pub(super) fn token_hash(&self) -> Option<String> {
         let Device { platform, token, auth, .. } = &self.native.as_ref()?.address;
         Some(hash_name(&format!("{} {token}{auth}", platform.name())))

@@ -16,6 +16,7 @@ const TITLE_CHARS_MAX: usize = 100;
 
 #[derive(Default)]
 struct Cache {
+    /// The number of the period in which the titles were loaded: the time divided by `PERIOD_MS`.
     period: u64,
     titles: HashMap<BareJid, Arc<OnceCell<String>>>,
 }
@@ -38,9 +39,14 @@ impl RoomTitles {
             });
             title.as_deref().unwrap_or(name).chars().take(TITLE_CHARS_MAX).collect()
         };
-        Some(self.cell(&room, context.now().0 / PERIOD_MS).get_or_init(load).await.clone())
+        let period = context.now().0 / PERIOD_MS;
+        let cell = self.cell(&room, period);
+        let title = cell.get_or_init(load).await;
+        Some(title.clone())
     }
 
+    /// The cell for a room's title, through which concurrent callers share one read. An outdated or full cache is
+    /// emptied first.
     fn cell(&self, room: &BareJid, period: u64) -> Arc<OnceCell<String>> {
         let mut cache = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if cache.period != period || cache.titles.len() >= ROOMS_MAX {

@@ -35,16 +35,19 @@ impl Service for AppServer {
     }
 
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
-        if stanza.kind.may_be_answered()
-            && !matches!(stanza.kind, StanzaType::Presence(_))
-            && let Some(outcome) = self.dispatch(context, &stanza).transpose()
-        {
+        if !stanza.kind.may_be_answered() || matches!(stanza.kind, StanzaType::Presence(_)) {
+            return;
+        }
+        // A command has no response here, because `dispatch` forwards it to the sender's account.
+        let response = self.dispatch(context, &stanza).transpose();
+        if let Some(outcome) = response {
             respond(context, &stanza, outcome.map(Some).map_err(Into::into));
         }
     }
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
-        commands::answer(self, context, &request.payload_element().ok().flatten().ok_or(Condition::BadRequest)?).await
+        let payload = request.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
+        commands::answer(self, context, &payload).await
     }
 
     /// An account's devices are its own values, which are deleted with it.
@@ -62,12 +65,11 @@ impl AppServer {
             return Err(Condition::ServiceUnavailable.into());
         };
         let forbidden = |text| Err(StanzaError::new(Condition::Forbidden).with_text(text));
+        let is_own_user = from.domain() == context.host.domain && from.local().is_some();
         match (kind, payload.namespace()) {
             (IqType::Get, ns::DISCO_INFO) => Ok(Some(self.disco_info(payload.attribute("node"))?.to_element())),
             (IqType::Get, ns::DISCO_ITEMS) => Ok(Some(self.disco_items(payload.attribute("node"))?.to_element())),
-            _ if from.domain() != context.host.domain || from.local().is_none() => {
-                forbidden("This app server serves only its own domain's users.")
-            }
+            _ if !is_own_user => forbidden("This app server serves only its own domain's users."),
             (IqType::Set, ns::COMMANDS) => ad_hoc::forward(context, stanza, from, payload).map(|()| None),
             (_, ns::PUBSUB | ns::PUBSUB_OWNER) => {
                 forbidden("Only the server creates nodes and publishes notifications here.")
@@ -104,7 +106,9 @@ impl AppServer {
         form.fields.extend(lists.into_iter().filter(|it| !it.values.is_empty()));
         let keys =
             Vec::from_iter(self.gateway.apps().into_iter().filter_map(|app| Some((app.name, app.vapid_public_key?))));
-        form.fields.extend(keys.first().map(|(_, key)| Field::new("vapid-public-key", [key])));
+        if let Some((_, first_key)) = keys.first() {
+            form.fields.push(Field::new("vapid-public-key", [first_key]));
+        }
         form.fields.extend(keys.iter().map(|(app, key)| Field::new(&format!("vapid-public-key#{app}"), [key])));
         form
     }

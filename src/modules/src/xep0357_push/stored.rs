@@ -81,6 +81,7 @@ pub(super) fn cached(context: &Context<'_>) -> Option<Registrations> {
     context.account.cached().map(|Cached(all)| all.clone())
 }
 
+/// Loads all registrations, including those of earlier credential generations.
 pub(super) async fn load_all(context: &mut Context<'_>) -> Result<Registrations, StoreError> {
     if let Some(all) = cached(context) {
         return Ok(all);
@@ -89,25 +90,36 @@ pub(super) async fn load_all(context: &mut Context<'_>) -> Result<Registrations,
     Ok(cache(context, parse(&value)?, value.len()))
 }
 
+/// Caches a list unless it is empty, and returns it in its shared form.
 fn cache(context: &mut Context<'_>, all: Vec<Registration>, stored_bytes: usize) -> Registrations {
     let all = Registrations::from(all);
     if !all.is_empty() {
-        context.account.cache_sized(Cached(all.clone()), size_of_val(&*all) + 2 * stored_bytes);
+        // The strings and elements on the heap are estimated at twice the size of the stored XML.
+        let heap_bytes = 2 * stored_bytes;
+        context.account.cache_sized(Cached(all.clone()), size_of_val(&*all) + heap_bytes);
     }
     all
 }
 
+/// The changes that remove the keys of the tokens that only `earlier` has, and add those that only `current` has.
+fn token_key_changes(earlier: &[Registration], current: &[Registration]) -> Vec<Change> {
+    let token_hashes = |all: &[Registration]| BTreeSet::from_iter(all.iter().filter_map(Registration::token_hash));
+    let before = token_hashes(earlier);
+    let after = token_hashes(current);
+    let removed = before.difference(&after).map(|hash| Change::DataRemove { key: token_key(hash) });
+    let added = after.difference(&before).map(|hash| Change::DataPut { key: token_key(hash), value: "".into() });
+    removed.chain(added).collect()
+}
+
+/// Replaces the account's list. Then updates what depends on the list: the queued notifications, the sessions' right
+/// to hibernate, and the cache.
 pub(super) async fn save(context: &mut Context<'_>, all: Vec<Registration>) -> Result<(), StoreError> {
-    let tokens = |all: &[Registration]| BTreeSet::from_iter(all.iter().filter_map(Registration::token_hash));
     let earlier = load_all(context).await?;
-    let before = tokens(&earlier);
-    let after = tokens(&all);
     let value = Element::new("", "push").with_children(all.iter().map(Registration::to_element)).to_bytes("");
     let key = STORAGE_KEY.to_owned();
     let stored_bytes = value.len();
     let mut changes = vec![if all.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } }];
-    changes.extend(before.difference(&after).map(|it| Change::DataRemove { key: token_key(it) }));
-    changes.extend(after.difference(&before).map(|it| Change::DataPut { key: token_key(it), value: "".into() }));
+    changes.extend(token_key_changes(&earlier, &all));
     context.account.forget_cached::<Cached>();
     context.account.forget_cached::<ValidAt>();
     context.write(changes).await?;
@@ -131,7 +143,9 @@ pub(super) async fn save_with(
 ) -> Result<(), StoreError> {
     all.retain(|it| it.target != new.target);
     all.push(new);
-    all.drain(..all.len().saturating_sub(limit.max(1)));
+    // The new registration stays even if the limit is 0.
+    let excess = all.len().saturating_sub(limit.max(1));
+    all.drain(..excess);
     save(context, all).await
 }
 

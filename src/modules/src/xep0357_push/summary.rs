@@ -25,10 +25,12 @@ pub(super) fn is_groupchat(stanza: &Envelope) -> bool {
 
 /// Whether a stanza is a message that should trigger a push notification.
 pub(super) fn is_notifiable(context: &Context<'_>, stanza: &Envelope) -> bool {
-    let (flags, Some(from)) = (stanza.flags, &stanza.from) else { return false };
+    let Some(from) = &stanza.from else { return false };
+    let flags = stanza.flags;
     let has_content = flags.has(Flags::BODY) || flags.has(Flags::VISIBLE_CONTENT);
     match stanza.kind {
-        // Both arms exclude a room's history and the echo of the user's own messages.
+        // A room's history and the echo of the user's own messages cause no notification. This arm is for a room's
+        // subscriber, and the next one is for an occupant.
         StanzaType::Message(_) if flags.has(Flags::FEED) => {
             has_content && !flags.has(Flags::DELAY) && !feed::is_authored_by(stanza, &context.account.jid)
         }
@@ -62,23 +64,55 @@ fn has_child_in(message: &Element, namespaces: &[&str]) -> bool {
     message.children().any(|child| namespaces.contains(&child.namespace()))
 }
 
-/// The keys by which a retraction can name a message, and the key that the message names if it is a retraction itself.
-/// A key covers the author and an id. The last key is for the room, which announces a moderator's retraction.
-fn retraction_keys(message: &Element, from: &Jid, is_from_occupant: bool) -> ([u64; 4], Option<u64>) {
+/// Stands for a missing id, and for a missing retraction key.
+const MISSING: u64 = 0;
+
+/// The hash of an author's address and of a message's hashed id.
+fn retraction_key(author: &str, id_hash: u64) -> u64 {
+    if id_hash == MISSING {
+        return MISSING;
+    }
+    digest128(&[author.as_bytes(), &id_hash.to_be_bytes()]) as u64
+}
+
+/// What links a message and its retraction.
+struct RetractionKeys {
+    /// The keys by which a later retraction can name this message.
+    own: [u64; 4],
+    /// The key that this message names, if it is a retraction.
+    retracted: Option<u64>,
+}
+
+fn retraction_keys(message: &Element, from: &Jid, is_from_occupant: bool) -> RetractionKeys {
     let summary = inbox::Summary::of(message);
     let author = if is_from_occupant { from.as_str() } else { from.bare_str() };
-    // The value 0 stands for a missing id, and for a missing key.
-    let key =
-        |author: &str, id: u64| if id == 0 { 0 } else { digest128(&[author.as_bytes(), &id.to_be_bytes()]) as u64 };
     if let inbox::Kind::Retraction(target) = summary.kind {
-        return ([0; 4], Some(key(author, target)));
+        return RetractionKeys { own: [MISSING; 4], retracted: Some(retraction_key(author, target)) };
     }
-    let is_assigned_by_room =
-        |it: &&Element| it.is(ns::STANZA_ID, "stanza-id") && it.attribute("by") == Some(from.bare_str());
+    let room = from.bare_str();
+    let is_assigned_by_room = |it: &&Element| it.is(ns::STANZA_ID, "stanza-id") && it.attribute("by") == Some(room);
     let stanza_id =
-        message.children().find(is_assigned_by_room).and_then(|it| it.attribute("id")).map_or(0, inbox::hash);
+        message.children().find(is_assigned_by_room).and_then(|it| it.attribute("id")).map_or(MISSING, inbox::hash);
     let [id, origin_id] = summary.id_hashes;
-    ([key(author, id), key(author, origin_id), key(author, stanza_id), key(from.bare_str(), stanza_id)], None)
+    let own = [
+        retraction_key(author, id),
+        retraction_key(author, origin_id),
+        retraction_key(author, stanza_id),
+        // A moderator's retraction comes from the room itself.
+        retraction_key(room, stanza_id),
+    ];
+    RetractionKeys { own, retracted: None }
+}
+
+/// Whether a call proposal in this message may still ring. A message that is not stored counts as recent.
+fn is_recent_enough_to_ring(context: &Context<'_>, stanza: &Envelope) -> bool {
+    let is_stored = stanza.stored_id() > 0;
+    if !is_stored {
+        return true;
+    }
+    let arrived_at = StoredId(stanza.stored_id()).arrival_time();
+    let age_ms = context.now().0.saturating_sub(arrived_at.0);
+    age_ms < CALL_AGE_MS_MAX
 }
 
 /// A parsed message.
@@ -96,6 +130,7 @@ pub(super) struct Summary {
 }
 
 impl Summary {
+    /// Parses a message. `None` if it has no sender or is malformed.
     pub(super) fn new(context: &Context<'_>, stanza: &Envelope) -> Option<Self> {
         let inner =
             if stanza.flags.has(Flags::FEED) { mucsub::unwrap(stanza).map(|(_, message)| message) } else { None };
@@ -105,11 +140,10 @@ impl Summary {
         let is_private = !is_groupchat(stanza) && is_local_room(context, &from);
         let is_from_occupant = is_private || is_groupchat(stanza);
         let is_encrypted = has_child_in(&message, &ENCRYPTION_NAMESPACES);
-        let is_recent = stanza.stored_id() == 0
-            || context.now().0.saturating_sub(StoredId(stanza.stored_id()).arrival_time().0) < CALL_AGE_MS_MAX;
+        let is_recent = is_recent_enough_to_ring(context, stanza);
         let call = if is_recent && !is_groupchat(stanza) { message.child(ns::JINGLE_MESSAGE, "propose") } else { None };
         let body = message.child(ns::CLIENT, "body").map(Element::text).filter(|it| !is_encrypted && !it.is_empty());
-        let (retraction_keys, retracted_key) = retraction_keys(&message, &from, is_from_occupant);
+        let keys = retraction_keys(&message, &from, is_from_occupant);
         let content = Content {
             kind: if call.is_some() { Kind::Call } else { Kind::Message },
             sender: Some(from.to_string()),
@@ -118,7 +152,7 @@ impl Summary {
             body: body.map(|it| it.chars().take(BODY_CHARS_MAX).collect()),
             id: call.unwrap_or(&message).attribute("id").filter(|id| id.len() <= ID_BYTES_MAX).map(str::to_owned),
             badge: None,
-            retraction_keys,
+            retraction_keys: keys.own,
         };
         Some(Self {
             is_alert: is_alert(&message),
@@ -126,7 +160,7 @@ impl Summary {
             from,
             is_from_occupant,
             is_encrypted,
-            retracted_key,
+            retracted_key: keys.retracted,
             content,
         })
     }

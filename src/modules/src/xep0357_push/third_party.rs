@@ -17,6 +17,7 @@ use super::{Config, NAMESPACE, stored};
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(15);
 const BODY_CHARS_MAX: usize = 200;
 
+/// The form that describes a message to the app server. It has the sender and the text only if configured.
 fn summary_form(config: &Config, content: &Content) -> Form {
     let sender = if config.include_sender { content.sender.as_ref() } else { None };
     let body = if config.include_body { content.body.as_ref() } else { None };
@@ -26,11 +27,16 @@ fn summary_form(config: &Config, content: &Content) -> Form {
         ("last-message-sender", sender.map_or("", |it| it.as_str())),
         ("last-message-body", &body),
     ];
-    let fields =
-        fields.into_iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| Field::new(name, [value]));
-    fields.fold(Form::of_type(FormKind::Submit, "urn:xmpp:push:summary"), Form::with)
+    let mut form = Form::of_type(FormKind::Submit, "urn:xmpp:push:summary");
+    for (name, value) in fields {
+        if !value.is_empty() {
+            form = form.with(Field::new(name, [value]));
+        }
+    }
+    form
 }
 
+/// Sends a notification to the registration's app server, without waiting for the response.
 pub(super) fn publish(context: &mut Context<'_>, config: &Config, registration: &Registration, content: &Content) {
     let Registration { target, publish_options, .. } = registration;
     let summary = summary_form(config, content);
@@ -41,8 +47,12 @@ pub(super) fn publish(context: &mut Context<'_>, config: &Config, registration: 
         publish_options.clone().map(|form| Element::new(ns::PUBSUB, "publish-options").with_child(form));
     let request = Element::new(ns::PUBSUB, "pubsub").with_child(publish).with_children(publish_options);
     let handler = Arc::new(ResponseHandler { errors_max: config.errors_max, target: target.clone() });
-    let is_sent = context.domain_kind(target.service.domain()).is_some()
-        && context.request(IqType::Set, target.service.clone(), &request, PUBLISH_TIMEOUT, handler).is_ok();
+    let is_reachable = context.domain_kind(target.service.domain()).is_some();
+    if !is_reachable {
+        context.count_event("push", "dropped", 1);
+        return;
+    }
+    let is_sent = context.request(IqType::Set, target.service.clone(), &request, PUBLISH_TIMEOUT, handler).is_ok();
     context.count_event("push", if is_sent { "sent" } else { "dropped" }, 1);
 }
 
@@ -70,11 +80,14 @@ impl Hook<IqResponse> for ResponseHandler {
         if stanza.as_ref().is_none_or(|response| response.kind.is_error()) {
             context.count_event("push", "failed", 1);
         }
-        // A success resets the count, and a permanent error raises it. A timeout or a temporary error leaves it
-        // unchanged.
-        if let Some(response) = stanza.as_deref().filter(|it| !it.kind.is_error() || is_permanent_error(it))
-            && let Err(error) = self.update_error_count(context, response.kind.is_error()).await
-        {
+        // A timeout or a temporary error leaves the registration's error count unchanged.
+        let Some(response) = stanza.as_deref() else { return Flow::Continue };
+        let is_error = response.kind.is_error();
+        if is_error && !is_permanent_error(response) {
+            return Flow::Continue;
+        }
+        let outcome = self.update_error_count(context, is_error).await;
+        if let Err(error) = outcome {
             tracing::warn!(account = %context.account.jid, %error, "cannot update a push registration; check the database");
         }
         Flow::Continue
@@ -82,6 +95,7 @@ impl Hook<IqResponse> for ResponseHandler {
 }
 
 impl ResponseHandler {
+    /// Resets the count after a success, or raises it after an error. At `errors_max`, removes the registration.
     async fn update_error_count(&self, context: &mut Context<'_>, is_error: bool) -> Result<(), StoreError> {
         let mut all = stored::load_valid(context).await?.to_vec();
         let Some(registration) = all.iter_mut().find(|it| it.target == self.target) else { return Ok(()) };

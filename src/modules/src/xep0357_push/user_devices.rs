@@ -30,18 +30,22 @@ struct Device {
     label: String,
 }
 
+/// Appends an element and all of its descendants to `found`.
 fn collect_descendants<'a>(element: &'a Element, found: &mut Vec<&'a Element>) {
     found.push(element);
     element.children().for_each(|child| collect_descendants(child, found));
 }
 
+/// Lists the account's third-party push registrations, and then its OMEMO devices.
 async fn list_omemo_devices(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Device>> {
     call.require_account(&account).await?;
     // Each stored value comes with its kind of device, and the attribute that identifies such a device.
     let mut values =
         Vec::from_iter(call.database().data(&account, STORAGE_KEY).await?.map(|value| ("push", "jid", value)));
     for list in DEVICE_LIST_NODES {
-        let items = call.database().items(&account, &item_collection(list), 0..=u64::MAX, 1).await?;
+        let any_position = 0..=u64::MAX;
+        let limit = 1;
+        let items = call.database().items(&account, &item_collection(list), any_position, limit).await?;
         values.extend(items.into_iter().map(|(_, value)| ("OMEMO", "id", value)));
     }
     let mut devices = Vec::new();
@@ -52,7 +56,7 @@ async fn list_omemo_devices(call: CommandContext, OneAccount { account }: OneAcc
         elements.retain(|element| {
             element.attribute(id_attribute).is_some() && (kind == "push" || element.name() == "device")
         });
-        // `push.devices` lists those of the built-in app server.
+        // The devices of the built-in app server are left out, because the command `push.devices` lists them.
         elements.retain(|element| element.children().all(|child| child.name() != "native"));
         devices.extend(elements.iter().map(|it| Device {
             kind,
