@@ -69,6 +69,7 @@ async fn list_files(call: CommandContext, ListFiles { account, listing }: ListFi
     let file = |(_, FileRecord { id, name, size_bytes: size, expires_at, .. })| File {
         name,
         size,
+        // A file that is kept forever expires at `u64::MAX` seconds, which overflows to `None` in milliseconds.
         expires: expires_at.checked_mul(1_000).map(Time),
         id,
     };
@@ -158,8 +159,8 @@ impl AccountData for UploadedFiles {
 
     async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         let Some(home) = home_entity(&erasure.account) else { return Ok(()) };
-        // The periodic cleanup deletes the files under former names, and those that share a folder with a renamed
-        // account's.
+        // Only a folder that holds no other account's files is deleted here. The periodic sweep deletes the files in a
+        // shared folder, and the files that the account uploaded under former names.
         let (_, others) = records_by_owner(call.database(), &home, &erasure.account).await?;
         if !others.is_empty() {
             return Ok(());
@@ -167,7 +168,8 @@ impl AccountData for UploadedFiles {
         let deleted = call.delete_files(&folder(erasure.account.domain(), &home)).await;
         erasure.deleted_file_count += deleted;
         erasure.remaining_file_count = erasure.remaining_file_count.saturating_sub(deleted);
-        // The entity waits for the sweep, and its name is a hash of the account's.
+        // The entity's name is a hash of the account's address, and the entity would stay until its folder is swept.
+        // The folder is empty now, so reporting a completed sweep removes the entity at once.
         if deleted > 0 && erasure.remaining_file_count == 0 && call.database().account_exists(&home).await? {
             erasure.record(&home, call.request(&home, Swept { kept: 0 }).await)?;
         }

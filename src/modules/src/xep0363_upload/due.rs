@@ -15,6 +15,7 @@ use super::records::{self, FileRecord};
 const KEY_PREFIX: &str = "upload-due:";
 const PAGE_SIZE: u32 = 500;
 
+/// The part of a marker's key before the owner. The time is padded with zeros, so that keys sort by time.
 fn key_start(context: &Context<'_>, seconds: u64) -> String {
     format!("{KEY_PREFIX}{}:{seconds:020}:", context.host.domain)
 }
@@ -42,11 +43,11 @@ fn replace_markers(context: &Context<'_>, old: Vec<String>, seconds: u64) -> Vec
 pub(super) async fn no_later_than(context: &Context<'_>, seconds: u64) -> Result<Vec<Change>, StoreError> {
     let old = markers(context).await?;
     let early_enough = marker_key(context, 0)..=marker_key(context, seconds);
-    Ok(if old.iter().any(|key| early_enough.contains(key)) {
-        Vec::new()
-    } else {
-        replace_markers(context, old, seconds)
-    })
+    let is_already_due_in_time = old.iter().any(|key| early_enough.contains(key));
+    if is_already_due_in_time {
+        return Ok(Vec::new());
+    }
+    Ok(replace_markers(context, old, seconds))
 }
 
 /// Stores a record, together with a marker for its expiry.
@@ -61,7 +62,7 @@ pub(super) async fn owners(context: &Context<'_>, after: Option<String>) -> Resu
     let after = after.unwrap_or_default().max(key_start(context, 0));
     let before = key_start(context, records::now_seconds(context) + 1);
     let keys = context.store().keys_between(&after, &before, PAGE_SIZE).await?;
-    let owners = keys.iter().filter_map(|key| Some(key.rsplit_once(':')?.1.to_owned())).collect();
+    let owners = keys.iter().filter_map(|key| key.rsplit_once(':')).map(|(_, owner)| owner.to_owned()).collect();
     // Only a full page has a successor.
     let next = keys.get(PAGE_SIZE as usize - 1).cloned();
     Ok(DueOwners { owners, next })

@@ -57,13 +57,15 @@ pub(super) async fn records_by_owner(
 pub(super) async fn purge(context: &mut Context<'_>, account: &BareJid) -> Result<(), StoreError> {
     context.wait_for_fence().await?;
     let (own, others) = records_by_owner(context.store(), &context.account.jid, account).await?;
+    let due_at_once = 0;
     if others.is_empty() {
+        // An entity without records or a marker has nothing to sweep. Any other keeps only a marker for the sweep.
         if own.is_empty() && due::markers(context).await?.is_empty() {
             return context.remove_entity().await;
         }
-        return context.replace_entity(vec![due::marker(context, 0)]).await;
+        return context.replace_entity(vec![due::marker(context, due_at_once)]).await;
     }
-    let mut changes = due::no_later_than(context, 0).await?;
+    let mut changes = due::no_later_than(context, due_at_once).await?;
     changes.extend(own.iter().map(|it| Change::DataRemove { key: [FILE_KEY_PREFIX, &it.id].concat() }));
     context.write(changes).await
 }

@@ -5,6 +5,7 @@ use vesta_engine::hooks::{Context, Interceptor};
 use vesta_engine::login::SessionLogin;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, StanzaType, ns};
 
+/// Intercepts the slots that `service` sends to such sessions, and replaces `url` with `plain_url` in their links.
 pub(super) struct PlainHttpSlots {
     pub(super) service: BareJid,
     pub(super) url: String,
@@ -21,9 +22,11 @@ impl Interceptor for PlainHttpSlots {
     async fn take(&self, context: &mut Context<'_>, stanza: &Envelope) -> bool {
         let is_recipient = |jid: &str| stanza.to.as_ref().is_some_and(|to| to.as_str() == jid);
         let session = context.sessions().into_iter().find(|session| is_recipient(session.jid.as_str()));
-        let Some(session) = session.filter(|session| SessionLogin::from_session(session).tls.is_empty()) else {
+        let Some(session) = session else { return false };
+        let is_plaintext = SessionLogin::from_session(&session).tls.is_empty();
+        if !is_plaintext {
             return false;
-        };
+        }
         let Ok(result) = stanza.to_element() else { return false };
         let Some(slot) = result.child(ns::HTTP_UPLOAD, "slot") else { return false };
         let plain = |link: &Element| {

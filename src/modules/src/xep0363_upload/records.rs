@@ -44,7 +44,8 @@ impl FileRecord {
         Change::DataPut { key: format!("{FILE_KEY_PREFIX}{}", self.id), value: self.encode().to_bytes("") }
     }
 
-    /// Checks that an upload has the file name, size and media type for which its slot was granted (T43).
+    /// Checks that an upload has the file name, size and media type for which its slot was granted. This counters
+    /// threat T43 in `docs/developers/threats.md`.
     pub(super) fn check_upload(&self, name: &str, size: u64, media_type: Option<&str>) -> Result<(), StanzaError> {
         let without_parameters =
             |media_type: &str| media_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
@@ -70,9 +71,11 @@ pub(super) async fn load_unexpired(context: &Context<'_>) -> Result<Vec<FileReco
     let mut live = Vec::new();
     let mut expired = Vec::new();
     for (key, value) in context.store().data_with_prefix(&context.account.jid, FILE_KEY_PREFIX).await? {
-        match FileRecord::parse(&value)? {
-            record if record.expires_at > now_seconds(context) => live.push(record),
-            _ => expired.push(Change::DataRemove { key }),
+        let record = FileRecord::parse(&value)?;
+        if record.expires_at > now_seconds(context) {
+            live.push(record);
+        } else {
+            expired.push(Change::DataRemove { key });
         }
     }
     if !expired.is_empty() {

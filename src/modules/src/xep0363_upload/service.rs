@@ -46,6 +46,33 @@ async fn counted_records(context: &Context<'_>, account: &BareJid) -> Result<Vec
     Ok(counted)
 }
 
+/// The `<slot/>` that gives a client the URLs for its upload and for downloads.
+fn slot_element(Slot { put, get, .. }: Slot) -> Element {
+    Element::new(ns::HTTP_UPLOAD, "slot")
+        .with_child(Element::new(ns::HTTP_UPLOAD, "put").with("url", put))
+        .with_child(Element::new(ns::HTTP_UPLOAD, "get").with("url", get))
+}
+
+/// The error for an administrator whose slot request is refused. A full quota becomes a conflict, because
+/// `resource-constraint` would be taken for an outage.
+fn administrator_error(refusal: Refusal) -> StanzaError {
+    match refusal.error {
+        StanzaError { condition: Condition::ResourceConstraint, text: Some(text), .. } => {
+            StanzaError::new(Condition::Conflict).with_text(text)
+        }
+        error => error,
+    }
+}
+
+/// Deletes a file's record from the current entity, and makes its folder due for the sweep that deletes the content.
+async fn delete_record(context: &Context<'_>, id: &str) -> Result<(), StoreError> {
+    context.wait_for_fence().await?;
+    let due_at_once = 0;
+    let mut changes = due::no_later_than(context, due_at_once).await?;
+    changes.push(Change::DataRemove { key: [FILE_KEY_PREFIX, id].concat() });
+    context.write(changes).await
+}
+
 #[async_trait]
 impl Service for Upload {
     fn locate(&self, stanza: &Envelope) -> Option<String> {
@@ -68,11 +95,7 @@ impl Service for Upload {
         let query = if is_query { payload_of(&stanza) } else { None };
         let outcome = match (query, &stanza.from) {
             (Some(request), Some(from)) if request.is(ns::HTTP_UPLOAD, "request") => {
-                self.grant_slot(context, from, &request).await.map(|Slot { put, get, .. }| {
-                    let urls = [("put", put), ("get", get)]
-                        .map(|(name, url)| Element::new(ns::HTTP_UPLOAD, name).with("url", url));
-                    Some(Element::new(ns::HTTP_UPLOAD, "slot").with_children(urls))
-                })
+                self.grant_slot(context, from, &request).await.map(|slot| Some(slot_element(slot)))
             }
             (Some(query), _) if query.attribute("node").is_some() => Err(Condition::ItemNotFound.into()),
             (Some(query), _) if query.is(ns::DISCO_INFO, "query") => Ok(Some(self.disco_info().to_element())),
@@ -83,7 +106,8 @@ impl Service for Upload {
     }
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
-        match payload_of(request).and_then(|it| Request::decode(true, &it)) {
+        let is_set = true;
+        match payload_of(request).and_then(|it| Request::decode(is_set, &it)) {
             Some(Request::Purge { account: Some(account) }) => owners::purge(context, &account).await?,
             // Routers before protocol version 7 name no account. No account is renamed while they run.
             Some(Request::Purge { account: None }) => context.remove_entity().await?,
@@ -93,45 +117,36 @@ impl Service for Upload {
                     .with("filename", name)
                     .with("size", size.to_string())
                     .with_optional("content-type", media_type);
-                let slot =
-                    self.grant_slot(context, &account, &request).await.map_err(|refusal| match refusal.error {
-                        // A full quota is no outage.
-                        StanzaError { condition: Condition::ResourceConstraint, text: Some(text), .. } => {
-                            StanzaError::new(Condition::Conflict).with_text(text)
-                        }
-                        error => error,
-                    })?;
+                let slot = self.grant_slot(context, &account, &request).await.map_err(administrator_error)?;
                 return Ok(Some(slot.encode()));
             }
-            Some(Request::Delete { id }) => {
-                context.wait_for_fence().await?;
-                let mut changes = due::no_later_than(context, 0).await?;
-                changes.push(Change::DataRemove { key: [FILE_KEY_PREFIX, &id].concat() });
-                context.write(changes).await?;
-            }
+            Some(Request::Delete { id }) => delete_record(context, &id).await?,
             _ => return Err(Condition::BadRequest.into()),
         }
         Ok(None)
     }
 
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
-        match (is_service_itself(&context.account.jid), Request::decode(true, request)) {
-            (true, Some(Request::Resolve { token, signature })) => {
+        let is_set = true;
+        // The service's own address handles the requests that concern no single owner. An owner's entity has the rest.
+        let is_at_service = is_service_itself(&context.account.jid);
+        match Request::decode(is_set, request) {
+            Some(Request::Resolve { token, signature }) if is_at_service => {
                 let verified = self.signer(context).await?.verify(&token, signature.as_deref());
                 let FileId { owner_id, id } = verified.ok_or(Condition::ItemNotFound)?;
                 let [id, owner] = [id, owner_id].map(token::format_token_part);
                 Ok(Some(Resolved { id, owner }.encode()))
             }
-            (true, Some(Request::Due { after })) => Ok(Some(due::owners(context, after).await?.encode())),
-            (false, Some(Request::Swept { kept })) => {
+            Some(Request::Due { after }) if is_at_service => Ok(Some(due::owners(context, after).await?.encode())),
+            Some(Request::Swept { kept }) if !is_at_service => {
                 due::reschedule(context, kept).await?;
                 Ok(None)
             }
-            (false, Some(Request::List {})) => {
+            Some(Request::List {}) if !is_at_service => {
                 let ids = Vec::from_iter(records::load_unexpired(context).await?.into_iter().map(|record| record.id));
                 Ok(Some(FileList { ids }.encode()))
             }
-            _ => self.use_file(context, FileRequest::decode(true, request).ok_or(Condition::BadRequest)?).await,
+            _ => self.use_file(context, FileRequest::decode(is_set, request).ok_or(Condition::BadRequest)?).await,
         }
     }
 
@@ -158,8 +173,10 @@ impl Upload {
         let now = records::now_seconds(context);
         let keep_seconds = self.config.keep_seconds;
         let is_claimant = |attempt| record.attempt_id.as_ref() == Some(attempt);
+        if record.expires_at <= now {
+            return Err(Condition::ItemNotFound.into());
+        }
         match &request {
-            _ if record.expires_at <= now => return Err(Condition::ItemNotFound.into()),
             Get { name, .. } if record.is_stored && *name == record.name => return Ok(Some(record.encode())),
             Get { .. } => return Err(Condition::ItemNotFound.into()),
             Claim { attempt, name, size, media_type, .. } if record.attempt_id.is_none() => {
@@ -172,7 +189,8 @@ impl Upload {
             Stored { attempt, .. } if is_claimant(attempt) && record.is_stored => return Ok(None),
             Stored { attempt, .. } if is_claimant(attempt) => {
                 record.is_stored = true;
-                record.expires_at = if keep_seconds == 0 { u64::MAX } else { now.saturating_add(keep_seconds) };
+                let keeps_forever = keep_seconds == 0;
+                record.expires_at = if keeps_forever { u64::MAX } else { now.saturating_add(keep_seconds) };
             }
             Release { attempt, .. } if is_claimant(attempt) && !record.is_stored => {
                 record.attempt_id = None;
@@ -194,6 +212,7 @@ impl Upload {
         }
     }
 
+    /// The signer of the URLs. Its secret is loaded at the first use.
     async fn signer(&self, context: &Context<'_>) -> Result<&Signer, StoreError> {
         if let Some(signer) = self.signer.get() {
             return Ok(signer);
@@ -208,9 +227,11 @@ impl Upload {
         let id = hash_name(&context.random_id());
         let record = self.read_request(request, id, records::now_seconds(context))?;
         self.check_quota(&counted_records(context, &from.to_bare()).await?, counted_bytes(&record))?;
-        let numbers =
-            context.account.jid.local().and_then(token::parse_token_part).zip(token::parse_token_part(&record.id));
-        let file = numbers.map(|(owner_id, id)| FileId { owner_id, id }).ok_or(Condition::InternalServerError)?;
+        let owner_id = context.account.jid.local().and_then(token::parse_token_part);
+        let file = FileId {
+            owner_id: owner_id.ok_or(Condition::InternalServerError)?,
+            id: token::parse_token_part(&record.id).ok_or(Condition::InternalServerError)?,
+        };
         let signer = self.signer(context).await?;
         context.create_entity().await?;
         due::save(context, &record).await?;
@@ -220,6 +241,7 @@ impl Upload {
         Ok(Slot { id: record.id.clone(), put: format!("{url}?{}", signer.signature(file)), get: url })
     }
 
+    /// Admits the host's users, and those of its components that have the upload privilege.
     fn check_uploader(&self, context: &Context<'_>, from: &Jid) -> Result<(), StanzaError> {
         let refusal = match self.components.get(from.domain()) {
             Some(true) => return Ok(()),
@@ -230,6 +252,7 @@ impl Upload {
         Err(StanzaError::new(Condition::Forbidden).with_text(refusal))
     }
 
+    /// Checks a slot request, and returns the record of the unused slot. `now` is in Unix seconds.
     fn read_request(&self, request: &Element, id: String, now: u64) -> Result<FileRecord, Refusal> {
         let bad_request = |text: &str| StanzaError::new(Condition::BadRequest).with_text(text);
         let size_bytes = request

@@ -21,7 +21,8 @@ impl StoredFile {
     pub fn from_record(entity: &str, value: &[u8], now: Timestamp) -> Option<Self> {
         let (owner, service) = entity.split_once('@')?;
         let host = service.strip_prefix(SUBDOMAIN)?.strip_prefix('.')?;
-        let record = FileRecord::parse(value).ok().filter(|it| it.is_stored && it.expires_at > now.0 / 1000)?;
+        let now_seconds = now.0 / 1000;
+        let record = FileRecord::parse(value).ok().filter(|it| it.is_stored && it.expires_at > now_seconds)?;
         Some(Self { object_path: [host.into(), owner.into(), record.id], size_bytes: record.size_bytes })
     }
 }

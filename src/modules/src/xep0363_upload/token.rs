@@ -24,11 +24,13 @@ pub(super) fn parse_token_part(text: &str) -> Option<u128> {
     u128::from_str_radix(text, 16).ok().filter(|number| format_token_part(*number) == text)
 }
 
+/// Creates and verifies tokens and upload signatures with the deployment's secret.
 pub(super) struct Signer(pub(super) Secret);
 
 impl Signer {
     pub(super) fn token(&self, file: FileId) -> String {
-        [file.id, file.owner_id ^ self.owner_id_mask(file.id), self.mac("get", file)].map(format_token_part).concat()
+        let masked_owner_id = file.owner_id ^ self.owner_id_mask(file.id);
+        [file.id, masked_owner_id, self.mac("get", file)].map(format_token_part).concat()
     }
 
     /// The signature that authorizes the upload. It is not part of the download link.
@@ -44,9 +46,12 @@ impl Signer {
         let file = FileId { owner_id: parse_token_part(masked)? ^ self.owner_id_mask(id), id };
         // Comparing integers takes constant time.
         let is_signed = signature.is_none_or(|signature| parse_token_part(signature) == Some(self.mac("put", file)));
-        (parse_token_part(mac)? == self.mac("get", file) && is_signed).then_some(file)
+        let is_token_authentic = parse_token_part(mac)? == self.mac("get", file);
+        (is_token_authentic && is_signed).then_some(file)
     }
 
+    /// The number that hides the owner in a file's token. It depends only on the file's id, so `verify` can compute it
+    /// before it knows the owner.
     fn owner_id_mask(&self, id: u128) -> u128 {
         self.mac("mask", FileId { owner_id: 0, id })
     }
