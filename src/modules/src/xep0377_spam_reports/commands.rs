@@ -33,7 +33,7 @@ struct ReportsAboutAccount;
 impl AccountData for ReportsAboutAccount {
     async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         erase_from_values(call, erasure, DomainKind::Host, REPORTS_KEY, erase_request).await?;
-        // A stale entry still has the erased reports' text.
+        // The catalog of reporters still has the erased reports' text, so it is updated now.
         let engine = call.engine();
         for host in Vec::from_iter(engine.routes().domains(DomainKind::Host).filter_map(|it| BareJid::parse(it).ok())) {
             REPORTERS.update(call.database(), &host).await?;
@@ -87,7 +87,8 @@ async fn list_reports(
         let requests::Report { time, reported, reason, by, text, messages } = it;
         Report { time, reported: reported.to_string(), reason, by, text, messages }
     };
-    if sort.is_some() || descending || search.is_some() {
+    let needs_catalog = sort.is_some() || descending || search.is_some();
+    if needs_catalog {
         let mut paging = Paging::default();
         paging.cursor = cursor;
         let skipped = paging.position()? as usize;

@@ -157,6 +157,7 @@ impl SpamReports {
         Ok(())
     }
 
+    /// Sends one message that lists the reports to the accounts in `notify`.
     fn announce_reports(&self, context: &Context<'_>, reports: &[Report]) {
         let line = |it: &Report| format!("{} has reported {} for {}: {:?}", it.by, it.reported, it.reason, it.text);
         let mut message = Envelope { flags: Flags::BODY, ..Envelope::new(StanzaType::Message(MessageType::Chat)) }
@@ -170,6 +171,7 @@ impl SpamReports {
     }
 }
 
+/// The reports of the next `PAGE_SIZE` reporters, in the order of their JIDs.
 async fn list_reports(context: &Context<'_>, after: Option<BareJid>) -> IqAnswer {
     let page = context.store().data_by_account(&context.host.domain, REPORTS_KEY, after.as_ref(), PAGE_SIZE).await?;
     let mut list = ReportList { last: page.last().map(|(last, _)| last.to_string()), reports: Vec::new() };

@@ -43,6 +43,7 @@ impl ReportField {
         })
     }
 
+    /// The query for the first `limit` reports in this field's order that contain all words of `search`.
     pub(super) fn query(self, descending: bool, search: &str, limit: usize) -> ReportQuery {
         // Each field has two adjacent orders: by the reporter's highest value, and then by the lowest.
         let order = 2 * self as usize + usize::from(!descending);
@@ -58,6 +59,7 @@ fn searched_text(Report { by, reported, reason, text, .. }: &Report) -> String {
     fold(&format!("{reported} {by} {reason} {text}")).chars().take(SEARCHED_CHARS_MAX).collect()
 }
 
+/// Builds a reporter's catalog entry: the searchable text, and each field's highest and lowest value.
 fn describe(stored: &StaleValue) -> CatalogEntry {
     let reports = decode_stored::<ReportList>(&stored.value).map(|it| it.reports).unwrap_or_else(|error| {
         tracing::warn!(account = %stored.owner, %error, "stored reports are corrupt; sorted lists omit them");
@@ -76,7 +78,10 @@ pub(super) struct ReportQuery {
 }
 
 impl ReportQuery {
-    /// A reporter's first report may not match the search, so this reads further reporters until the result is certain.
+    /// Reads the reports.
+    ///
+    /// The report that gives a reporter its place in the catalog may not match the search. The first N reporters may
+    /// then lack some of the first N matches, so this doubles the number of reporters until the result is certain.
     pub(super) async fn read(mut self, store: &dyn Store, host: &BareJid) -> Result<Vec<Report>, StoreError> {
         let CatalogQuery { descending, limit, words, .. } = self.reporters.clone();
         let matches = |text: &str| words.iter().all(|word| text.contains(word));
@@ -95,12 +100,15 @@ impl ReportQuery {
             if descending {
                 found.reverse();
             }
-            // The reports of unread reporters lie beyond this position.
-            let end = rows.get(self.reporters.limit - 1).map(|row| &row.position);
-            found.retain(|(position, _)| {
-                end.is_none_or(|end| if descending { position >= end } else { position <= end })
-            });
-            if end.is_none() || found.len() >= limit {
+            // If the page of reporters is full, unread reporters may have reports beyond the last row's position. So
+            // only the reports up to that position are certain.
+            let last_row = rows.get(self.reporters.limit - 1);
+            if let Some(last_row) = last_row {
+                let end = &last_row.position;
+                found.retain(|(position, _)| if descending { position >= end } else { position <= end });
+            }
+            let has_read_all_reporters = last_row.is_none();
+            if has_read_all_reporters || found.len() >= limit {
                 return Ok(found.into_iter().take(limit).map(|(_, report)| report).collect());
             }
             self.reporters.limit *= 2;
