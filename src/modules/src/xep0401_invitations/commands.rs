@@ -31,6 +31,8 @@ pub(crate) fn declare_commands(it: &mut Declarations) {
     it.define_account_data(AccountInvitations);
 }
 
+/// Deletes a host's expired invitations. It pages backwards from the current time through the catalog's first order,
+/// which is by expiry.
 async fn delete_expired_invitations(call: CommandContext, host: BareJid) -> Result<()> {
     let service = call.service_of("invitations", host.as_str())?;
     let bound = Some(DateTime::from_unix_ms(call.now().0).to_string());
@@ -69,6 +71,7 @@ impl AccountData for AccountInvitations {
     }
 }
 
+/// The address of a host's invitation service.
 fn service(call: &CommandContext, host: &str) -> Result<BareJid> {
     call.require_host(host)?;
     token_store_address(host)
@@ -132,6 +135,7 @@ async fn invite(call: CommandContext, Invited { invited, user_name }: Invited) -
     };
     // An invitation must not create an account that the configuration names as an administrator.
     call.require_may_manage(&invited.to_bare()).await?;
+    // The invitation records the caller's credentials, so that it ends when they expire or are revoked.
     let (issuer, generation) = call.caller_identity().map(|(issuer, it)| (issuer.clone(), it.0)).unzip();
     let (api_token, not_after) = call.caller_token().map(|(hash, expiry)| (hash.to_owned(), expiry.0)).unzip();
     let username = invited.local().map(str::to_owned);
@@ -150,7 +154,8 @@ struct OneInvitation {
 }
 
 async fn revoke(call: CommandContext, OneInvitation { domain, id }: OneInvitation) -> Result<Done> {
-    let revoked = none_if_not_found(call.request(&service(&call, domain.as_str())?, Revoke { id: id.clone() }).await)?;
+    let service = service(&call, domain.as_str())?;
+    let revoked = none_if_not_found(call.request(&service, Revoke { id: id.clone() }).await)?;
     revoked.ok_or_else(|| not_found!("invitation-not-found", "there is no open invitation {id:?}", id))?;
     done!("invitation-revoked", "Revoked the invitation.")
 }

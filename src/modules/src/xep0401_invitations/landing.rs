@@ -66,6 +66,7 @@ impl Request for RegisterInvited {
 #[async_trait]
 impl Respond<RegisterInvited, Error> for Invitations {
     async fn respond(&self, context: &mut Context<'_>, request: RegisterInvited) -> Result<()> {
+        // The request is turned into the IQ that a client would send, so that the same checks apply.
         let username = context.account.jid.local().map(Into::into);
         let query = Register { username, password: Some(request.password.as_str().into()), ..Register::default() };
         let query = query.to_element().with_child(Element::new(ns::PREAUTH, "preauth").with("token", request.token));

@@ -32,7 +32,8 @@ fn row(requests::Invitation { id, expires, terms, .. }: requests::Invitation) ->
     Invitation { id, user_name: terms.username.unwrap_or_default(), creator, expires }
 }
 
-/// Without a search, an order or a limit, the page has all invitations.
+/// A page of the open invitations. A sorted list without a search is read from the catalog. Any other list is cut from
+/// all invitations, and without a search or a limit the page has them all.
 pub(super) async fn page(call: &CommandContext, service: &BareJid, listing: &Listing) -> Result<Page<Invitation>> {
     let order = listing.sorted_field::<Invitation>()?.and_then(|field| ORDERS.iter().position(|it| *it == field));
     if let Some(order) = order
@@ -48,7 +49,8 @@ pub(super) async fn page(call: &CommandContext, service: &BareJid, listing: &Lis
     }
 }
 
-/// The page has no total, because the catalog also counts the invitations that can no longer be used.
+/// Reads a page in one of the catalog's orders. The page has no total, because the catalog also counts the invitations
+/// that can no longer be used.
 async fn catalog_page(
     call: &CommandContext,
     service: &BareJid,

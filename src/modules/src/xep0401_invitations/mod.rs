@@ -33,7 +33,7 @@ use crate::entity::{field, hash_name, parse_boolean};
 use crate::manifest::{ConsolePage, Manifest, SettingsPlace};
 use crate::xep0077_registration::{self, NewAccountHandler};
 
-use requests::{Accept, Check, Claim, Create, Issued, Release, Revoke, Terms};
+use requests::{Accept, Check, Claim, Create, Creation, Issued, Release, Revoke, Terms};
 pub use tokens::token_store_address;
 
 pub(crate) const MANIFEST: Manifest =
@@ -227,15 +227,36 @@ impl Invitations {
     }
 }
 
+/// The input form of the command that invites someone to register.
 fn account_form() -> Form {
-    Form::new(FormKind::Form).with(field("username", FieldKind::TextSingle, "User name (optional)", None)).with(field(
-        "roster-subscription",
-        FieldKind::Boolean,
-        "Add to my contacts",
-        None,
-    ))
+    let no_value = None;
+    Form::new(FormKind::Form)
+        .with(field("username", FieldKind::TextSingle, "User name (optional)", no_value))
+        .with(field("roster-subscription", FieldKind::Boolean, "Add to my contacts", no_value))
 }
 
+/// Completes `own`, which names the creator, with the terms in a submitted `account_form`.
+fn read_account_form(form: &Form, own: Terms) -> Result<Terms, StanzaError> {
+    let username = form.value("username").filter(|name| !name.is_empty()).map(jid::prepare_local).transpose();
+    let username = username.map_err(|error| StanzaError::new(Condition::JidMalformed).with_text(error.to_string()))?;
+    let adds_contact = form.value("roster-subscription").and_then(parse_boolean) == Some(true);
+    let username = username.map(Into::into);
+    Ok(Terms { adds_contact, allows_account: true, links_to_registration: true, username, ..own })
+}
+
+/// The form that gives a new invitation to its creator.
+fn result_form(Issued { invitation, uri, url }: Issued) -> Form {
+    let text = |name, label, value: String| field(name, FieldKind::TextSingle, label, Some(&value));
+    let mut form = Form::of_type(FormKind::Result, "urn:xmpp:invite#invitation")
+        .with(text("uri", "Link", uri))
+        .with(text("expire", "Valid until", invitation.expires));
+    if let Some(url) = url {
+        form = form.with(text("landing-url", "Web page", url));
+    }
+    form
+}
+
+/// Executes the two ad-hoc commands that create invitations.
 #[async_trait]
 impl IqHandler for Invitations {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
@@ -246,39 +267,22 @@ impl IqHandler for Invitations {
             return Err(condition.into());
         }
         command.session.get_or_insert_with(|| context.random_id());
+        if command.action == Some(Action::Cancel) {
+            return Ok(Some(command.answer(command::Status::Canceled, None).to_element()));
+        }
         let own = Terms { creator: Some(context.account.jid.clone()), ..Terms::default() };
-        let terms = match (command.node.as_str(), &command.form) {
-            _ if command.action == Some(Action::Cancel) => {
-                return Ok(Some(command.answer(command::Status::Canceled, None).to_element()));
-            }
-            (INVITE_NODE, _) => {
-                let allows_account = self.config.accounts == Accounts::Users || self.may_create_accounts(context);
-                Terms { adds_contact: true, allows_account, ..own }
-            }
-            (_, None) => {
-                return Ok(Some(command.answer(command::Status::Executing, Some(account_form())).to_element()));
-            }
-            (_, Some(form)) => {
-                let username =
-                    form.value("username").filter(|name| !name.is_empty()).map(jid::prepare_local).transpose();
-                let username =
-                    username.map_err(|error| StanzaError::new(Condition::JidMalformed).with_text(error.to_string()))?;
-                let adds_contact = form.value("roster-subscription").and_then(parse_boolean) == Some(true);
-                let username = username.map(Into::into);
-                Terms { adds_contact, allows_account: true, links_to_registration: true, username, ..own }
-            }
+        let terms = if command.node.as_str() == INVITE_NODE {
+            let allows_account = self.config.accounts == Accounts::Users || self.may_create_accounts(context);
+            Terms { adds_contact: true, allows_account, ..own }
+        } else if let Some(form) = &command.form {
+            read_account_form(form, own)?
+        } else {
+            return Ok(Some(command.answer(command::Status::Executing, Some(account_form())).to_element()));
         };
         let creation = call_service(context, Create { terms, not_after: None }).await?;
-        let issued = creation.ok_or(Condition::InternalServerError)?.0;
-        let Issued { invitation, uri, url } = issued.map_err(|it| context.refusal(Condition::PolicyViolation, it))?;
-        let text = |name, label, value: String| field(name, FieldKind::TextSingle, label, Some(&value));
-        let mut form = Form::of_type(FormKind::Result, "urn:xmpp:invite#invitation")
-            .with(text("uri", "Link", uri))
-            .with(text("expire", "Valid until", invitation.expires));
-        if let Some(url) = url {
-            form = form.with(text("landing-url", "Web page", url));
-        }
-        Ok(Some(command.answer(command::Status::Completed, Some(form)).to_element()))
+        let Creation(outcome) = creation.ok_or(Condition::InternalServerError)?;
+        let issued = outcome.map_err(|notice| context.refusal(Condition::PolicyViolation, notice))?;
+        Ok(Some(command.answer(command::Status::Completed, Some(result_form(issued))).to_element()))
     }
 }
 
@@ -345,11 +349,13 @@ impl RegistrationHandler for Invitations {
         let (Some(preauth), Some(username)) =
             (payload.child(ns::PREAUTH, "preauth"), context.account.jid.local().map(str::to_owned))
         else {
+            // A request without a token is an ordinary registration request.
             if request.is_set() && !self.is_registration_open && context.account.jid.local().is_some() {
                 return Err(StanzaError::new(Condition::NotAllowed).with_text("Registration needs an invitation."));
             }
             return self.new_account_handler.answer(context, request).await;
         };
+        // The claim reserves the invitation for this user name, and is released if the registration fails.
         let claim = Claim { id: invitation_id(preauth), username: username.clone() };
         let invitation = call_service(context, claim).await?.ok_or_else(invalid_token)?;
         let needs_approval = false;

@@ -76,12 +76,11 @@ impl Encoded for Creation {
     }
 
     fn decode(element: &Element) -> Option<Self> {
-        Some(Self(match Refused::decode(element) {
-            Some(Refused { text, notice }) => {
-                Err(notice.and_then(|it| Notice::from_json(it.as_bytes())).unwrap_or(text.into()))
-            }
-            None => Ok(Issued::decode(element)?),
-        }))
+        let Some(Refused { text, notice }) = Refused::decode(element) else {
+            return Some(Self(Ok(Issued::decode(element)?)));
+        };
+        let notice = notice.and_then(|json| Notice::from_json(json.as_bytes()));
+        Some(Self(Err(notice.unwrap_or(text.into()))))
     }
 }
 

@@ -74,6 +74,7 @@ pub(super) async fn partition_usable(
 ) -> Result<(Vec<Invitation>, Vec<Invitation>), StoreError> {
     let mut usable = Vec::new();
     let mut unusable = Vec::new();
+    // Each issuer's credentials are checked only once.
     let mut issuers = BTreeMap::new();
     for invitation in invitations {
         let terms = &invitation.terms;
@@ -102,7 +103,8 @@ fn removal_change(invitation: &Invitation) -> Change {
     Change::DataRemove { key: storage_key(&invitation.id) }
 }
 
-/// The usable and the unusable invitations. With an account, it may skip those that do not name it.
+/// Loads the usable and the unusable invitations. If `account` is set, invitations that do not name that account may be
+/// left out.
 async fn load(
     context: &Context<'_>,
     account: Option<&BareJid>,
@@ -118,6 +120,8 @@ async fn load(
 }
 
 impl Invitations {
+    /// Stores a new invitation unless the configuration or a limit forbids it. It expires at `not_after` (Unix
+    /// milliseconds) at the latest. The unusable invitations that the check of the limits has read are deleted.
     async fn create(&self, context: &mut Context<'_>, terms: Terms, not_after: u64) -> Result<Creation, StoreError> {
         if terms.allows_account && self.config.accounts == Accounts::Nobody {
             let key = "modules.invitations.accounts";
@@ -179,6 +183,7 @@ async fn use_invitation(context: &Context<'_>, request: TokenRequest) -> IqAnswe
         }
         Revoke { .. } => removal_change(&invitation),
         Claim { username, .. } | Release { username, .. } if registers(username) => {
+            // A released claim is stored as an empty name.
             invitation.claimed = Some(if matches!(request, Claim { .. }) { username.clone() } else { String::new() });
             put_change(&invitation)
         }
@@ -209,6 +214,25 @@ impl Respond<DeleteUnusableInvitations, Error> for Invitations {
     }
 }
 
+/// The usable invitations. One that an administrator has issued is listed with that administrator as its creator.
+async fn list_usable(context: &Context<'_>) -> Result<InvitationList, StoreError> {
+    let (mut invitations, _) = load(context, None).await?;
+    for Invitation { terms, .. } in &mut invitations {
+        if let Some(issuer) = &terms.issuer {
+            terms.creator = Some(issuer.clone());
+        }
+    }
+    Ok(InvitationList { invitations })
+}
+
+/// Deletes the invitations that an account has created, or has issued as an administrator.
+async fn delete_invitations_of(context: &Context<'_>, account: &BareJid) -> Result<(), StoreError> {
+    let values = context.store().data_mentioning(&context.account.jid, KEY_PREFIX, account).await?;
+    let mut own = values.iter().map(|(_, it)| decode_stored(it)).collect::<Result<Vec<Invitation>, StoreError>>()?;
+    own.retain(|it| it.terms.creator.as_ref().or(it.terms.issuer.as_ref()) == Some(account));
+    context.write(own.iter().map(removal_change).collect()).await
+}
+
 #[async_trait]
 impl Service for Invitations {
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
@@ -222,26 +246,17 @@ impl Service for Invitations {
             return typed::answer_json::<DeleteUnusableInvitations, _>(self, context, &request).await;
         }
         context.wait_for_fence().await?;
-        match ServiceRequest::decode(true, &request) {
+        let is_set = true;
+        match ServiceRequest::decode(is_set, &request) {
             Some(ServiceRequest::Create { terms, not_after }) => {
                 Ok(Some(self.create(context, terms, not_after.unwrap_or(u64::MAX)).await?.encode()))
             }
-            Some(ServiceRequest::List {}) => {
-                let (mut invitations, _) = load(context, None).await?;
-                for Invitation { terms, .. } in &mut invitations {
-                    terms.creator = terms.issuer.clone().or(terms.creator.take());
-                }
-                Ok(Some(InvitationList { invitations }.encode()))
-            }
+            Some(ServiceRequest::List {}) => Ok(Some(list_usable(context).await?.encode())),
             Some(ServiceRequest::Forget { creator }) => {
-                let values = context.store().data_mentioning(&context.account.jid, KEY_PREFIX, &creator).await?;
-                let mut own =
-                    values.iter().map(|(_, it)| decode_stored(it)).collect::<Result<Vec<Invitation>, StoreError>>()?;
-                own.retain(|it| it.terms.creator.as_ref().or(it.terms.issuer.as_ref()) == Some(&creator));
-                context.write(own.iter().map(removal_change).collect()).await?;
+                delete_invitations_of(context, &creator).await?;
                 Ok(None)
             }
-            None => use_invitation(context, TokenRequest::decode(true, &request).ok_or(Condition::BadRequest)?).await,
+            None => use_invitation(context, TokenRequest::decode(is_set, &request).ok_or(Condition::BadRequest)?).await,
         }
     }
 
