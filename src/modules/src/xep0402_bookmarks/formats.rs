@@ -10,10 +10,12 @@ pub(crate) const NATIVE_NODE: &str = "urn:xmpp:bookmarks:1";
 pub(crate) const LEGACY_NODE: &str = "storage:bookmarks";
 pub(super) const LEGACY_ITEM_ID: &str = "current";
 
+/// The list of bookmarks in the legacy node's last item.
 pub(super) fn legacy_storage_element(legacy: &[Item]) -> Option<&Element> {
     legacy.last()?.payload.as_ref().filter(|payload| payload.is(LEGACY_NODE, "storage"))
 }
 
+/// The room of a legacy `<conference/>`. `None` for any other element, and for an invalid address.
 pub(super) fn room_jid(conference: &Element) -> Option<BareJid> {
     if !conference.is(LEGACY_NODE, "conference") {
         return None;
@@ -43,17 +45,20 @@ pub(crate) fn room_of_item(id: &str) -> String {
 pub(super) fn to_native(storage: &Element, native: &[Item]) -> Vec<(String, Element)> {
     let by_id = BTreeMap::from_iter(native.iter().map(|it| (it.id.as_str(), it)));
     let by_room = BTreeMap::from_iter(native.iter().map(|it| (room_of_item(&it.id), it)));
-    let convert = |conference: &Element| {
-        let room = room_jid(conference)?.to_string();
-        let before = by_id.get(conference.attribute("jid")?).or(by_room.get(&room));
-        Some((
-            before.map_or(room, |it| it.id.clone()),
-            update_native(conference, before.and_then(|it| it.payload.as_ref())),
-        ))
-    };
-    storage.children().filter_map(convert).collect::<BTreeMap<_, _>>().into_iter().collect()
+    let mut converted = BTreeMap::new();
+    for conference in storage.children() {
+        let Some(room) = room_jid(conference) else { continue };
+        let Some(address_as_written) = conference.attribute("jid") else { continue };
+        let room = room.to_string();
+        let before = by_id.get(address_as_written).or(by_room.get(&room));
+        let id = before.map_or(room, |item| item.id.clone());
+        let payload = update_native(conference, before.and_then(|item| item.payload.as_ref()));
+        converted.insert(id, payload);
+    }
+    converted.into_iter().collect()
 }
 
+/// Groups elements by their namespace and name.
 fn group_by_name<'a>(elements: impl Iterator<Item = &'a Element>) -> BTreeMap<(&'a str, &'a str), Vec<&'a Element>> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for element in elements {
@@ -81,7 +86,7 @@ fn update_native(conference: &Element, before: Option<&Element>) -> Element {
     extensions.retain_children(|it| !changed.contains_key(&(it.namespace(), it.name())));
     let saved = conference.children().filter(|it| changed.contains_key(&(it.namespace(), it.name())));
     let extensions = extensions.with_children(saved.cloned());
-    translated.with_children(Some(extensions).filter(|it| !it.nodes().is_empty()))
+    if extensions.nodes().is_empty() { translated } else { translated.with_child(extensions) }
 }
 
 /// Adds the attributes and children that a legacy client has saved in a bookmark and that the native format cannot
@@ -105,7 +110,7 @@ pub(super) fn to_legacy(native: &[Item], legacy: &[Item]) -> Element {
         .collect();
     // Keep the element that the client saved if it still matches the native bookmarks.
     if let Some(storage) = legacy_storage_element(legacy)
-        .filter(|storage| to_native(storage, native).iter().map(|(id, it)| (id, it)).eq(&current))
+        && to_native(storage, native).iter().map(|(id, payload)| (id, payload)).eq(&current)
     {
         return storage.clone();
     }
@@ -113,12 +118,11 @@ pub(super) fn to_legacy(native: &[Item], legacy: &[Item]) -> Element {
     let saved: BTreeMap<_, _> = saved.filter_map(|it| Some((room_jid(it)?.to_string(), it))).collect();
     let conferences = current.iter().map(|(id, conference)| {
         let extensions = conference.child(NATIVE_NODE, "extensions").into_iter().flat_map(Element::children).cloned();
-        with_legacy_parts(
-            translate_conference(conference, LEGACY_NODE).with("jid", id),
-            saved.get(&room_of_item(id)).copied(),
-        )
-        .with_children(extensions)
+        let translated = translate_conference(conference, LEGACY_NODE).with("jid", id);
+        let before = saved.get(&room_of_item(id)).copied();
+        with_legacy_parts(translated, before).with_children(extensions)
     });
+    // The entries that are no rooms, such as URL bookmarks, exist only in the legacy list.
     let others = legacy_storage_element(legacy)
         .into_iter()
         .flat_map(Element::children)

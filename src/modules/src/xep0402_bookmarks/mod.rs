@@ -71,6 +71,8 @@ impl Bookmarks {
     }
 }
 
+/// Gives PEP the default options of both nodes, the import from private XML storage, and the rules by which each node
+/// mirrors the other.
 pub(crate) fn add_conversions(conversions: &mut Conversions) {
     conversions.presets.push((
         NATIVE_NODE,
@@ -87,7 +89,9 @@ pub(crate) fn add_conversions(conversions: &mut Conversions) {
         convert: |legacy, native| Some(to_native(legacy_storage_element(legacy)?, native)),
     });
     let convert = |native: &[Item], legacy: &[Item]| {
-        Some(vec![(legacy.last().map_or(LEGACY_ITEM_ID, |item| &item.id).to_owned(), to_legacy(native, legacy))])
+        // The legacy node has one item with the whole list. An existing item keeps its id.
+        let id = legacy.last().map_or(LEGACY_ITEM_ID, |item| &item.id).to_owned();
+        Some(vec![(id, to_legacy(native, legacy))])
     };
     conversions.mirrors.push(NodeMirror { source_node: NATIVE_NODE, target_node: LEGACY_NODE, convert });
 }
@@ -108,6 +112,7 @@ impl Module for Bookmarks {
     }
 }
 
+/// Converts the bookmarks in private XML storage into the items of both nodes.
 fn import_legacy_bookmarks(private: &Element) -> Vec<Publication> {
     let Some(storage) = private.child(LEGACY_NODE, "storage") else { return Vec::new() };
     let native = to_native(storage, &[]).into_iter().map(|(id, payload)| Publication {
@@ -154,6 +159,7 @@ impl ElementProvider for Bookmarks {
     }
 }
 
+/// Announces the shared bookmarks that have changed. The signal's body has one room address or URL per line.
 #[async_trait]
 impl Hook<Signal> for Bookmarks {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {

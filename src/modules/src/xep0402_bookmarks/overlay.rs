@@ -94,6 +94,7 @@ impl<'p> MergedView<'p> {
         Ok(Self { pep, shared, nodes: pep.open_transaction(context).await? })
     }
 
+    /// Commits the transaction, and adds the shared bookmarks to the notifications for the account itself.
     async fn commit(self, context: &mut Context<'_>, notifications: &mut Vec<Notification>) -> Result<(), Refusal> {
         let outcome = self.pep.commit(context, self.nodes, notifications).await;
         self.shared.merge_into_notifications(&context.account.jid, notifications);
@@ -146,6 +147,8 @@ impl<'p> MergedView<'p> {
         self.commit_and_notify(context).await
     }
 
+    /// Answers a request to one of the nodes. The part that concerns shared bookmarks is handled here, and the stored
+    /// node handles the rest.
     async fn answer(
         &mut self,
         context: &mut Context<'_>,
@@ -179,6 +182,7 @@ impl<'p> MergedView<'p> {
         self.nodes.handle_payload(context, request.from, request.stanza, rewritten.as_ref().unwrap_or(pubsub)).await
     }
 
+    /// The ids and payloads that the client sees in a node. The account's own bookmark hides a shared one for its room.
     async fn merged_items(
         &mut self,
         context: &Context<'_>,
@@ -196,12 +200,15 @@ impl<'p> MergedView<'p> {
         Ok(shared.chain(own.into_iter().map(|item| (item.id, item.payload))).collect())
     }
 
+    /// Keeps the unchanged shared bookmarks in a `<publish/>` from being stored.
     async fn publish(&mut self, context: &Context<'_>, node: &str, action: &Element) -> Result<Next, Refusal> {
         let item = only_child(action).filter(|it| it.is(ns::PUBSUB, "item"));
-        let Some((item, payload)) = item.zip(item.and_then(only_child)) else { return Ok(Next::Forward) };
+        let Some(item) = item else { return Ok(Next::Forward) };
+        let Some(payload) = only_child(item) else { return Ok(Next::Forward) };
         if self.shared.may_be_in(payload) && node == LEGACY_NODE {
             self.shared.retain_listed(payload);
-            return Ok(Next::ReplaceItems(vec![replace_children(item, [self.own_part(context, payload).await?])]));
+            let own_part = self.own_part(context, payload).await?;
+            return Ok(Next::ReplaceItems(vec![replace_children(item, [own_part])]));
         }
         let id = item.attribute("id").unwrap_or_default();
         let is_only_shared = node != LEGACY_NODE
@@ -216,6 +223,7 @@ impl<'p> MergedView<'p> {
         Ok(Next::Answer(Some(Element::new(ns::PUBSUB, "pubsub").with_child(published))))
     }
 
+    /// Confirms the retraction of items that exist only as shared bookmarks, and leaves the others to the stored node.
     async fn retract(&mut self, context: &Context<'_>, node: &str, action: &Element) -> Result<Next, Refusal> {
         let mut remaining = Vec::new();
         for item in action.children() {

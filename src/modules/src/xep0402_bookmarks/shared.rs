@@ -45,12 +45,12 @@ impl SharedBookmarks {
         self.0.is_empty()
     }
 
-    /// Leaves out the room that a native item's id names. Returns whether it was there.
+    /// Removes the room that a native item's id names from this view. Returns whether the room had a shared bookmark.
     pub(super) fn remove_room(&mut self, id: &str) -> bool {
         BareJid::parse(id).is_ok_and(|room| self.0.remove(room.as_str()).is_some())
     }
 
-    /// Leaves out the bookmarks that a legacy list lacks.
+    /// Removes from this view the bookmarks that a legacy list lacks.
     pub(super) fn retain_listed(&mut self, storage: &Element) {
         let listed = targets(storage);
         self.0.retain(|target, _| listed.contains(target));
