@@ -16,6 +16,7 @@ const SEARCH_PAGE_SIZE: u32 = 50;
 /// How many of the newest messages are searched for a replacement of a deleted last message.
 const REPLACEMENT_MESSAGES_MAX: u32 = 16;
 
+/// The defaults for a query of an archive.
 pub(super) const QUERY: StoredQuery =
     StoredQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 1, backwards: false };
 
@@ -65,6 +66,7 @@ impl Conversation {
             && Envelope::read_standalone(&message.stanza).is_ok_and(|it| !context.may_receive(&it))
     }
 
+    /// Runs a query on this conversation's archived messages.
     pub(super) async fn read(
         &self,
         context: &Context<'_>,
@@ -74,16 +76,18 @@ impl Conversation {
         context.store().log_page(self.archive_owner(context), &StoredQuery { peer, ..query }).await
     }
 
-    /// Finds the last message without a timeline: the recorded one is deleted or blocked, or the archive is older than
-    /// the inbox.
+    /// Finds the message to show by reading the archive. This is needed if the message that the timeline names is
+    /// deleted or blocked, or if the conversation's messages were archived before the inbox was enabled.
     pub(super) async fn find_last(
         &self,
         context: &Context<'_>,
         cutoff: StoredId,
     ) -> Result<Option<StoredMessage>, StoreError> {
+        // The message with the id `cutoff` has not expired, and `after` is exclusive.
         let after = cutoff.0.checked_sub(1).map(StoredId);
         let query = StoredQuery { after, limit: REPLACEMENT_MESSAGES_MAX, backwards: true, ..QUERY };
         let messages = self.read(context, query).await?;
+        // Replaying the messages in a temporary timeline applies their corrections and retractions.
         let mut timeline = Timeline::default();
         for message in messages.iter().filter(|it| !self.is_blocked(context, it)) {
             let Some(summary) = summarize(message) else { continue };
@@ -113,7 +117,8 @@ impl Conversation {
             Self::Chat(_) => context.parse_archive_id(ids, id),
             Self::Group(room) => ids.parse(room, id),
         };
-        // An `id` attribute such as "12" also parses as a plain archive id.
+        // An `id` attribute such as "12" also parses as a plain archive id. So the text counts as an archive id only
+        // if that id lies within the timeline.
         let archive_id = archive_id.filter(|it| (timeline.first..=timeline.newest).contains(it));
         let known = match archive_id {
             Some(id) if id <= read.id => return Ok(None),
@@ -136,9 +141,16 @@ fn summarize(message: &StoredMessage) -> Option<Summary> {
 struct Search<'a> {
     conversation: &'a Conversation,
     read: Position,
+    /// The end of the timeline. The unread messages lie between `read` and this position.
     end: Position,
     archive_id: Option<StoredId>,
     id_hash: u64,
+}
+
+/// The direction of one scan, and the most messages that it reads.
+struct Pass {
+    backwards: bool,
+    limit: u32,
 }
 
 impl Search<'_> {
@@ -147,21 +159,24 @@ impl Search<'_> {
     /// because its count stays exact after old messages have expired.
     async fn run(&self, context: &Context<'_>) -> Result<Option<Position>, StoreError> {
         let unread = self.end.count.saturating_sub(self.read.count);
-        let passes = [
-            // Whether the pass applies, whether it runs backwards, and how many messages it reads.
-            (unread > u64::from(SEARCH_PAGE_SIZE), false, SEARCH_PAGE_SIZE),
-            (true, true, SEARCH_MESSAGES_MAX),
-            (unread > u64::from(SEARCH_MESSAGES_MAX), false, SEARCH_MESSAGES_MAX),
-        ];
-        for (applies, backwards, limit) in passes {
-            if applies && let Some(position) = self.scan(context, backwards, limit).await? {
-                return Ok(Some(position));
-            }
+        let first_page = Pass { backwards: false, limit: SEARCH_PAGE_SIZE };
+        let from_end = Pass { backwards: true, limit: SEARCH_MESSAGES_MAX };
+        let from_start = Pass { backwards: false, limit: SEARCH_MESSAGES_MAX };
+        if unread > u64::from(SEARCH_PAGE_SIZE)
+            && let Some(position) = self.scan(context, first_page).await?
+        {
+            return Ok(Some(position));
         }
-        Ok(None)
+        if let Some(position) = self.scan(context, from_end).await? {
+            return Ok(Some(position));
+        }
+        if unread > u64::from(SEARCH_MESSAGES_MAX) { self.scan(context, from_start).await } else { Ok(None) }
     }
 
-    async fn scan(&self, context: &Context<'_>, backwards: bool, limit: u32) -> Result<Option<Position>, StoreError> {
+    /// Reads the unread messages from one end, page by page, until it finds the marker's message. The position's count
+    /// follows from the number of instant messages that the scan has passed.
+    async fn scan(&self, context: &Context<'_>, pass: Pass) -> Result<Option<Position>, StoreError> {
+        let Pass { backwards, limit } = pass;
         let after = Some(self.read.id);
         let before = Some(StoredId(self.end.id.0.saturating_add(1)));
         let mut query = StoredQuery { after, before, backwards, limit: SEARCH_PAGE_SIZE, ..QUERY };
@@ -178,6 +193,7 @@ impl Search<'_> {
                     query.after = Some(message.id);
                 }
                 let Some(summary) = summarize(message) else { continue };
+                // Only instant messages count as unread.
                 let weight = u64::from(summary.kind == Kind::Instant);
                 if self.archive_id == Some(message.id) || summary.id_hashes.contains(&self.id_hash) {
                     let count = if backwards {

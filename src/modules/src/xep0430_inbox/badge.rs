@@ -25,6 +25,7 @@ const COUNT_BYTES: usize = 128;
 /// Called when the user's unread total has fallen.
 pub(crate) type TotalObserver = for<'a> fn(&'a mut Context<'_>) -> BoxFuture<'a, ()>;
 
+/// The cached unread counts of an account's subscribed rooms.
 struct GroupCounts {
     read_at: Timestamp,
     by_room: BTreeMap<BareJid, Count>,
@@ -46,6 +47,19 @@ impl Count {
 }
 
 impl GroupCounts {
+    /// Takes the counts out of the account's cache. If they are missing or too old, reads them from the store.
+    async fn take_or_read(context: &mut Context<'_>) -> Result<Self, StoreError> {
+        let now = context.now();
+        let cached = context.account.take_cached::<Self>();
+        if let Some(counts) = cached
+            && counts.read_at.0.abs_diff(now.0) < LIFETIME_MS
+        {
+            return Ok(counts);
+        }
+        let groups = Box::pin(groups::load_all(context, Selection::Subscribed)).await?;
+        Ok(Self { read_at: now, by_room: groups.iter().map(|it| (it.room.clone(), Count::of(it))).collect() })
+    }
+
     fn cache(self, context: &mut Context<'_>) {
         let bytes = size_of::<Self>() + self.by_room.len() * COUNT_BYTES;
         context.account.cache_sized(self, bytes);
@@ -74,17 +88,7 @@ pub(crate) async fn unread_total(context: &mut Context<'_>) -> Result<Option<u64
     total += chats.unloaded.unread;
     chats.cache(context);
     if context.hooks.has_module("mucsub") {
-        let now = context.now();
-        let counts = match context.account.take_cached::<GroupCounts>() {
-            Some(counts) if counts.read_at.0.abs_diff(now.0) < LIFETIME_MS => counts,
-            _ => {
-                let groups = Box::pin(groups::load_all(context, Selection::Subscribed)).await?;
-                GroupCounts {
-                    read_at: now,
-                    by_room: groups.iter().map(|it| (it.room.clone(), Count::of(it))).collect(),
-                }
-            }
-        };
+        let counts = GroupCounts::take_or_read(context).await?;
         total += counts.by_room.values().map(|count| count.unread).sum::<u64>();
         counts.cache(context);
     }
@@ -96,14 +100,26 @@ pub(super) fn refresh(context: &mut Context<'_>, group: &Group) {
     GroupCounts::update(context, group.room.as_str(), |count| *count = Count::of(group));
 }
 
+/// Classifies a room's message to a subscriber or to an occupant. `None` for any other stanza.
+fn summarize_room_message(stanza: &Envelope) -> Option<Summary> {
+    if stanza.flags.has(Flags::FEED) {
+        mucsub::unwrap(stanza).map(|(_, message)| Summary::of(&message))
+    } else if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
+        stanza.to_element().ok().as_ref().map(Summary::of)
+    } else {
+        None
+    }
+}
+
 /// Keeps the cached counts current.
 pub(super) struct Badge(pub(super) TotalObserver);
 
 #[async_trait]
 impl Watcher for Badge {
-    /// Only accounts that the push module watches need a badge, and every watcher sees their messages.
+    /// Never asks to watch an account. Only the accounts that the push module watches need a badge, and once one
+    /// watcher watches an account, all watchers see its messages.
     async fn watches(&self, context: &mut Context<'_>) -> Result<bool, StoreError> {
-        // The account may have been unwatched until now.
+        // If the account was not watched until now, the cached counts have missed its messages.
         context.account.forget_cached::<GroupCounts>();
         Ok(false)
     }
@@ -113,13 +129,11 @@ impl Watcher for Badge {
         let id = StoredId(stanza.stored_id());
         let mut is_outdated = false;
         GroupCounts::update(context, from.bare_str(), |count| {
-            let message = match stanza.kind {
-                _ if id <= count.newest => None,
-                _ if stanza.flags.has(Flags::FEED) => mucsub::unwrap(stanza).map(|(_, message)| message),
-                StanzaType::Message(MessageType::Groupchat) => stanza.to_element().ok(),
-                _ => None,
-            };
-            match message.as_ref().map(Summary::of) {
+            let is_already_counted = id <= count.newest;
+            if is_already_counted {
+                return;
+            }
+            match summarize_room_message(stanza) {
                 Some(Summary { kind: Kind::Instant, occupant, .. }) => {
                     count.newest = id;
                     // The user's own message marks the room as read.
@@ -136,7 +150,8 @@ impl Watcher for Badge {
                 // The next total reads all counts again, and reports a failure.
                 _ => context.account.forget_cached::<GroupCounts>(),
             }
-            self.0(context).await;
+            let Self(total_observer) = self;
+            total_observer(context).await;
         }
     }
 }
@@ -158,7 +173,8 @@ impl Hook<OutboundMessage> for Badge {
             }
         });
         if has_changed {
-            self.0(context).await;
+            let Self(total_observer) = self;
+            total_observer(context).await;
         }
         Flow::Continue
     }

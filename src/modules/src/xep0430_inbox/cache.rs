@@ -47,6 +47,7 @@ pub(super) struct Chat {
 }
 
 impl Chat {
+    /// Reads the stored form: the flag `is_accepted`, the two numbers of the read position, and then the timeline.
     fn from_numbers(numbers: &[u64]) -> Option<Self> {
         let ([is_accepted, read @ ..], timeline) = numbers.split_first_chunk::<3>()?;
         let read = Position::from_numbers(read)?;
@@ -54,13 +55,15 @@ impl Chat {
         Some(Self { timeline, read, is_accepted: *is_accepted != 0, is_with_guest: false })
     }
 
+    /// The id of the last instant message, by which the store's index sorts. It is 0 for an empty timeline.
     pub(super) fn last_id(&self) -> u64 {
         self.timeline.last().unwrap_or_default().0
     }
 
     /// The unread count in the index, which includes expired messages.
     fn indexed_unread(&self) -> u64 {
-        self.timeline.unread(self.read, StoredId(0))
+        let no_cutoff = StoredId(0);
+        self.timeline.unread(self.read, no_cutoff)
     }
 
     /// Whether the index selects the conversation.
@@ -102,10 +105,12 @@ impl Chats {
         context.account.cache_sized(self, bytes);
     }
 
+    /// Whether all of the account's conversations are loaded.
     pub(super) fn is_complete(&self) -> bool {
         self.unloaded.chats == 0
     }
 
+    /// Whether the cache can say, without a read, if there is a conversation with this peer.
     fn knows(&self, peer: &Jid) -> bool {
         self.loaded.contains_key(peer) || self.absent.contains(peer)
     }
@@ -132,12 +137,14 @@ impl Chats {
         }
         let store = context.store();
         let account = &context.account.jid;
-        let user_key = key(peer, false);
-        let guest_key = key(peer, true);
+        let user_key = user_key(peer);
+        let guest_key = guest_key(peer);
         match try_join(store.data(account, &user_key), store.data(account, &guest_key)).await? {
             (Some(value), _) => self.add_stored(&user_key, &value),
             (_, Some(value)) => self.add_stored(&guest_key, &value),
-            (None, None) => self.absent.extend([peer.clone()]),
+            (None, None) => {
+                self.absent.insert(peer.clone());
+            }
         }
         Ok(())
     }
@@ -199,7 +206,8 @@ impl Chats {
         let found = context.store().inbox_displaced_chat(&context.account.jid, stranger_domain).await?;
         let Some(found) = found else { return Ok(None) };
         self.add_stored(&found.key, &found.value);
-        // The store has not seen the current event's changes.
+        // The store has not seen the current event's changes. So its choice holds only if the cached conversation
+        // still has the same last message.
         let is_unchanged = |peer: &Jid| self.loaded.get(peer).is_some_and(|it| it.last_id() == found.last_id);
         Ok(parse_key(&found.key).map(|(peer, _)| peer).filter(is_unchanged))
     }
@@ -223,6 +231,7 @@ impl Chats {
         if self.is_complete() {
             return Ok(());
         }
+        // Without a list of the blocked addresses, any conversation may be blocked.
         let Some(addresses) = context.filtered_addresses() else { return self.load_all(context).await };
         let digest = context.digest(&addresses);
         let previous_digest = self.blocked.replace(digest);
@@ -239,7 +248,8 @@ impl Chats {
             self.load(context, peer).await?;
             let may_be_room = !peer.is_full() && !context.routes.is_host(peer.domain());
             if may_be_room {
-                self.load_prefix(context, &(key(peer, false) + "/")).await?;
+                let occupants_prefix = user_key(peer) + "/";
+                self.load_prefix(context, &occupants_prefix).await?;
             }
         }
         Ok(())
@@ -253,7 +263,9 @@ impl Chats {
 
     /// Adds a conversation or replaces a loaded one, and returns the change that stores it.
     pub(super) fn put(&mut self, peer: Jid, mut chat: Chat) -> Change {
-        chat.timeline.keep_recent(chat.timeline.count.saturating_sub(chat.read.count));
+        // A marker can only advance to an unread message, so the ids of the read ones are not stored.
+        let unread = chat.timeline.count.saturating_sub(chat.read.count);
+        chat.timeline.keep_recent(unread);
         let head = [u64::from(chat.is_accepted)].into_iter().chain(chat.read.numbers());
         let change =
             Change::DataPut { key: key(&peer, chat.is_with_guest), value: encode(head.chain(chat.timeline.numbers())) };
@@ -285,6 +297,17 @@ impl Chats {
     }
 }
 
+fn user_key(peer: &Jid) -> String {
+    let is_guest = false;
+    key(peer, is_guest)
+}
+
+fn guest_key(peer: &Jid) -> String {
+    let is_guest = true;
+    key(peer, is_guest)
+}
+
+/// The key under which the conversation with a peer is stored.
 pub(super) fn key(peer: &Jid, is_guest: bool) -> String {
     [KEY_PREFIX, if is_guest { GUEST_MARK } else { "" }, peer.as_str()].concat()
 }

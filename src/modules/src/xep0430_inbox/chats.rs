@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use vesta_engine::hooks::{ArchivedMessage, Context, Direction};
+use vesta_engine::message_store::StoredId;
 use vesta_engine::store::Change;
 use vesta_engine::{DomainKind, StoreError};
 use vesta_xmpp::{Envelope, Flags, Jid};
@@ -84,45 +85,72 @@ pub(super) fn is_own(context: &Context<'_>, stanza: &Envelope) -> bool {
 /// Updates the conversation of a message in the account's archive, and returns the changes to write with it.
 pub(super) async fn record(
     context: &mut Context<'_>,
-    Inbox { config, total_observer, .. }: &Inbox,
+    inbox: &Inbox,
     message: &ArchivedMessage<'_>,
     summary: &Summary,
 ) -> Result<Vec<Change>, StoreError> {
     let mut chats = Chats::take(context).await?;
     let mut changes = Vec::new();
     if let Some(peer) = load_peer(context, &mut chats, message).await? {
-        let is_own = is_own(context, message.stanza);
-        let cutoff = context.archive_cutoff(&context.host.domain);
-        let mut chat =
-            chats.loaded.get(&peer).filter(|it| !it.timeline.is_expired(cutoff)).cloned().unwrap_or_default();
-        chat.is_with_guest = chats.loaded.get(&peer).map_or_else(|| context.is_guest(&peer), |it| it.is_with_guest);
-        let is_new = chat.timeline.count == 0;
-        let was_accepted = chat.is_accepted;
-        let had_unread = chat.read.count < chat.timeline.count;
-        let lowers_count = match summary.kind {
-            Kind::Retraction(target) if had_unread => chat.timeline.retract(Some(is_own.into()), target, |_| None),
-            _ => false,
-        };
-        if chat.timeline.record(message.id, is_own.into(), summary) {
-            if is_own && summary.kind == Kind::Instant {
-                chat.read = chat.timeline.end();
-                chat.is_accepted = true;
-                if had_unread {
-                    total_observer(context).await;
-                }
-            } else if is_new {
-                chat.is_accepted = context.presence_is_visible_to(&peer).await?;
-            } else if lowers_count {
-                total_observer(context).await;
-            }
-            let may_exceed_limit = is_new || chat.is_accepted != was_accepted;
-            changes.push(chats.put(peer.clone(), chat));
-            if may_exceed_limit {
-                changes.extend(evict(context, &mut chats, &peer, config).await?);
-            }
-        }
+        changes = update_chat(context, inbox, &mut chats, &peer, message, summary).await?;
     }
     chats.cache(context);
+    Ok(changes)
+}
+
+/// A copy of the loaded conversation with a peer. It is empty if there is none, or if all its messages have expired.
+fn current_chat(context: &Context<'_>, chats: &Chats, peer: &Jid) -> Chat {
+    let cutoff = context.archive_cutoff(&context.host.domain);
+    let loaded = chats.loaded.get(peer);
+    let mut chat = loaded.filter(|it| !it.timeline.is_expired(cutoff)).cloned().unwrap_or_default();
+    // The flag is part of the conversation's key, so even an expired conversation keeps its value.
+    chat.is_with_guest = loaded.map_or_else(|| context.is_guest(peer), |it| it.is_with_guest);
+    chat
+}
+
+/// Adds a message to the conversation with `peer`. Returns the changes that store the conversation, and those that
+/// evict the conversations that it displaces.
+async fn update_chat(
+    context: &mut Context<'_>,
+    Inbox { config, total_observer, .. }: &Inbox,
+    chats: &mut Chats,
+    peer: &Jid,
+    message: &ArchivedMessage<'_>,
+    summary: &Summary,
+) -> Result<Vec<Change>, StoreError> {
+    let is_own = is_own(context, message.stanza);
+    // In a one-to-one conversation, the author is 1 for the account and 0 for its peer.
+    let author = u64::from(is_own);
+    let mut chat = current_chat(context, chats, peer);
+    let is_new = chat.timeline.count == 0;
+    let was_accepted = chat.is_accepted;
+    let had_unread = chat.read.count < chat.timeline.count;
+    let mut is_count_lowered = false;
+    if had_unread && let Kind::Retraction(target) = summary.kind {
+        let no_stanza_id = |_: StoredId| None;
+        is_count_lowered = chat.timeline.retract(Some(author), target, no_stanza_id);
+    }
+    let has_changed = chat.timeline.record(message.id, author, summary);
+    if !has_changed {
+        return Ok(Vec::new());
+    }
+    if is_own && summary.kind == Kind::Instant {
+        // By writing to the peer, the user accepts the conversation and marks it as read.
+        chat.read = chat.timeline.end();
+        chat.is_accepted = true;
+        if had_unread {
+            total_observer(context).await;
+        }
+    } else if is_new {
+        chat.is_accepted = context.presence_is_visible_to(peer).await?;
+    } else if is_count_lowered {
+        total_observer(context).await;
+    }
+    let may_exceed_limit = is_new || chat.is_accepted != was_accepted;
+    let mut changes = vec![chats.put(peer.clone(), chat)];
+    if may_exceed_limit {
+        changes.extend(evict(context, chats, peer, config).await?);
+    }
     Ok(changes)
 }
 
@@ -132,10 +160,14 @@ pub(super) async fn rewrite(
     message: &ArchivedMessage<'_>,
 ) -> Result<Option<Change>, StoreError> {
     let mut chats = Chats::take(context).await?;
-    let change = load_peer(context, &mut chats, message).await?.and_then(|peer| {
-        let chat = chats.loaded.get(&peer).filter(|it| it.timeline.newest >= message.id)?.clone();
-        Some(chats.put(peer, chat))
-    });
+    let mut change = None;
+    if let Some(peer) = load_peer(context, &mut chats, message).await?
+        && let Some(chat) = chats.loaded.get(&peer)
+        && chat.timeline.newest >= message.id
+    {
+        let chat = chat.clone();
+        change = Some(chats.put(peer, chat));
+    }
     chats.cache(context);
     Ok(change)
 }
@@ -146,16 +178,21 @@ pub(super) async fn remove(
     message: &ArchivedMessage<'_>,
 ) -> Result<Option<Change>, StoreError> {
     let mut chats = Chats::take(context).await?;
-    let change = load_peer(context, &mut chats, message).await?.and_then(|peer| {
-        let mut chat = chats.loaded.get(&peer)?.clone();
-        chat.timeline.remove(message.id).then(|| chats.put(peer, chat))
-    });
+    let mut change = None;
+    if let Some(peer) = load_peer(context, &mut chats, message).await?
+        && let Some(mut chat) = chats.loaded.get(&peer).cloned()
+    {
+        let was_counted = chat.timeline.remove(message.id);
+        if was_counted {
+            change = Some(chats.put(peer, chat));
+        }
+    }
     chats.cache(context);
     Ok(change)
 }
 
-/// Loads a message's conversation, and returns its peer. Private messages in a room belong to the occupant, and a local
-/// service's own notices to none.
+/// Loads a message's conversation, and returns its peer. The peer of a private message in a room is the occupant's full
+/// JID. `None` for a notice from a local room or service itself, which belongs to no conversation.
 async fn load_peer(
     context: &Context<'_>,
     chats: &mut Chats,

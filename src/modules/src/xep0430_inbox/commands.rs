@@ -46,6 +46,7 @@ pub(super) fn register(hooks: &mut Hooks, markers: Arc<Markers>) {
     request::register_json::<MarkRead, _>(hooks, markers);
 }
 
+/// Checks that the account exists, and that its host has the inbox.
 async fn check_available(call: &CommandContext, account: &BareJid) -> Result<()> {
     call.require_account(account).await?;
     let domain = account.domain();
@@ -143,10 +144,12 @@ impl Item {
 
 async fn list(call: CommandContext, ListInput { account, unread_only, paging }: ListInput) -> Result<InboxPage> {
     check_available(&call, &account).await?;
+    // `fetch_limit` includes one extra item that detects a next page. The inbox knows its total, so it needs none.
     let limit = paging.fetch_limit() as usize - 1;
     call.send_json(&account, ListRequest { unread_only, cursor: paging.cursor, limit }).await
 }
 
+/// Answers `ListRequest` and `Forget` in the account's context.
 struct Lister;
 
 #[async_trait]
@@ -215,7 +218,8 @@ async fn mark_read(call: CommandContext, input: MarkRead) -> Result<Saved<Remain
 impl Respond<MarkRead, Error> for Markers {
     async fn respond(&self, context: &mut Context<'_>, request: MarkRead) -> Result<(bool, u64)> {
         let MarkRead { account, jid, id } = request;
-        let marked = mark(context, &jid, id.as_deref(), self.1).await?;
+        let Markers(_, total_observer) = self;
+        let marked = mark(context, &jid, id.as_deref(), *total_observer).await?;
         let marked = marked.ok_or_else(|| {
             not_found!("chat-not-found", "there is no conversation with {jid} in the inbox of {account}", jid, account)
                 .at("jid")
@@ -241,6 +245,7 @@ impl AccountData for RoomPositions {
     }
 }
 
+/// Deletes the conversation with this peer.
 #[derive(Serialize, Deserialize)]
 struct Forget(Address);
 
@@ -261,6 +266,8 @@ pub async fn forget_conversation(call: &CommandContext, account: &BareJid, occup
     if call.engine().hooks(account.domain()).is_some_and(|hooks| hooks.has_module(NAME)) {
         call.send_json(account, Forget(Address(occupant))).await
     } else {
-        Ok(call.database().delete_uncached_value(account, &super::cache::key(&occupant, false)).await?)
+        let is_guest = false;
+        let key = super::cache::key(&occupant, is_guest);
+        Ok(call.database().delete_uncached_value(account, &key).await?)
     }
 }

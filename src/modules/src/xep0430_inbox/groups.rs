@@ -43,6 +43,8 @@ pub(super) struct Group {
 }
 
 impl Group {
+    /// A group without its timeline. `reader` is the position that the room stores for the account, and `marker` is the
+    /// one that the account stores.
     fn new(room: BareJid, subscription: Option<Subscription>, reader: Option<&Bytes>, marker: Option<&Bytes>) -> Self {
         let read = decode(reader, Position::from_numbers).max(decode(marker, Position::from_numbers));
         Self {
@@ -55,6 +57,7 @@ impl Group {
         }
     }
 
+    /// Reads the room's timeline, and the cutoff from the shorter of the room's and the service's retention.
     async fn load_timeline(&mut self, context: &Context<'_>) -> Result<(), StoreError> {
         let store = context.store();
         let room = &self.room;
@@ -141,6 +144,7 @@ pub(super) enum Selection {
     SubscribedOrJoined,
 }
 
+/// Reads the account's local rooms with their timelines. Rooms that the account blocks are left out.
 pub(super) async fn load_all(context: &Context<'_>, selection: Selection) -> Result<Vec<Group>, StoreError> {
     let (mut groups, _) = load_positions(context).await?;
     groups.retain(|group| context.domain_kind(group.room.domain()) == Some(DomainKind::Service));
@@ -150,7 +154,12 @@ pub(super) async fn load_all(context: &Context<'_>, selection: Selection) -> Res
     if selection == Selection::SubscribedOrJoined && !joined.is_empty() {
         groups.extend(accessible(context, joined).await?);
     }
-    let mut remaining = groups.into_iter();
+    complete_in_batches(context, groups).await
+}
+
+/// Reads the groups' timelines, `BATCH_SIZE` at once. A room whose part of the store is unavailable is left out.
+async fn complete_in_batches(context: &Context<'_>, incomplete: Vec<Group>) -> Result<Vec<Group>, StoreError> {
+    let mut remaining = incomplete.into_iter();
     let mut groups = Vec::new();
     while remaining.len() > 0 {
         let batch = Vec::from_iter(remaining.by_ref().take(BATCH_SIZE).map(|group| group.complete(context)));
@@ -195,6 +204,11 @@ async fn accessible(context: &Context<'_>, mut joined: Vec<Group>) -> Result<Vec
     }));
     let answers = join_all(requests).await;
     context.count_event(NAME, "failed", answers.iter().filter(|answer| answer.is_err()).count());
-    let is_confirmed = answers.into_iter().map(|answer| matches!(answer, Ok(Some(Some(InInbox {})))));
-    Ok(joined.into_iter().zip(is_confirmed).filter_map(|(group, is_confirmed)| is_confirmed.then_some(group)).collect())
+    let mut confirmed = Vec::new();
+    for (group, answer) in joined.into_iter().zip(answers) {
+        if matches!(answer, Ok(Some(Some(InInbox {})))) {
+            confirmed.push(group);
+        }
+    }
+    Ok(confirmed)
 }

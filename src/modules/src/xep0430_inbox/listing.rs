@@ -76,6 +76,7 @@ pub(super) struct Entry {
     pub(super) last_message: Option<(StoredId, Envelope)>,
     /// A room's title.
     pub(super) title: Option<String>,
+    /// The message that the timeline names for display.
     shown: Option<StoredId>,
     cutoff: StoredId,
 }
@@ -102,6 +103,10 @@ pub(super) struct Page {
     pub(super) unread_messages: u64,
 }
 
+/// Reads one page of the inbox, and its totals.
+///
+/// Only the one-to-one conversations that can be on the page are loaded. The others enter the totals and the page's
+/// index through the counts that the store keeps.
 pub(super) async fn read_page(context: &mut Context<'_>, request: PageRequest) -> Result<Page, StoreError> {
     context.count_event(NAME, "queried", 1);
     context.wait_for_writes().await?;
@@ -131,11 +136,17 @@ pub(super) async fn read_page(context: &mut Context<'_>, request: PageRequest) -
     } else if request.wants_messages {
         add_messages(context, &mut entries).await?;
     }
+    add_titles(context, &mut entries).await?;
+    first_index += unloaded_above;
+    Ok(Page { entries, first_index, matching, total, unread_conversations, unread_messages })
+}
+
+/// Reads the titles of the entries that are rooms.
+async fn add_titles(context: &Context<'_>, entries: &mut [Entry]) -> Result<(), StoreError> {
     for batch in entries.chunks_mut(BATCH_SIZE) {
         try_join_all(Vec::from_iter(batch.iter_mut().map(|entry| add_title(context, entry)))).await?;
     }
-    first_index += unloaded_above;
-    Ok(Page { entries, first_index, matching, total, unread_conversations, unread_messages })
+    Ok(())
 }
 
 async fn add_title(context: &Context<'_>, entry: &mut Entry) -> Result<(), StoreError> {
@@ -164,7 +175,8 @@ async fn load_page(
         !timeline.is_expired(cutoff) && (!request.is_unread_only || timeline.unread(*read, cutoff) > 0)
     };
     let mut limit = 0;
-    // The index also returns conversations that are not listed, and a read can reveal more of them.
+    // The store's index also returns conversations that the list hides, such as blocked ones, and each takes the place
+    // of a listed one. So the read is repeated with a higher limit until it reveals no further hidden conversation.
     while !chats.is_complete() {
         let selected = chats.loaded.values().filter(|chat| chat.is_in(&selection)).count();
         let listed = chats.visible(context).filter(|(_, chat)| chat.is_in(&selection) && is_listed(chat)).count();
@@ -215,6 +227,7 @@ async fn loaded_entries(context: &mut Context<'_>, chats: Chats, cutoff: StoredI
         badge::refresh(context, &group);
         let mut entry =
             Entry::new(Conversation::Group(group.room.clone()), &group.timeline, group.unread(), group.cutoff);
+        // A subscribed room without messages is sorted by the time of the subscription.
         if let (None, Some(subscription)) = (group.timeline.last(), &group.subscription) {
             entry.cursor.activity = StoredId::first_at_or_after(subscription.subscribed_at);
         }
@@ -224,6 +237,7 @@ async fn loaded_entries(context: &mut Context<'_>, chats: Chats, cutoff: StoredI
     Ok(entries)
 }
 
+/// The indexes of the requested page in `all`, which is sorted newest first.
 fn select(all: &[Entry], request: &PageRequest) -> Range<usize> {
     let limit = request.limit.min(PAGE_ENTRIES_MAX);
     let from = |start: usize| start..all.len().min(start + limit);
@@ -246,7 +260,7 @@ async fn add_messages(context: &mut Context<'_>, entries: &mut Vec<Entry>) -> Re
     'page: for batch in entries.chunks_mut(BATCH_SIZE) {
         let chat_messages = read_chat_messages(context, batch).await?;
         for entry in batch {
-            if let Some(message) = last_message(context, entry, &chat_messages).await? {
+            if let Some(message) = resolve_last_message(context, entry, &chat_messages).await? {
                 entry.last_message = entry.conversation.parse(context, ids, &message).map(|it| (message.id, it));
                 bytes += message.stanza.len();
             } else if let Conversation::Chat(peer) = &entry.conversation {
@@ -262,6 +276,7 @@ async fn add_messages(context: &mut Context<'_>, entries: &mut Vec<Entry>) -> Re
     Chats::delete(context, &emptied).await
 }
 
+/// Reads the shown messages of the one-to-one conversations among `entries`, in one query.
 async fn read_chat_messages(context: &Context<'_>, entries: &[Entry]) -> Result<Vec<StoredMessage>, StoreError> {
     let ids = Vec::from_iter(
         entries.iter().filter(|it| matches!(it.conversation, Conversation::Chat(_))).filter_map(|it| it.shown),
@@ -273,7 +288,9 @@ async fn read_chat_messages(context: &Context<'_>, entries: &[Entry]) -> Result<
     context.store().log_page(&context.account.jid, &query).await
 }
 
-async fn last_message(
+/// The message to show for an entry. If the recorded one is missing or blocked, the archive is searched for another.
+/// The replacement of a missing message also becomes the entry's `newest`.
+async fn resolve_last_message(
     context: &Context<'_>,
     entry: &mut Entry,
     chat_messages: &[StoredMessage],
@@ -283,15 +300,15 @@ async fn last_message(
         (Conversation::Chat(_), Some(id)) => chat_messages.iter().find(|message| message.id == id).cloned(),
         (group, Some(id)) => group.read(context, StoredQuery { ids: Some(vec![id]), ..QUERY }).await?.pop(),
     };
-    match recorded {
-        None => {
-            let found = entry.conversation.find_last(context, entry.cutoff).await?;
-            entry.newest = found.as_ref().map(|it| it.id).or(entry.newest);
-            Ok(found)
+    let Some(recorded) = recorded else {
+        let found = entry.conversation.find_last(context, entry.cutoff).await?;
+        if let Some(found) = &found {
+            entry.newest = Some(found.id);
         }
-        Some(it) if entry.conversation.is_blocked(context, &it) => {
-            entry.conversation.find_last(context, entry.cutoff).await
-        }
-        recorded => Ok(recorded),
+        return Ok(found);
+    };
+    if entry.conversation.is_blocked(context, &recorded) {
+        return entry.conversation.find_last(context, entry.cutoff).await;
     }
+    Ok(Some(recorded))
 }

@@ -43,31 +43,40 @@ pub(super) async fn mark(
 }
 
 async fn store_marker(context: &mut Context<'_>, peer: &Jid, id: Option<&str>) -> Result<Option<Marked>, StoreError> {
-    if !peer.is_full() && context.domain_kind(peer.domain()) == Some(DomainKind::Service) {
-        let Some(mut group) = Group::load(context, peer.to_bare()).await? else { return Ok(None) };
-        let conversation = Conversation::Group(group.room.clone());
-        let position = advance(context, &conversation, &group.timeline, group.read, id).await?;
-        if let Some(position) = position {
-            group.save_marker(context, position).await?;
-        }
-        badge::refresh(context, &group);
-        return Ok(Some(Marked { conversation, advanced_to: position.map(|it| it.id), unread: group.unread() }));
+    let is_local_room = !peer.is_full() && context.domain_kind(peer.domain()) == Some(DomainKind::Service);
+    if is_local_room { mark_group(context, peer, id).await } else { mark_chat(context, peer, id).await }
+}
+
+/// Stores the account's read position in a room. `None` if the account has neither subscribed to it nor joined it.
+async fn mark_group(context: &mut Context<'_>, room: &Jid, id: Option<&str>) -> Result<Option<Marked>, StoreError> {
+    let Some(mut group) = Group::load(context, room.to_bare()).await? else { return Ok(None) };
+    let conversation = Conversation::Group(group.room.clone());
+    let position = advance(context, &conversation, &group.timeline, group.read, id).await?;
+    if let Some(position) = position {
+        group.save_marker(context, position).await?;
     }
+    badge::refresh(context, &group);
+    Ok(Some(Marked { conversation, advanced_to: position.map(|it| it.id), unread: group.unread() }))
+}
+
+/// Stores the read position in a one-to-one conversation. `None` if there is no such conversation.
+async fn mark_chat(context: &mut Context<'_>, peer: &Jid, id: Option<&str>) -> Result<Option<Marked>, StoreError> {
     let mut chats = Chats::take(context).await?;
     let peer = chats.load_for(context, peer).await?;
-    let mut marked = None;
-    if let Some(mut chat) = chats.loaded.get(&peer).cloned() {
-        let conversation = Conversation::Chat(peer.clone());
-        let position = advance(context, &conversation, &chat.timeline, chat.read, id).await?;
-        chat.read = position.unwrap_or(chat.read);
-        let unread = chat.timeline.unread(chat.read, context.archive_cutoff(&context.host.domain));
-        if position.is_some() {
-            context.write(vec![chats.put(peer, chat)]).await?;
-        }
-        marked = Some(Marked { conversation, advanced_to: position.map(|it| it.id), unread });
+    let Some(mut chat) = chats.loaded.get(&peer).cloned() else {
+        chats.cache(context);
+        return Ok(None);
+    };
+    let conversation = Conversation::Chat(peer.clone());
+    let position = advance(context, &conversation, &chat.timeline, chat.read, id).await?;
+    chat.read = position.unwrap_or(chat.read);
+    let unread = chat.timeline.unread(chat.read, context.archive_cutoff(&context.host.domain));
+    if position.is_some() {
+        let change = chats.put(peer, chat);
+        context.write(vec![change]).await?;
     }
     chats.cache(context);
-    Ok(marked)
+    Ok(Some(Marked { conversation, advanced_to: position.map(|it| it.id), unread }))
 }
 
 /// The new position, if the marker lowers the unread count. A position never moves back, so markers are idempotent.
@@ -112,6 +121,12 @@ impl Markers {
     }
 }
 
+/// Whether the account has a session besides the one that has sent the current stanza.
+fn has_other_sessions(context: &Context<'_>) -> bool {
+    let sending_sessions = usize::from(context.session.is_some());
+    context.session_count() > sending_sessions
+}
+
 /// The stanza id in a `<displayed/>` of XEP-0490, which is a child of `parent`.
 fn synchronized_id(parent: &Element) -> Option<&str> {
     parent.child(NODE, "displayed")?.child(ns::STANZA_ID, "stanza-id")?.attribute("id")
@@ -132,16 +147,15 @@ impl Hook<OutboundMessage> for Markers {
         let marker = message.child(ns::MARKERS, "displayed").or_else(|| message.child(ns::MARKERS, "acknowledged"));
         let synchronized = synchronized_id(&message);
         let Some(id) = synchronized.or_else(|| marker?.attribute("id")) else { return Flow::Continue };
-        let outcome = mark(context, to, Some(id), self.1).await;
+        let Self(_, total_observer) = self;
+        let outcome = mark(context, to, Some(id), *total_observer).await;
         // The plug-ins report a marker of XEP-0333 themselves, so only one of XEP-0490 is reported here.
         if marker.is_none() && matches!(outcome, Ok(Some(Marked { advanced_to: Some(_), .. }))) {
             context.emit_read(to, Some(id), "xmpp");
         }
         match outcome {
             // Only the account's other sessions need the position. A device that connects later asks for the inbox.
-            Ok(Some(marked))
-                if synchronized.is_none() && context.session_count() > usize::from(context.session.is_some()) =>
-            {
+            Ok(Some(marked)) if synchronized.is_none() && has_other_sessions(context) => {
                 self.synchronize(context, &marked).await;
             }
             Ok(_) => {}
@@ -160,11 +174,13 @@ pub(super) struct PublishedMarkers(pub(super) TotalObserver);
 #[async_trait]
 impl PublishObserver for PublishedMarkers {
     async fn published(&self, context: &mut Context<'_>, item: &Element) -> Result<(), StoreError> {
-        if let (Some(Ok(peer)), Some(id)) = (item.attribute("id").map(Jid::parse), synchronized_id(item)) {
-            let marked = mark(context, &peer, Some(id), self.0).await?;
-            if marked.is_some_and(|it| it.advanced_to.is_some()) {
-                context.emit_read(&peer, Some(id), "xmpp");
-            }
+        // The item's id is the conversation's address.
+        let Some(Ok(peer)) = item.attribute("id").map(Jid::parse) else { return Ok(()) };
+        let Some(id) = synchronized_id(item) else { return Ok(()) };
+        let Self(total_observer) = self;
+        let marked = mark(context, &peer, Some(id), *total_observer).await?;
+        if marked.is_some_and(|it| it.advanced_to.is_some()) {
+            context.emit_read(&peer, Some(id), "xmpp");
         }
         Ok(())
     }

@@ -22,7 +22,8 @@ pub(crate) struct Summary {
     pub(crate) kind: Kind,
     /// The hashes of the `id` attribute and the origin id, or 0 for a missing one.
     pub(crate) id_hashes: [u64; 2],
-    /// The hash of the occupant id in a room, which may differ from the nick's earlier user's. Otherwise 0.
+    /// The hash of the sender's occupant id, or 0 outside a room. Unlike a nickname, it tells two users apart who have
+    /// used the same name.
     pub(crate) occupant: u64,
 }
 
@@ -31,7 +32,7 @@ impl Summary {
         let hash_id = |element: Option<&Element>| element.and_then(|it| it.attribute("id")).map_or(0, hash);
         Self {
             kind: kind(message),
-            id_hashes: [Some(message), message.child(ns::STANZA_ID, "origin-id")].map(hash_id),
+            id_hashes: [hash_id(Some(message)), hash_id(message.child(ns::STANZA_ID, "origin-id"))],
             occupant: hash_id(message.child(ns::OCCUPANT_ID, "occupant-id")),
         }
     }
@@ -42,7 +43,7 @@ pub(crate) fn hash(text: &str) -> u64 {
     digest128(&[text.as_bytes()]) as u64
 }
 
-/// Retractions and reactions come first, because they may have a fallback body (XEP-0428).
+/// Classifies a message. Retractions and reactions are tested first, because they may have a fallback body (XEP-0428).
 fn kind(message: &Element) -> Kind {
     let has = |namespace, name| message.child(namespace, name).is_some();
     let target = |element: &Element| element.attribute("id").map(hash);
@@ -59,6 +60,7 @@ fn kind(message: &Element) -> Kind {
     }
 }
 
+/// Whether a message has a body, or encrypted content.
 fn has_content(message: &Element) -> bool {
     let has = |namespace, name| message.child(namespace, name).is_some();
     let has_ciphertext = match [ns::OMEMO, ns::OMEMO_LEGACY].into_iter().find_map(|it| message.child(it, "encrypted")) {

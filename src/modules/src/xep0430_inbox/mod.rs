@@ -93,6 +93,7 @@ pub struct Inbox {
     pub(crate) total_observer: TotalObserver,
 }
 
+/// Makes PEP pass the read positions that clients publish (XEP-0490) to the inbox.
 pub(crate) fn add_conversions(conversions: &mut Conversions, observer: TotalObserver) {
     conversions.publish_observers.push((crate::xep0490_displayed::NODE, Arc::new(markers::PublishedMarkers(observer))));
 }
@@ -130,14 +131,15 @@ impl Indexer for Inbox {
             context.count_event(NAME, "failed", 1);
             return Ok(Vec::new());
         };
-        let changes = if context.routes.is_host(context.account.jid.domain()) {
+        let is_user_account = context.routes.is_host(context.account.jid.domain());
+        let changes = if is_user_account {
             chats::record(context, self, message, &summary).await?
         } else if message.stanza.kind == StanzaType::Message(MessageType::Groupchat) {
             room::record(context, message, &summary).await?
         } else {
             Vec::new()
         };
-        context.count_event(NAME, "updated", changes.len().min(1));
+        context.count_event(NAME, "updated", usize::from(!changes.is_empty()));
         Ok(changes)
     }
 
@@ -146,11 +148,13 @@ impl Indexer for Inbox {
         context: &mut Context<'_>,
         message: &ArchivedMessage<'_>,
     ) -> Result<Vec<Change>, StoreError> {
-        Ok(Vec::from_iter(if context.routes.is_host(context.account.jid.domain()) {
+        let is_user_account = context.routes.is_host(context.account.jid.domain());
+        let change = if is_user_account {
             chats::remove(context, message).await?
         } else {
             room::remove(context, message).await?
-        }))
+        };
+        Ok(Vec::from_iter(change))
     }
 
     async fn restore(

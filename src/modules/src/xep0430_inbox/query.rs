@@ -58,6 +58,7 @@ fn parse_request(inbox: &Element) -> Result<PageRequest, StanzaError> {
     })
 }
 
+/// The message that gives the client one conversation: its `<entry/>`, and its last message as an archive result.
 fn entry_message(context: &Context<'_>, ids: ArchiveIds, query_id: Option<&str>, entry: Entry) -> Envelope {
     let format_id = |id| entry.conversation.format_id(context, ids, id);
     let mut content = Vec::new();
@@ -80,6 +81,7 @@ fn entry_message(context: &Context<'_>, ids: ArchiveIds, query_id: Option<&str>,
     message
 }
 
+/// The payload of the IQ result, with the inbox's totals and the page's bounds.
 fn fin(page: &Page) -> Element {
     let set = rsm::Page {
         first: page.entries.first().map(|entry| entry.cursor.to_string()),

@@ -24,6 +24,7 @@ const JOINS_PER_CHECK: u32 = 256;
 /// The number of first joins since the last check.
 struct UncheckedJoins(u32);
 
+/// Takes the room's timeline out of the cache, or reads it from the store.
 async fn take_timeline(context: &mut Context<'_>) -> Result<Timeline, StoreError> {
     if let Some(timeline) = context.account.take_cached() {
         return Ok(timeline);
@@ -49,10 +50,12 @@ pub(super) async fn record(
         let author = message.stanza.from.as_ref().is_some_and(Jid::is_full).then_some(summary.occupant);
         timeline.retract(author, target, |id| Some(hash(&ids.format(&context.account.jid, id))));
     }
-    if timeline.record(message.id, summary.occupant, summary) {
-        changes.push(Change::DataPut { key: TIMELINE_KEY.into(), value: encode(timeline.numbers()) });
+    let has_changed = timeline.record(message.id, summary.occupant, summary);
+    if has_changed {
+        changes.push(timeline_change(&timeline));
     }
     context.account.cache_sized(timeline, TIMELINE_BYTES);
+    // A local user who writes to the room has read it up to that message.
     let sender = message.sender.filter(|it| it.local().is_some() && context.routes.is_host(it.domain()));
     if let (Some(sender), Kind::Instant) = (sender, summary.kind) {
         changes.push(RoomTimelines.start_reading(context, sender.bare_str()).await?);
@@ -66,11 +69,16 @@ pub(super) async fn remove(
     message: &ArchivedMessage<'_>,
 ) -> Result<Option<Change>, StoreError> {
     let mut timeline = take_timeline(context).await?;
-    Ok(timeline
-        .remove(message.id)
-        .then(|| Change::DataPut { key: TIMELINE_KEY.into(), value: encode(timeline.numbers()) }))
+    let was_counted = timeline.remove(message.id);
+    Ok(was_counted.then(|| timeline_change(&timeline)))
 }
 
+/// The change that stores the room's timeline.
+fn timeline_change(timeline: &Timeline) -> Change {
+    Change::DataPut { key: TIMELINE_KEY.into(), value: encode(timeline.numbers()) }
+}
+
+/// Keeps the readers' positions on behalf of the room service.
 pub(crate) struct RoomTimelines;
 
 #[async_trait]
@@ -101,7 +109,9 @@ impl ReadPositions for RoomTimelines {
             Jid::from_prepared(key.trim_start_matches(READER_KEY_PREFIX)).is_ok_and(|it| is_visitor(&it))
         });
         values.sort_by_cached_key(|(_, value)| decode(Some(value), Position::from_numbers));
-        values.truncate(values.len().saturating_sub(VISITORS_MAX));
+        // The visitors with the oldest positions are evicted.
+        let excess = values.len().saturating_sub(VISITORS_MAX);
+        values.truncate(excess);
         context.count_event(super::NAME, "evicted", values.len());
         Ok(values.into_iter().map(|(key, _)| Change::DataRemove { key }).collect())
     }

@@ -21,6 +21,7 @@ pub(super) struct Position {
     pub(super) count: u64,
 }
 
+/// One of the newest instant messages.
 #[derive(Clone, Copy, Debug)]
 struct Recent {
     id: StoredId,
@@ -34,6 +35,7 @@ struct Recent {
 pub(super) struct Timeline {
     /// The first counted message. A position before it belongs to an earlier timeline.
     pub(super) first: StoredId,
+    /// The number of instant messages so far, including retracted ones.
     pub(super) count: u64,
     /// The newest archived message of any kind.
     pub(super) newest: StoredId,
@@ -50,46 +52,61 @@ impl Timeline {
     /// Adds an archived message. Returns whether the timeline has changed.
     pub(super) fn record(&mut self, id: StoredId, author: u64, summary: &Summary) -> bool {
         let Summary { kind, id_hashes, .. } = *summary;
-        match (kind, self.recent.last()) {
-            (Kind::Instant, last) => {
-                if last.is_none() {
-                    self.first = id;
-                }
-                self.count = self.count.saturating_add(1);
-                self.keep_recent(RECENT_MAX as u64 - 1);
-                self.recent.push(Recent { id, author, id_hashes });
-                self.shown = id;
-                self.shown_id_hashes = id_hashes;
-            }
+        if kind == Kind::Instant {
+            self.push_instant(Recent { id, author, id_hashes });
+        } else if self.recent.is_empty() {
             // A timeline begins only with an instant message.
-            (_, None) => return false,
-            // The author's correction or retraction of the last message is shown in its place.
-            (Kind::Correction(target) | Kind::Retraction(target), Some(last))
-                if author == last.author && [last.id_hashes, self.shown_id_hashes].as_flattened().contains(&target) =>
-            {
-                self.shown = id;
-                self.shown_id_hashes = id_hashes;
-            }
-            _ => {}
+            return false;
+        }
+        // The author's correction or retraction of the last message is shown in its place.
+        if kind == Kind::Instant || self.amends_last(author, kind) {
+            self.shown = id;
+            self.shown_id_hashes = id_hashes;
         }
         self.newest = id;
         true
     }
 
-    /// Stops counting the recent message that has an id with the hash `target`, and returns whether it counted. The
-    /// room itself has no `author`, and may retract any message. Call it before [`Timeline::record`].
+    /// Counts an instant message, and adds it to the recent ones.
+    fn push_instant(&mut self, message: Recent) {
+        if self.recent.is_empty() {
+            self.first = message.id;
+        }
+        self.count = self.count.saturating_add(1);
+        self.keep_recent(RECENT_MAX as u64 - 1);
+        self.recent.push(message);
+    }
+
+    /// Whether a message corrects or retracts the last instant message, and has the same author. It may name that
+    /// message, or the correction that is shown in its place.
+    fn amends_last(&self, author: u64, kind: Kind) -> bool {
+        let (Kind::Correction(target) | Kind::Retraction(target)) = kind else { return false };
+        let Some(last) = self.recent.last() else { return false };
+        author == last.author && (last.id_hashes.contains(&target) || self.shown_id_hashes.contains(&target))
+    }
+
+    /// Stops counting the recent message that has an id with the hash `target`, and returns whether it counted. Call it
+    /// before [`Timeline::record`].
+    ///
+    /// `author` is `None` if the room itself retracts, which may name any message by its stanza id. `stanza_id_hash`
+    /// returns the hash of a message's stanza id, or `None` if retractions cannot name stanza ids.
     pub(super) fn retract(
         &mut self,
         author: Option<u64>,
         target: u64,
         stanza_id_hash: impl Fn(StoredId) -> Option<u64>,
     ) -> bool {
-        let newer = self.recent.iter().rev().position(|it| {
-            let is_own = author.unwrap_or_default() == it.author;
-            let names_correction = Some(it.id) == self.last() && self.shown_id_hashes.contains(&target);
-            (is_own && (it.id_hashes.contains(&target) || names_correction))
-                || ((is_own || author.is_none()) && stanza_id_hash(it.id) == Some(target))
-        });
+        let is_target = |message: &Recent| {
+            let is_own = author.unwrap_or_default() == message.author;
+            let names_message = message.id_hashes.contains(&target);
+            let names_correction = Some(message.id) == self.last() && self.shown_id_hashes.contains(&target);
+            if is_own && (names_message || names_correction) {
+                return true;
+            }
+            let is_by_room = author.is_none();
+            (is_own || is_by_room) && stanza_id_hash(message.id) == Some(target)
+        };
+        let newer = self.recent.iter().rev().position(is_target);
         self.stop_counting(newer)
     }
 
@@ -101,10 +118,17 @@ impl Timeline {
     /// Records a message as retracted, and returns whether it was counted until now. `newer` is the number of messages
     /// after that message, or `None` if it is not among the recent ones.
     fn stop_counting(&mut self, newer: Option<usize>) -> bool {
-        let count = newer.map(|it| self.count.saturating_sub(it as u64)).filter(|it| !self.retracted.contains(it));
-        self.retracted.extend(count);
-        self.retracted.drain(..self.retracted.len().saturating_sub(RETRACTED_MAX));
-        count.is_some()
+        let mut was_counted = false;
+        if let Some(newer) = newer {
+            let count_at_message = self.count.saturating_sub(newer as u64);
+            was_counted = !self.retracted.contains(&count_at_message);
+            if was_counted {
+                self.retracted.push(count_at_message);
+            }
+        }
+        let excess = self.retracted.len().saturating_sub(RETRACTED_MAX);
+        self.retracted.drain(..excess);
+        was_counted
     }
 
     /// Forgets the ids of all but the newest `length` messages. The last message always stays.
@@ -134,7 +158,8 @@ impl Timeline {
 
     /// The number of messages after `read`. Those before `cutoff` are left out as far as the recent ids show them.
     pub(super) fn unread(&self, read: Position, cutoff: StoredId) -> u64 {
-        let expired = self.position_of_id(StoredId(cutoff.0.saturating_sub(1))).unwrap_or_default();
+        let newest_expired_id = StoredId(cutoff.0.saturating_sub(1));
+        let expired = self.position_of_id(newest_expired_id).unwrap_or_default();
         let read = self.clamp(read).count.max(expired.count);
         let retracted = self.retracted.iter().filter(|count| **count > read).count();
         self.count.saturating_sub(read).saturating_sub(retracted as u64)
@@ -159,13 +184,22 @@ impl Timeline {
     }
 
     pub(super) fn from_numbers(numbers: &[u64]) -> Option<Self> {
-        let (&[first, count, newest, shown, length, id, origin], rest) = numbers.split_first_chunk::<7>()?;
+        let (&[first, count, newest, shown, retracted_count, id_hash, origin_id_hash], rest) =
+            numbers.split_first_chunk::<7>()?;
         let [first, newest, shown] = [first, newest, shown].map(StoredId);
-        let (retracted, rest) = rest.split_at_checked(length as usize)?;
-        let recent = rest.as_chunks::<4>().0.iter();
+        let (retracted, rest) = rest.split_at_checked(retracted_count as usize)?;
+        let (chunks, _) = rest.as_chunks::<4>();
         let recent =
-            recent.map(|&[id, author, id_hashes @ ..]| Recent { id: StoredId(id), author, id_hashes }).collect();
-        Some(Self { first, count, newest, shown, shown_id_hashes: [id, origin], retracted: retracted.to_vec(), recent })
+            chunks.iter().map(|&[id, author, id_hashes @ ..]| Recent { id: StoredId(id), author, id_hashes }).collect();
+        Some(Self {
+            first,
+            count,
+            newest,
+            shown,
+            shown_id_hashes: [id_hash, origin_id_hash],
+            retracted: retracted.to_vec(),
+            recent,
+        })
     }
 }
 
