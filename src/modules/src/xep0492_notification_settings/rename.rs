@@ -13,9 +13,12 @@ use crate::xep0163_pep::{Pep, Publication};
 #[async_trait]
 impl Hook<Rename> for NotificationSettings {
     async fn on(&self, context: &mut Context<'_>, rename: &mut Rename) -> Flow {
-        if context.routes.is_host(context.account.jid.domain())
-            && let Err(refusal) = move_setting(&self.0, context, rename).await
-        {
+        let is_user_account = context.routes.is_host(context.account.jid.domain());
+        if !is_user_account {
+            return Flow::Continue;
+        }
+        let outcome = move_setting(&self.0, context, rename).await;
+        if let Err(refusal) = outcome {
             if refusal.error.condition == Condition::ResourceConstraint {
                 return Flow::Reject(refusal.into());
             }
@@ -26,6 +29,7 @@ impl Hook<Rename> for NotificationSettings {
     }
 }
 
+/// Removes the account's settings for the old address, and publishes the newest of them under the new address.
 async fn move_setting(pep: &Pep, context: &mut Context<'_>, rename: &Rename) -> Result<(), Refusal> {
     let mut items = load_items(context, &[NAMESPACE]).await?;
     items.retain(|it| is_setting_for(NAMESPACE, &it.id, &rename.old));
