@@ -62,7 +62,8 @@ impl Notice {
         self
     }
 
-    /// Appends a sentence, as the argument `next`.
+    /// Appends a sentence, as the argument `next`. If the notice already has that argument, the sentence is appended to
+    /// the argument in turn.
     pub fn followed_by(mut self, next: Self) -> Self {
         self.0.english += &format!(" {next}");
         match self.0.arguments.remove("next") {
