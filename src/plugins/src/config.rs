@@ -79,22 +79,19 @@ pub struct Plugin {
 
 impl Default for Plugin {
     fn default() -> Self {
-        let enabled = true;
-        let timeout = Period::from_secs(1);
-        let authenticates = false;
         Self {
             name: Default::default(),
-            enabled,
+            enabled: true,
             url: Default::default(),
             secret: Default::default(),
             secret_file: Default::default(),
-            timeout,
+            timeout: Period::from_secs(1),
             on_failure: Default::default(),
             kinds: Default::default(),
             senders: Default::default(),
             recipients: Default::default(),
             namespaces: Default::default(),
-            authenticates,
+            authenticates: false,
             events: Default::default(),
         }
     }
@@ -214,6 +211,7 @@ pub fn entry_error(kind: &str, name: &str, rest: Notice) -> Notice {
     error.reworded(|reason| format!("the {kind} {name}: {reason}"))
 }
 
+/// Checks that the names in one list are valid, distinct and not too many.
 fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Result<(), Notice> {
     let mut seen = BTreeSet::new();
     for name in names {
@@ -232,6 +230,8 @@ fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Resul
     Ok(())
 }
 
+/// Checks the URL and the event names of a plug-in or webhook. `message_kinds` are the message events that it may name
+/// in addition to the general events.
 fn check_endpoint(url: &str, events: &[String], message_kinds: &[MessageEventKind]) -> Result<url::Url, Notice> {
     let mut names = EventKind::ALL.map(EventKind::name).to_vec();
     names.extend(message_kinds.iter().map(|kind| kind.name()));
@@ -248,7 +248,8 @@ fn check_endpoint(url: &str, events: &[String], message_kinds: &[MessageEventKin
 impl Plugin {
     fn validate(&self) -> Result<(), Notice> {
         check_endpoint(&self.url, &self.events, &[])?;
-        if Selector::new(&self.kinds, &self.senders, &self.recipients)?.groups().next().is_some() {
+        let selector = Selector::new(&self.kinds, &self.senders, &self.recipients)?;
+        if selector.groups().next().is_some() {
             return Err(notice!("plugin-selects-group", "only rules can select by group"));
         }
         if !(Duration::from_millis(1)..=Duration::from_secs(10)).contains(&self.timeout.0) {

@@ -6,8 +6,22 @@ use std::ops::Range;
 #[derive(Debug, Default)]
 pub(crate) struct EditedText {
     pub(crate) text: String,
-    /// Each change's range before and after, in characters.
-    changes: Vec<[Range<usize>; 2]>,
+    changes: Vec<Change>,
+}
+
+/// The range that a change covers in the old and in the new text, in characters.
+#[derive(Debug)]
+struct Change {
+    before: Range<usize>,
+    after: Range<usize>,
+}
+
+/// The number of characters at the start, and then at the end of the rest, that two lines have in common.
+fn common_prefix_and_suffix(old: &[char], new: &[char]) -> (usize, usize) {
+    let prefix = old.iter().zip(new).take_while(|(one, other)| one == other).count();
+    let pairs_from_end = old[prefix..].iter().rev().zip(new[prefix..].iter().rev());
+    let suffix = pairs_from_end.take_while(|(one, other)| one == other).count();
+    (prefix, suffix)
 }
 
 impl EditedText {
@@ -37,7 +51,7 @@ impl EditedText {
             copied = range.end;
             before = old_start + removed;
             after = new_start + length;
-            edited.changes.push([old_start..before, new_start..after]);
+            edited.changes.push(Change { before: old_start..before, after: new_start..after });
         }
         edited.text.push_str(&original[copied..]);
         (edited.text.len() <= bytes_max).then_some(edited)
@@ -50,6 +64,7 @@ impl EditedText {
             |text: &str| text.split_inclusive('\n').map(|line| line.chars().collect()).collect::<Vec<Vec<char>>>();
         let mut old = lines(original);
         let mut new = lines(&text);
+        // If the lines cannot be paired, each text is compared as a whole.
         if old.len() != new.len() {
             old = vec![old.concat()];
             new = vec![new.concat()];
@@ -58,19 +73,13 @@ impl EditedText {
         let mut before = 0;
         let mut after = 0;
         for (old, new) in old.iter().zip(&new) {
-            let prefix = old.iter().zip(new).take_while(|(one, other)| one == other).count();
-            let suffix = old[prefix..]
-                .iter()
-                .rev()
-                .zip(new[prefix..].iter().rev())
-                .take_while(|(one, other)| one == other)
-                .count();
+            let (prefix, suffix) = common_prefix_and_suffix(old, new);
             let old_start = before + prefix;
             let new_start = after + prefix;
             before += old.len();
             after += new.len();
             if old != new {
-                changes.push([old_start..before - suffix, new_start..after - suffix]);
+                changes.push(Change { before: old_start..before - suffix, after: new_start..after - suffix });
             }
         }
         Self { text, changes }
@@ -79,12 +88,14 @@ impl EditedText {
     /// Maps a position in the original to the new text. A position inside a change maps to the change's start, or to
     /// its end if `is_end`.
     pub(crate) fn map_position(&self, position: usize, is_end: bool) -> usize {
-        let changes_before = self.changes.partition_point(|[before, _]| before.start < position);
-        match self.changes[..changes_before].last() {
-            None => position,
-            Some([before, after]) if position >= before.end => after.end.saturating_add(position - before.end),
-            Some([_, after]) if is_end => after.end,
-            Some([_, after]) => after.start,
+        let changes_before = self.changes.partition_point(|change| change.before.start < position);
+        let Some(Change { before, after }) = self.changes[..changes_before].last() else { return position };
+        if position >= before.end {
+            after.end.saturating_add(position - before.end)
+        } else if is_end {
+            after.end
+        } else {
+            after.start
         }
     }
 }

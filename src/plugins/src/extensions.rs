@@ -80,11 +80,14 @@ impl Extensions {
             return None;
         }
         let payload = stanza.payload.as_ref()?;
-        let plugin = self.plugins.iter().find(|it| it.config.namespaces.iter().any(|it| **it == *payload.namespace))?;
-        let is_own = |to: &str| {
+        let answers_payload = |plugin: &&Client| plugin.config.namespaces.iter().any(|it| **it == *payload.namespace);
+        let plugin = self.plugins.iter().find(answers_payload)?;
+        let is_own_account = |to: &str| {
             stanza.from.as_ref().is_some_and(|from| from.bare_str() == to && self.is_local_host(from.domain()))
         };
-        stanza.to.as_ref().is_none_or(|to| self.is_local_host(to.as_str()) || is_own(to.as_str())).then_some(plugin)
+        let is_for_server =
+            stanza.to.as_ref().is_none_or(|to| self.is_local_host(to.as_str()) || is_own_account(to.as_str()));
+        is_for_server.then_some(plugin)
     }
 
     fn is_local_host(&self, domain: &str) -> bool {
@@ -111,14 +114,7 @@ impl Extensions {
     ) -> Decision {
         for rule in &self.rules {
             let is_direct = rule.selector.matches(&stanza, &self.hub);
-            let exempts_all_recipients =
-                || real_recipients.iter().all(|it| rule.selector.matches_with_recipient(&stanza, Some(it), &self.hub));
-            let allows_real_recipients = rule.rule.action == Action::Allow
-                && !is_direct
-                && !real_recipients.is_empty()
-                && exempts_all_recipients()
-                && rule.matched_text(&stanza).is_some();
-            if allows_real_recipients {
+            if !is_direct && self.allows_all_recipients(rule, &stanza, real_recipients) {
                 break;
             }
             let is_selected = is_direct
@@ -135,7 +131,7 @@ impl Extensions {
             }
             match rule.rule.action {
                 Action::Allow | Action::AutoAccept => break,
-                _ if was_already_applied => {}
+                Action::Report | Action::Reject | Action::Drop | Action::Mask if was_already_applied => {}
                 Action::Report => self.observe(EventKind::Report, &|| {
                     let rule = rule.rule.name.clone();
                     let sender = format_optional_jid(&stanza.from);
@@ -148,6 +144,14 @@ impl Extensions {
             }
         }
         Decision::Pass(stanza)
+    }
+
+    /// Whether `rule` is an `allow` rule that matches the stanza for each account that a service will relay it to.
+    fn allows_all_recipients(&self, rule: &CompiledRule, stanza: &Envelope, real_recipients: &[Jid]) -> bool {
+        rule.rule.action == Action::Allow
+            && !real_recipients.is_empty()
+            && real_recipients.iter().all(|it| rule.selector.matches_with_recipient(stanza, Some(it), &self.hub))
+            && rule.matched_text(stanza).is_some()
     }
 
     /// The users to whom a room may relay the stanza. Empty unless a plug-in or an `allow` rule may depend on them.
@@ -173,6 +177,14 @@ impl Extensions {
         }
     }
 
+    /// Whether a plug-in filters the stanza, because of the stanza's own addresses or one of its real recipients.
+    fn plugin_selects(&self, plugin: &Client, stanza: &Envelope, real_recipients: &[Jid]) -> bool {
+        plugin.selector.matches(stanza, &self.hub)
+            || real_recipients.iter().any(|it| plugin.selector.matches_with_recipient(stanza, Some(it), &self.hub))
+    }
+
+    /// Applies the rules, and then each plug-in's filter. If the stanza passes and is a request that a plug-in answers,
+    /// returns that answer.
     async fn apply_rules_and_plugins(self: Arc<Self>, stanza: Arc<Envelope>) -> Decision {
         // Another server may send larger stanzas than a client.
         let limit = self.stanza_bytes_max.max(stanza.content_size());
@@ -181,16 +193,11 @@ impl Extensions {
             // Reject the stanza, because it could otherwise bypass a plug-in.
             Err(error) => return reject(&stanza, &StanzaError::new(Condition::ResourceConstraint).with_text(error)),
         };
-        let mut decision = self.apply_rules(stanza, None, &real_recipients, limit);
+        let relayed_to = None;
+        let mut decision = self.apply_rules(stanza, relayed_to, &real_recipients, limit);
         for plugin in &self.plugins {
-            let selects = |stanza: &Envelope| {
-                plugin.selector.matches(stanza, &self.hub)
-                    || real_recipients
-                        .iter()
-                        .any(|it| plugin.selector.matches_with_recipient(stanza, Some(it), &self.hub))
-            };
             decision = match decision {
-                Decision::Pass(stanza) if selects(&stanza) => {
+                Decision::Pass(stanza) if self.plugin_selects(plugin, &stanza, &real_recipients) => {
                     match Box::pin(plugin.filter_stanza(stanza.clone(), &real_recipients, self.quota_key(&stanza)))
                         .await
                     {
@@ -290,6 +297,7 @@ impl Module for Extensions {
 
 #[async_trait]
 impl Hook<InboundSubscription> for Extensions {
+    /// Whether the first matching `auto-accept` or `allow` rule is an `auto-accept` rule.
     fn applies(&self, InboundSubscription { stanza }: &InboundSubscription) -> bool {
         let mut deciding_rules =
             self.rules.iter().filter(|it| matches!(it.rule.action, Action::AutoAccept | Action::Allow));

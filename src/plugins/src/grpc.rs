@@ -88,7 +88,9 @@ fn stanza_error(error: proto::Error) -> Result<StanzaError, String> {
 
 /// Parses a stanza from a plug-in, which may omit the namespace `jabber:client`.
 fn parse_stanza(xml: &str) -> Result<Envelope, String> {
-    let (name, rest) = xml.trim().split_at(xml.trim().find([' ', '\t', '\r', '\n', '/', '>']).unwrap_or(0));
+    let name_end = xml.trim().find([' ', '\t', '\r', '\n', '/', '>']).unwrap_or(0);
+    let (name, rest) = xml.trim().split_at(name_end);
+    // Try the stanza with the namespace inserted after its name, and then as it is.
     Envelope::read_standalone(format!("{name} xmlns='{}'{rest}", vesta_xmpp::ns::CLIENT).as_bytes())
         .or_else(|_| Envelope::read_standalone(xml.as_bytes()))
         .map_err(|error| format!("the plug-in's stanza is invalid: {error}"))
@@ -107,6 +109,7 @@ fn reject_over_quota(stanza: &Envelope) -> Decision {
     )
 }
 
+/// Converts a plug-in's answer to the engine's decision. Fails if the answer is invalid.
 fn apply_decision(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<Decision, String> {
     use proto::decision::Action;
     let changed = match decision.action {
@@ -114,34 +117,40 @@ fn apply_decision(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<D
         Some(Action::Drop(true)) => return Ok(Decision::Stop(None)),
         Some(Action::Reject(error)) => return Ok(reject(stanza, &stanza_error(error)?)),
         Some(Action::Body(_)) if !stanza.flags.has(Flags::BODY) => return Ok(Decision::Pass(stanza.clone())),
-        Some(Action::Body(body)) => {
-            // The first body gets the new text, and any further bodies are removed.
-            let mut body = Some(validate_xml_text(body)?);
-            rewrite_texts(stanza, |element, old| {
-                if element.is(vesta_xmpp::ns::CLIENT, "body") {
-                    body.take().map_or(TextChange::Remove, |new| TextChange::Replace(EditedText::from_diff(old, new)))
-                } else {
-                    TextChange::Keep
-                }
-            })?
-        }
-        Some(Action::Texts(proto::Texts { texts: new })) => {
-            let count = stanza.to_element().as_ref().map(visible_texts).unwrap_or_default().len();
-            if new.len() != count {
-                return Err(format!("the plug-in returned {} texts instead of {count}", new.len()));
-            }
-            let mut new = new.into_iter().map(validate_xml_text).collect::<Result<Vec<_>, _>>()?.into_iter();
-            rewrite_texts(stanza, |_, old| {
-                new.next()
-                    .filter(|new| new != old)
-                    .map_or(TextChange::Keep, |new| TextChange::Replace(EditedText::from_diff(old, new)))
-            })?
-        }
+        Some(Action::Body(body)) => with_body(stanza, body)?,
+        Some(Action::Texts(proto::Texts { texts })) => with_texts(stanza, texts)?,
         Some(Action::Xml(xml)) => {
             with_content(stanza, &parse_stanza(&xml)?.to_element().map_err(|error| error.to_string())?)?
         }
     };
     Ok(Decision::Pass(changed.into()))
+}
+
+/// Gives the stanza's first body the new text, and removes any further bodies.
+fn with_body(stanza: &Envelope, body: String) -> Result<Envelope, String> {
+    let mut unused_body = Some(validate_xml_text(body)?);
+    rewrite_texts(stanza, |element, old| {
+        if !element.is(vesta_xmpp::ns::CLIENT, "body") {
+            return TextChange::Keep;
+        }
+        match unused_body.take() {
+            Some(new) => TextChange::Replace(EditedText::from_diff(old, new)),
+            None => TextChange::Remove,
+        }
+    })
+}
+
+/// Replaces the stanza's visible texts in order. `texts` must have one entry for each of them.
+fn with_texts(stanza: &Envelope, texts: Vec<String>) -> Result<Envelope, String> {
+    let count = stanza.to_element().as_ref().map(visible_texts).unwrap_or_default().len();
+    if texts.len() != count {
+        return Err(format!("the plug-in returned {} texts instead of {count}", texts.len()));
+    }
+    let mut remaining = texts.into_iter().map(validate_xml_text).collect::<Result<Vec<_>, _>>()?.into_iter();
+    rewrite_texts(stanza, |_, old| match remaining.next() {
+        Some(new) if new != old => TextChange::Replace(EditedText::from_diff(old, new)),
+        _ => TextChange::Keep,
+    })
 }
 
 impl Client {
@@ -234,6 +243,7 @@ impl Client {
         })
     }
 
+    /// Asks the plug-in to answer an IQ request. If the call fails, the sender gets an error.
     pub(crate) async fn answer_iq(&self, iq: &Envelope, quota_key: String) -> Decision {
         use proto::iq_answer::Outcome;
         let Some(_permit) = self.call_permits.try_take(Some(quota_key), 1) else { return reject_over_quota(iq) };
@@ -312,20 +322,7 @@ impl Client {
             // Wait for `receive`, which returns the reason why the stream ended.
             std::future::pending().await
         };
-        let receive = async {
-            let mut stub = PluginClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX);
-            let mut stream = stub.attach(self.request(ReceiverStream::new(receiver))).await?.into_inner();
-            while let Some(outgoing) = stream.message().await? {
-                let stanza = parse_stanza(&outgoing.xml).and_then(|it| {
-                    if it.to.is_some() { Ok(it) } else { Err("the plug-in's stanza has no `to`".into()) }
-                });
-                match stanza {
-                    Ok(stanza) => self.hub.send_or_wait(stanza).await.map_err(Status::aborted)?,
-                    Err(error) => self.hub.record_outcome(&self.config.name, true, Some(&error)),
-                }
-            }
-            Ok(())
-        };
+        let receive = self.receive_stanzas(channel, receiver);
         let outcome: Result<(), Status> = tokio::select! {
             outcome = send => outcome,
             outcome = receive => outcome,
@@ -333,7 +330,28 @@ impl Client {
         // A plug-in that rejects the stream has read none of the events sent on it.
         let refusals = [Code::Unimplemented, Code::Unauthenticated, Code::PermissionDenied];
         let is_refused = outcome.as_ref().is_err_and(|status| refusals.contains(&status.code()));
-        metrics::count_dropped("event", if is_refused { sent } else { u64::from(is_last_event_unread) });
+        let lost_events = if is_refused { sent } else { u64::from(is_last_event_unread) };
+        metrics::count_dropped("event", lost_events);
         outcome
+    }
+
+    /// Opens the stream, which carries `events` to the plug-in, and routes the stanzas that the plug-in sends on it.
+    async fn receive_stanzas(&self, channel: Channel, events: mpsc::Receiver<proto::Event>) -> Result<(), Status> {
+        let mut stub = PluginClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX);
+        let mut stream = stub.attach(self.request(ReceiverStream::new(events))).await?.into_inner();
+        while let Some(outgoing) = stream.message().await? {
+            let stanza = parse_stanza(&outgoing.xml).and_then(|stanza| {
+                if stanza.to.is_some() { Ok(stanza) } else { Err("the plug-in's stanza has no `to`".into()) }
+            });
+            match stanza {
+                Ok(stanza) => self.hub.send_or_wait(stanza).await.map_err(Status::aborted)?,
+                Err(error) => {
+                    // An invalid stanza counts as a failed call.
+                    let is_call = true;
+                    self.hub.record_outcome(&self.config.name, is_call, Some(&error));
+                }
+            }
+        }
+        Ok(())
     }
 }

@@ -50,11 +50,15 @@ impl PerAccountEventLimit {
 
     /// Like [`PerAccountEventLimit::admits`], for any event that `party` has caused.
     pub fn admits_party(&mut self, party: &str, length: usize, capacity: usize) -> bool {
-        if length < capacity / 2 || self.0.len() >= capacity {
-            self.0.clear();
+        let Self(counts) = self;
+        let has_ample_room = length < capacity / 2;
+        // Counting starts afresh when there are too many parties, which bounds the memory for the counts.
+        let has_too_many_parties = counts.len() >= capacity;
+        if has_ample_room || has_too_many_parties {
+            counts.clear();
             return true;
         }
-        let count = self.0.entry(party.to_owned()).or_default();
+        let count = counts.entry(party.to_owned()).or_default();
         *count = count.saturating_add(1);
         *count <= Self::EVENTS_PER_ACCOUNT_MAX
     }
@@ -89,7 +93,7 @@ pub struct PluginHub {
     queues: Mutex<HashMap<String, Arc<Queue>>>,
     event_sender: broadcast::Sender<Event>,
     /// Message events have a queue of their own, so that they cannot displace the other events.
-    messages: Mutex<(Vec<MessageEvent>, PerAccountEventLimit)>,
+    messages: Mutex<MessageQueue>,
     has_messages: Notify,
     outbox_sender: mpsc::Sender<Envelope>,
     outbox_receiver: Mutex<Option<mpsc::Receiver<Envelope>>>,
@@ -113,6 +117,13 @@ impl Default for PluginHub {
             occupant_resolver: OnceLock::new(),
         }
     }
+}
+
+/// The message events that wait for the webhooks.
+#[derive(Debug, Default)]
+struct MessageQueue {
+    events: Vec<MessageEvent>,
+    per_account_limit: PerAccountEventLimit,
 }
 
 /// The queue of pending events for one plug-in. When it is full, the oldest event is dropped.
@@ -202,8 +213,9 @@ impl PluginHub {
 
     /// Queues a message event for the webhooks, or drops it if the queue or its sender's share is full.
     pub(crate) fn publish_message(&self, event: MessageEvent) {
-        let (events, fair_share) = &mut *self.messages.lock();
-        if events.len() >= QUEUE_CAPACITY || !fair_share.admits_party(&event.party, events.len(), QUEUE_CAPACITY) {
+        let MessageQueue { events, per_account_limit } = &mut *self.messages.lock();
+        if events.len() >= QUEUE_CAPACITY || !per_account_limit.admits_party(&event.party, events.len(), QUEUE_CAPACITY)
+        {
             return metrics::count_dropped("event", 1);
         }
         events.push(event);
@@ -213,7 +225,7 @@ impl PluginHub {
     /// Waits for message events, and takes all of them.
     pub async fn take_messages(&self) -> Vec<MessageEvent> {
         loop {
-            let events = std::mem::take(&mut self.messages.lock().0);
+            let events = std::mem::take(&mut self.messages.lock().events);
             if !events.is_empty() {
                 return events;
             }
@@ -226,6 +238,7 @@ impl PluginHub {
         self.outbox_receiver.lock().take()
     }
 
+    /// Queues a stanza for routing, or drops it if the queue is full.
     pub(crate) fn send(&self, stanza: Envelope) {
         if self.outbox_sender.try_send(stanza).is_err() {
             metrics::count_dropped("stanza", 1);
@@ -265,7 +278,8 @@ impl PluginHub {
         let status = statuses.entry(plugin.to_owned()).or_default();
         status.calls += u64::from(is_call);
         status.failures += u64::from(is_call && error.is_some());
-        match (std::mem::replace(&mut status.error, error.cloned()), error) {
+        let previous_error = std::mem::replace(&mut status.error, error.cloned());
+        match (previous_error, error) {
             (None, Some(error)) => {
                 tracing::warn!(plugin, error, "a plug-in is failing; check its process, or disable it")
             }

@@ -27,11 +27,13 @@ pub(crate) fn reject_too_large(stanza: &Envelope, limit: usize) -> Decision {
 
 /// Returns the stanza with its children replaced by those of `replacement`.
 pub(crate) fn with_content(stanza: &Envelope, replacement: &Element) -> Result<Envelope, String> {
-    // The new children may need other prefixes, so the start tag's attributes are written again too.
+    // The new children may need other namespace prefixes, so the start tag's attributes are written again too. The id
+    // is a placeholder: the result keeps the stanza's own.
     let start =
         Envelope { id: Some("new".into()), attributes: stanza.attributes.clone(), ..Envelope::new(stanza.kind) };
     let root = start.to_element().map_err(|error| error.to_string())?;
-    let scanned = Envelope::read_standalone(&root.with_children(replacement.children().cloned()).to_bytes(""));
+    let xml = root.with_children(replacement.children().cloned()).to_bytes("");
+    let scanned = Envelope::read_standalone(&xml);
     let Envelope { attributes, content, payload, mut flags, .. } =
         scanned.map_err(|error| format!("the new stanza is invalid: {error}"))?;
     if stanza.flags.has(Flags::MAYBE_APPLIED) {
@@ -53,14 +55,32 @@ pub(crate) fn rewrite_texts(
     stanza: &Envelope,
     mut change: impl FnMut(&Element, &str) -> TextChange,
 ) -> Result<Envelope, String> {
-    with_content(stanza, &rewrite_children(&stanza.to_element().map_err(|error| error.to_string())?, &mut change))
+    let element = stanza.to_element().map_err(|error| error.to_string())?;
+    with_content(stanza, &rewrite_children(&element, &mut change))
+}
+
+/// The edits of an element's first body and first subject. Other elements refer to positions in these two texts.
+#[derive(Default)]
+struct FirstEdits {
+    body: Option<EditedText>,
+    subject: Option<EditedText>,
+}
+
+impl FirstEdits {
+    /// Keeps the edits of `element` if it is the first body or the first subject.
+    fn record(&mut self, element: &Element, edited: EditedText) {
+        if element.is(ns::CLIENT, "body") {
+            self.body.get_or_insert(edited);
+        } else if element.is(ns::CLIENT, "subject") {
+            self.subject.get_or_insert(edited);
+        }
+    }
 }
 
 /// Copies an element with `change` applied to the visible texts below it, and with the positions in them adjusted.
 fn rewrite_children(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> TextChange) -> Element {
     let mut nodes = Vec::new();
-    // The edits of the first body and the first subject, to whose texts other elements refer by position.
-    let mut first_edits = [("body", None), ("subject", None)];
+    let mut first_edits = FirstEdits::default();
     for node in parent.nodes() {
         let Node::Element(child) = node else {
             nodes.push(node.clone());
@@ -72,48 +92,68 @@ fn rewrite_children(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> 
                 change(child, text);
             }
         } else if is_text_element(parent, child) {
-            let edited = match change(child, &all_text(child)) {
-                TextChange::Keep => None,
-                TextChange::Replace(edited) => Some(edited),
-                TextChange::Remove => continue,
-            };
-            nodes.push(Node::Element(
-                edited.as_ref().map_or_else(|| child.clone(), |it| child.without_content().with_text(&it.text)),
-            ));
-            if let Some((_, slot)) = first_edits.iter_mut().find(|(name, _)| child.is(ns::CLIENT, name)) {
-                slot.get_or_insert(edited.unwrap_or_default());
+            match change(child, &all_text(child)) {
+                TextChange::Keep => {
+                    nodes.push(node.clone());
+                    first_edits.record(child, EditedText::default());
+                }
+                TextChange::Replace(edited) => {
+                    nodes.push(Node::Element(child.without_content().with_text(&edited.text)));
+                    first_edits.record(child, edited);
+                }
+                TextChange::Remove => {}
             }
         } else {
-            let attribute = text_attribute(child).map(|(name, text)| (name, change(child, text)));
-            let child = rewrite_children(child, change);
-            nodes.push(Node::Element(match attribute {
-                Some((name, TextChange::Replace(edited))) => child.with(name, edited.text),
-                _ => child,
-            }));
+            nodes.push(Node::Element(rewrite_container(child, change)));
         }
     }
-    let [body, subject] = first_edits.map(|(_, edited)| edited.unwrap_or_default());
-    nodes.into_iter().fold(parent.without_content(), |parent, node| match node {
-        Node::Element(child) if POSITIONAL_NAMESPACES.contains(&child.namespace()) => {
-            parent.with_child(with_mapped_positions(&child, &body, &subject))
-        }
-        Node::Element(child) => parent.with_child(child),
-        Node::Text(text) => parent.with_text(text),
-    })
+    with_new_nodes(parent, nodes, first_edits)
+}
+
+/// Copies an element that is not a text itself, with `change` applied to its text attribute and then to its children.
+fn rewrite_container(element: &Element, change: &mut dyn FnMut(&Element, &str) -> TextChange) -> Element {
+    let attribute_change = text_attribute(element).map(|(name, text)| (name, change(element, text)));
+    let copy = rewrite_children(element, change);
+    match attribute_change {
+        Some((name, TextChange::Replace(edited))) => copy.with(name, edited.text),
+        _ => copy,
+    }
+}
+
+/// Copies `parent` with `nodes` as its content, and adjusts the nodes that refer to positions in the edited texts.
+fn with_new_nodes(parent: &Element, nodes: Vec<Node>, first_edits: FirstEdits) -> Element {
+    let body = first_edits.body.unwrap_or_default();
+    let subject = first_edits.subject.unwrap_or_default();
+    let mut copy = parent.without_content();
+    for node in nodes {
+        copy = match node {
+            Node::Element(child) if POSITIONAL_NAMESPACES.contains(&child.namespace()) => {
+                copy.with_child(with_mapped_positions(&child, &body, &subject))
+            }
+            Node::Element(child) => copy.with_child(child),
+            Node::Text(text) => copy.with_text(text),
+        };
+    }
+    copy
 }
 
 /// An element with its positions adjusted to the new texts.
 fn with_mapped_positions(element: &Element, body: &EditedText, subject: &EditedText) -> Element {
     let edited = if element.is(FALLBACK_NAMESPACE, "subject") { subject } else { body };
-    let with_mapped_attributes = ["start", "begin", "end"].into_iter().fold(element.without_content(), |copy, name| {
-        let position = element.attribute(name).and_then(|position| position.parse().ok());
-        copy.with_optional(name, position.map(|position| edited.map_position(position, name == "end").to_string()))
-    });
-    element.nodes().iter().fold(with_mapped_attributes, |copy, node| match node {
-        Node::Element(child) if child.namespace() == element.namespace() => {
-            copy.with_child(with_mapped_positions(child, body, subject))
-        }
-        Node::Element(child) => copy.with_child(child.clone()),
-        Node::Text(text) => copy.with_text(&**text),
-    })
+    let mut copy = element.without_content();
+    for name in ["start", "begin", "end"] {
+        let Some(position) = element.attribute(name).and_then(|text| text.parse().ok()) else { continue };
+        let is_end = name == "end";
+        copy = copy.with(name, edited.map_position(position, is_end).to_string());
+    }
+    for node in element.nodes() {
+        copy = match node {
+            Node::Element(child) if child.namespace() == element.namespace() => {
+                copy.with_child(with_mapped_positions(child, body, subject))
+            }
+            Node::Element(child) => copy.with_child(child.clone()),
+            Node::Text(text) => copy.with_text(text.as_str()),
+        };
+    }
+    copy
 }

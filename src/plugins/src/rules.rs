@@ -40,12 +40,56 @@ fn match_ranges(pattern: &Regex, text: &str) -> Vec<Range<usize>> {
     ranges
 }
 
+/// A rule with its pattern, its selector and its addresses parsed.
 #[derive(Debug)]
 pub(crate) struct CompiledRule {
     pub(crate) rule: Rule,
     pub(crate) selector: Selector,
     pattern: Option<Regex>,
     notify_jids: Vec<BareJid>,
+}
+
+/// Compiles a rule's pattern, which ignores letter case.
+fn compile_pattern(pattern: &str) -> Result<Regex, Notice> {
+    RegexBuilder::new(pattern).case_insensitive(true).size_limit(PATTERN_BYTES_MAX).build().map_err(|error| {
+        // The earlier lines of the error only repeat the pattern.
+        let cause = error.to_string().lines().last().unwrap_or_default().to_owned();
+        notice!("rule-pattern-invalid", "the pattern is invalid: {cause}", cause).at("pattern")
+    })
+}
+
+/// Parses the accounts in a rule's `notify` list.
+fn parse_notify_jids(accounts: &[String]) -> Result<Vec<BareJid>, Notice> {
+    let no_account = |value: &str| notice!("setting-not-account", "{value:?} is not an account", value);
+    let mut jids = Vec::new();
+    for account in accounts {
+        jids.push(BareJid::parse(account.trim()).map_err(|_| no_account(account).at("notify"))?);
+    }
+    Ok(jids)
+}
+
+/// Replaces each match of `pattern` in the stanza's visible texts. Rejects the stanza if that makes it exceed `limit`.
+fn mask_matches(stanza: &Envelope, pattern: &Regex, replacement: &str, limit: usize) -> Decision {
+    // This becomes `None` once the masked texts exceed the limit.
+    let mut bytes_left = Some(limit);
+    let masked = rewrite_texts(stanza, |_, original| {
+        let ranges = match_ranges(pattern, original);
+        if ranges.is_empty() {
+            return TextChange::Keep;
+        }
+        let Some(left) = bytes_left else { return TextChange::Keep };
+        let Some(edited) = EditedText::from_replacements(original, &ranges, replacement, left) else {
+            bytes_left = None;
+            return TextChange::Keep;
+        };
+        bytes_left = Some(left - edited.text.len());
+        TextChange::Replace(edited)
+    });
+    match masked {
+        Ok(masked) if bytes_left.is_some() && masked.content_size() <= limit => Decision::Pass(masked.into()),
+        Ok(_) => reject_too_large(stanza, limit),
+        Err(reason) => reject(stanza, &StanzaError::new(Condition::PolicyViolation).with_text(reason)),
+    }
 }
 
 impl CompiledRule {
@@ -56,14 +100,7 @@ impl CompiledRule {
     fn compile(rule: &Rule) -> Result<Self, Notice> {
         let default_kinds = [if rule.action == Action::AutoAccept { "subscribe" } else { "message" }.to_owned()];
         let kinds = if rule.kinds.is_empty() { &default_kinds[..] } else { &rule.kinds };
-        let pattern = rule
-            .pattern
-            .as_ref()
-            .map(|it| RegexBuilder::new(it).case_insensitive(true).size_limit(PATTERN_BYTES_MAX).build());
-        let pattern = pattern.transpose().map_err(|error| {
-            let cause = error.to_string().lines().last().unwrap_or_default().to_owned();
-            notice!("rule-pattern-invalid", "the pattern is invalid: {cause}", cause).at("pattern")
-        })?;
+        let pattern = rule.pattern.as_deref().map(compile_pattern).transpose()?;
         if rule.action == Action::Mask && pattern.as_ref().is_none_or(|it| it.is_match("")) {
             let error = notice!("rule-pattern-missing", "mask needs a pattern that does not match empty text");
             return Err(error.at("pattern"));
@@ -72,9 +109,7 @@ impl CompiledRule {
             return Err(notice!("rule-kind-invalid", "auto-accept applies only to the kind subscribe").at("kinds"));
         }
         let selector = Selector::new(kinds, &rule.senders, &rule.recipients)?;
-        let no_account = |value: &str| notice!("setting-not-account", "{value:?} is not an account", value);
-        let parse = |it: &String| BareJid::parse(it.trim()).map_err(|_| no_account(it).at("notify"));
-        let notify_jids = rule.notify.iter().map(parse).collect::<Result<_, _>>()?;
+        let notify_jids = parse_notify_jids(&rule.notify)?;
         Ok(Self { rule: rule.clone(), selector, pattern, notify_jids })
     }
 
@@ -112,33 +147,13 @@ impl CompiledRule {
     /// the result.
     pub(crate) fn apply(&self, stanza: Arc<Envelope>, limit: usize) -> Decision {
         let text = self.rule.text.as_deref();
-        let refusal = StanzaError::new(Condition::PolicyViolation);
         match (self.rule.action, &self.pattern) {
             (Action::Reject, _) => {
-                reject(&stanza, &refusal.with_text(text.unwrap_or("This stanza is blocked by a server rule.")))
+                let reason = text.unwrap_or("This stanza is blocked by a server rule.");
+                reject(&stanza, &StanzaError::new(Condition::PolicyViolation).with_text(reason))
             }
             (Action::Drop, _) => Decision::Stop(None),
-            (Action::Mask, Some(pattern)) => {
-                // This becomes `None` once the masked texts exceed the limit.
-                let mut bytes_left = Some(limit);
-                let masked = rewrite_texts(&stanza, |_, original| {
-                    let ranges = match_ranges(pattern, original);
-                    if ranges.is_empty() {
-                        return TextChange::Keep;
-                    }
-                    let Some(left) = bytes_left else { return TextChange::Keep };
-                    let edited = EditedText::from_replacements(original, &ranges, text.unwrap_or("***"), left);
-                    bytes_left = edited.as_ref().map(|it| left - it.text.len());
-                    edited.map_or(TextChange::Keep, TextChange::Replace)
-                });
-                match masked {
-                    Ok(masked) if bytes_left.is_some() && masked.content_size() <= limit => {
-                        Decision::Pass(masked.into())
-                    }
-                    Ok(_) => reject_too_large(&stanza, limit),
-                    Err(reason) => reject(&stanza, &refusal.with_text(reason)),
-                }
-            }
+            (Action::Mask, Some(pattern)) => mask_matches(&stanza, pattern, text.unwrap_or("***"), limit),
             _ => Decision::Pass(stanza),
         }
     }

@@ -17,6 +17,7 @@ const STANZA_KINDS: [(&str, KindPredicate); 6] = [
     ("iq", |it| matches!(it, StanzaType::Iq(_))),
 ];
 
+/// An entry of a `senders` or `recipients` list.
 #[derive(Debug)]
 enum AddressPattern {
     Account(BareJid),
@@ -32,11 +33,12 @@ impl AddressPattern {
             let (name, domain) = group.rsplit_once('@')?;
             return Some(Self::Group(format!("{name}@{}", jid(domain)?)));
         }
-        match text.strip_prefix("*.") {
-            Some(domain) => jid(domain).map(Self::Subdomains),
-            None => jid(text.trim_start_matches("*@"))
-                .map(|it| if it.is_domain() { Self::Domain(it) } else { Self::Account(it) }),
+        if let Some(domain) = text.strip_prefix("*.") {
+            return jid(domain).map(Self::Subdomains);
         }
+        // `*@example.com` means the same as `example.com`.
+        let address = jid(text.trim_start_matches("*@"))?;
+        Some(if address.is_domain() { Self::Domain(address) } else { Self::Account(address) })
     }
 
     fn matches(&self, jid: &Jid, hub: &PluginHub) -> bool {
@@ -49,12 +51,25 @@ impl AddressPattern {
     }
 }
 
+/// The predicate for a name in [`STANZA_KINDS`].
+fn parse_kind(name: &str) -> Result<KindPredicate, Notice> {
+    for (known, predicate) in STANZA_KINDS {
+        if known.eq_ignore_ascii_case(name.trim()) {
+            return Ok(predicate);
+        }
+    }
+    let names = STANZA_KINDS.map(|(known, _)| known).join(", ");
+    let error = notice!("stanza-kind-unknown", "{name:?} is not a kind of stanza; the kinds are {names}", name, names);
+    Err(error.at("kinds"))
+}
+
 fn parse_patterns(field: &str, list: &[String]) -> Result<Vec<AddressPattern>, Notice> {
     let forms = "a bare JID, a domain, *.DOMAIN or group:NAME@DOMAIN";
     let error = |text: &str| notice!("address-pattern-invalid", "{text:?} is not {forms}", text).at(field);
     list.iter().map(|it| AddressPattern::parse(it.trim()).ok_or_else(|| error(it.trim()))).collect()
 }
 
+/// Whether one of the patterns matches `jid`. An empty list matches everything, even a missing address.
 fn matches_any(patterns: &[AddressPattern], jid: Option<&Jid>, hub: &PluginHub) -> bool {
     patterns.is_empty() || jid.is_some_and(|jid| patterns.iter().any(|pattern| pattern.matches(jid, hub)))
 }
@@ -68,21 +83,14 @@ pub(crate) struct Selector {
 
 impl Selector {
     pub(crate) fn new(kinds: &[String], senders: &[String], recipients: &[String]) -> Result<Self, Notice> {
-        let kind = |name: &String| {
-            let known = STANZA_KINDS.iter().find(|(it, _)| it.eq_ignore_ascii_case(name.trim())).map(|(_, test)| *test);
-            known.ok_or_else(|| {
-                let names = STANZA_KINDS.map(|(known, _)| known).join(", ");
-                notice!("stanza-kind-unknown", "{name:?} is not a kind of stanza; the kinds are {names}", name, names)
-                    .at("kinds")
-            })
-        };
         Ok(Self {
-            kinds: kinds.iter().map(kind).collect::<Result<_, _>>()?,
+            kinds: kinds.iter().map(|name| parse_kind(name)).collect::<Result<_, _>>()?,
             senders: parse_patterns("senders", senders)?,
             recipients: parse_patterns("recipients", recipients)?,
         })
     }
 
+    /// The groups that the patterns name, as `NAME@DOMAIN`.
     pub(crate) fn groups(&self) -> impl Iterator<Item = &str> {
         self.senders
             .iter()

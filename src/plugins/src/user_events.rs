@@ -11,8 +11,10 @@ use vesta_engine::hooks::{
 use vesta_engine::submission::is_submitted;
 use vesta_xmpp::{Flags, ns};
 
+/// The hook that emits the events.
 struct Reporter;
 
+/// Registers only the hooks that the `subscribed` events need.
 pub(crate) fn register(hooks: &mut Hooks, subscribed: &[MessageEventKind]) {
     if subscribed.contains(&UserOffline) || subscribed.contains(&UserResumed) {
         hooks.session_ended(Order::Copies, Arc::new(Reporter));
@@ -26,16 +28,20 @@ pub(crate) fn register(hooks: &mut Hooks, subscribed: &[MessageEventKind]) {
 /// Reports a session's change, unless the user has another connection.
 fn report(context: &Context<'_>, kind: MessageEventKind, session: &Session) -> Flow {
     let sessions = context.sessions();
-    if sessions.iter().all(|it| it.key == session.key || context.activity(it) == Activity::Detached) {
-        let presence = (kind == UserOffline)
-            .then(|| ("presence", if sessions.is_empty() { "offline" } else { "detached" }.into()));
-        context.emit_chat_event(kind, || {
-            [("account", context.account.jid.to_string()), ("session", session.jid.to_string())]
-                .into_iter()
-                .chain(presence)
-                .collect()
-        });
+    let has_other_connection =
+        sessions.iter().any(|other| other.key != session.key && context.activity(other) != Activity::Detached);
+    if has_other_connection {
+        return Flow::Continue;
     }
+    let presence = if sessions.is_empty() { "offline" } else { "detached" };
+    let is_offline_event = kind == UserOffline;
+    context.emit_chat_event(kind, || {
+        let mut fields = vec![("account", context.account.jid.to_string()), ("session", session.jid.to_string())];
+        if is_offline_event {
+            fields.push(("presence", presence.into()));
+        }
+        fields
+    });
     Flow::Continue
 }
 
@@ -53,7 +59,8 @@ impl Hook<SessionActivity> for Reporter {
     }
 
     async fn on(&self, context: &mut Context<'_>, event: &mut SessionActivity) -> Flow {
-        report(context, if event.activity == Activity::Detached { UserOffline } else { UserResumed }, &event.session)
+        let kind = if event.activity == Activity::Detached { UserOffline } else { UserResumed };
+        report(context, kind, &event.session)
     }
 }
 
@@ -67,7 +74,8 @@ impl Hook<OutboundMessage> for Reporter {
         if let (Ok(message), Some(to)) = (stanza.to_element(), &stanza.to)
             && let Some(id) = message.child(ns::MARKERS, "displayed").and_then(|it| it.attribute("id"))
         {
-            context.emit_read(to, Some(id), if is_submitted(context.routes, stanza) { "api" } else { "xmpp" });
+            let source = if is_submitted(context.routes, stanza) { "api" } else { "xmpp" };
+            context.emit_read(to, Some(id), source);
         }
         Flow::Continue
     }

@@ -94,17 +94,26 @@ pub(crate) fn xhtml_texts(html: &Element) -> [String; 2] {
 
 /// All visible texts, in document order.
 pub(crate) fn visible_texts(stanza: &Element) -> Vec<String> {
-    let of_child = |child: &Element| match child {
-        _ if is_xhtml(child) => xhtml_texts(child).into(),
-        _ if is_text_element(stanza, child) => vec![all_text(child)],
-        _ => text_attribute(child).map(|(_, text)| text.to_owned()).into_iter().chain(visible_texts(child)).collect(),
-    };
-    stanza.children().flat_map(of_child).collect()
+    let mut texts = Vec::new();
+    for child in stanza.children() {
+        if is_xhtml(child) {
+            texts.extend(xhtml_texts(child));
+        } else if is_text_element(stanza, child) {
+            texts.push(all_text(child));
+        } else {
+            if let Some((_, text)) = text_attribute(child) {
+                texts.push(text.to_owned());
+            }
+            texts.extend(visible_texts(child));
+        }
+    }
+    texts
 }
 
 /// Maps a character to the plain character that it looks like. Returns `None` if it is invisible.
 fn normalize_char(character: char) -> Option<char> {
     match character {
+        // The soft hyphen, joiners, zero-width characters and direction marks.
         '\u{ad}'
         | '\u{34f}'
         | '\u{61c}'
@@ -113,7 +122,9 @@ fn normalize_char(character: char) -> Option<char> {
         | '\u{200b}'..='\u{200f}'
         | '\u{202a}'..='\u{202e}'
         | '\u{2060}'..='\u{206f}' => None,
+        // Variation selectors, the byte order mark and tags.
         '\u{fe00}'..='\u{fe0f}' | '\u{feff}' | '\u{e0000}'..='\u{e01ef}' => None,
+        // Hyphens, dashes and the minus sign.
         '\u{2010}'..='\u{2015}' | '\u{2212}' => Some('-'),
         // Hangul fillers and the empty Braille pattern.
         '\u{115f}' | '\u{1160}' | '\u{3164}' | '\u{ffa0}' | '\u{2800}' => Some(' '),
@@ -142,20 +153,35 @@ pub(crate) fn normalized(text: &str) -> Cow<'_, str> {
     }
 }
 
+/// A character that normalization keeps.
+struct VisibleChar {
+    /// Its offset in the normalized text.
+    normalized_start: usize,
+    /// Its bytes in the original text.
+    original: Range<usize>,
+}
+
+/// The characters of `text` that normalization keeps, in order.
+fn visible_chars(text: &str) -> impl Iterator<Item = VisibleChar> {
+    let mut offset = 0;
+    text.char_indices().filter_map(move |(at, character)| {
+        let normalized_start = offset;
+        offset += normalize_char(character)?.len_utf8();
+        Some(VisibleChar { normalized_start, original: at..at + character.len_utf8() })
+    })
+}
+
 /// Translates ascending byte ranges in [`normalized`] to those in `text`.
 pub(crate) fn original_ranges(text: &str, ranges: impl Iterator<Item = Range<usize>>) -> Vec<Range<usize>> {
-    // Each visible character's offset in the normalized text, and its bytes in the original.
-    let mut offset = 0;
-    let visible = text.char_indices().filter_map(|(at, character)| {
-        let start = offset;
-        offset += normalize_char(character)?.len_utf8();
-        Some((start, at..at + character.len_utf8()))
-    });
-    let mut visible = visible.peekable();
-    let translate = |range: Range<usize>| {
-        let (_, first) = visible.find(|(start, _)| *start >= range.start)?;
-        let last = std::iter::from_fn(|| visible.next_if(|(start, _)| *start < range.end)).last();
-        Some(first.start..last.map_or(first.end, |(_, bytes)| bytes.end))
-    };
-    ranges.filter(|range| !range.is_empty()).filter_map(translate).collect()
+    let mut characters = visible_chars(text).peekable();
+    let mut translated = Vec::new();
+    for range in ranges.filter(|range| !range.is_empty()) {
+        let Some(first) = characters.find(|it| it.normalized_start >= range.start) else { break };
+        let mut original = first.original;
+        while let Some(next) = characters.next_if(|it| it.normalized_start < range.end) {
+            original.end = next.original.end;
+        }
+        translated.push(original);
+    }
+    translated
 }

@@ -58,15 +58,20 @@ fn format_body(webhook: &Webhook, kind: &str, time: u64, data: &EventData) -> St
     let mut data: Map<_, _> = fields
         .map(|(name, value)| (name.to_string(), vesta_common::text::truncated(value, FIELD_BYTES_MAX).into()))
         .collect();
-    // The field `custom` holds JSON, which the event embeds two levels deep. Parsing it inside two brackets refuses
-    // a value that would be nested too deeply there.
-    let custom = data
-        .shift_remove("custom")
-        .and_then(|it| serde_json::from_str::<[[Value; 1]; 1]>(&format!("[[{}]]", it.as_str()?)).ok());
-    if let Some([[value]]) = custom {
-        data.insert("custom".into(), value);
+    if let Some(custom) = data.shift_remove("custom")
+        && let Some(parsed) = parse_custom_field(&custom)
+    {
+        data.insert("custom".into(), parsed);
     }
     json!({ "type": kind, "timestamp": DateTime::from_unix_ms(time).to_string(), "data": data }).to_string()
+}
+
+/// Parses the JSON text in the field `custom`. A request embeds it two levels deep, so it is parsed inside two arrays.
+/// That refuses a value which would be nested too deeply in the request.
+fn parse_custom_field(field: &Value) -> Option<Value> {
+    let nested = format!("[[{}]]", field.as_str()?);
+    let [[value]] = serde_json::from_str::<[[Value; 1]; 1]>(&nested).ok()?;
+    Some(value)
 }
 
 /// Sends signed webhook requests to one receiver.
@@ -110,15 +115,11 @@ impl Sender {
             .client
             .request(Method::POST, &self.url)?
             .header("content-type", "application/json")
-            .header("webhook-id", id);
-        let request =
-            request.header("webhook-timestamp", timestamp).header("webhook-signature", format!("v1,{signature}"));
-        let status = request
-            .body(body.to_owned())
-            .send()
-            .await
-            .map_err(|error| http::format_error_chain(&error.without_url()))?
-            .status();
+            .header("webhook-id", id)
+            .header("webhook-timestamp", timestamp)
+            .header("webhook-signature", format!("v1,{signature}"))
+            .body(body.to_owned());
+        let status = request.send().await.map_err(|error| http::format_error_chain(&error.without_url()))?.status();
         if status.is_success() { Ok(format!("HTTP {status}")) } else { Err(format!("HTTP {status}")) }
     }
 }
