@@ -31,12 +31,18 @@ pub struct Channel {
     templates: Templates,
     collapse_key: Text,
     /// `None` in a process that has not loaded the credentials.
-    sender: RwLock<Option<(Credentials, Arc<dyn Sender>)>>,
+    active: RwLock<Option<ActiveSender>>,
     queue: Mutex<Queue>,
     queue_changed: Notify,
     reports: mpsc::Sender<Report>,
     metrics: Metrics,
     last_error: Mutex<Option<String>>,
+}
+
+/// The credentials in use, and the provider's client that was built from them.
+struct ActiveSender {
+    credentials: Credentials,
+    sender: Arc<dyn Sender>,
 }
 
 impl Channel {
@@ -54,7 +60,7 @@ impl Channel {
             collapse_key: Text::parse(&app.collapse_key)
                 .map_err(|reason| app.error(&format!("collapse_key: {reason}")))?,
             provider,
-            sender: RwLock::default(),
+            active: RwLock::default(),
             queue: Mutex::new(Queue::new(config.queue_notifications, config.queue_size.0 as usize, metrics.clone())),
             queue_changed: Notify::new(),
             reports,
@@ -80,7 +86,7 @@ impl Channel {
 
     /// The credentials in use.
     pub fn credentials(&self) -> Option<Credentials> {
-        self.sender.read().as_ref().map(|(credentials, _)| credentials.clone())
+        self.active.read().as_ref().map(|active| active.credentials.clone())
     }
 
     /// Reads the credentials from their files or variables.
@@ -97,7 +103,7 @@ impl Channel {
     /// The credentials or the CA file are unusable. The previous credentials stay in use.
     pub fn set_credentials(&self, credentials: &Credentials) -> Result<(), String> {
         let sender = self.provider.sender(credentials).map_err(|reason| self.key_error(&reason))?;
-        *self.sender.write() = Some((credentials.clone(), sender));
+        *self.active.write() = Some(ActiveSender { credentials: credentials.clone(), sender });
         self.cancel_backoff();
         Ok(())
     }
@@ -144,6 +150,7 @@ impl Channel {
         self.attempt(&push).await.map_err(|failure| failure.reason)
     }
 
+    /// Makes a last attempt for the queued notifications at shutdown, and counts those that remain as dropped.
     pub(crate) async fn flush(&self) {
         let deadline = Instant::now() + FLUSH_TIMEOUT;
         self.cancel_backoff();
@@ -181,6 +188,7 @@ impl Channel {
         self.queue.lock().finish(entry, outcome, Instant::now());
     }
 
+    /// Sends one request, and records its outcome in the metrics, the log and `last_error`.
     async fn attempt(&self, push: &Push) -> Result<(), Failure> {
         let started_at = Instant::now();
         let unix_start = unix_time();
@@ -204,6 +212,7 @@ impl Channel {
         sender.send(push, payload).await
     }
 
+    /// Queues a report for the account, which removes the token. `since` is the Unix time of the token's end.
     fn report_dead_token(&self, Notification { account, node, device, .. }: &Notification, since: Duration) {
         let token =
             DeadToken { node: node.clone(), token: device.token.clone(), since: Timestamp(since.as_millis() as u64) };
@@ -230,9 +239,10 @@ impl Channel {
     }
 
     fn sender(&self) -> Option<Arc<dyn Sender>> {
-        self.sender.read().as_ref().map(|(_, sender)| sender.clone())
+        self.active.read().as_ref().map(|active| active.sender.clone())
     }
 
+    /// Prefixes an error that begins with a provider's key with the app and the provider's table.
     fn key_error(&self, reason: &str) -> String {
         self.app.error(&format!("{}.{reason}", self.provider.name()))
     }

@@ -12,6 +12,7 @@ use vesta_xmpp::jid::prepare_domain;
 
 /// The longest lifetime that FCM accepts.
 const TTL_MAX: Duration = Duration::from_secs(28 * 24 * 3600);
+const QUEUE_BYTES_MIN: u64 = 64 << 10;
 
 /// Push notifications for the operator's own apps.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -166,7 +167,7 @@ impl Config {
         if self.queue_notifications == 0 {
             return Err("queue_notifications: set at least 1".into());
         }
-        if self.queue_size.0 < 64 << 10 {
+        if self.queue_size.0 < QUEUE_BYTES_MIN {
             return Err("queue_size: set at least 64 KiB".into());
         }
         for (index, app) in self.apps.iter().enumerate() {
@@ -207,6 +208,7 @@ impl AppConfig {
     }
 }
 
+/// Whether `text` is not empty, and has only ASCII letters, digits, dots, hyphens and underscores.
 pub(crate) fn is_identifier(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte))
 }

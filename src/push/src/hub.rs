@@ -54,7 +54,10 @@ impl Hub {
     /// The gateway of a virtual host, if the host has an app.
     pub fn gateway(&self, host: &str) -> Option<SharedGateway> {
         let channels = Vec::from_iter(self.channels.iter().filter(|channel| channel.serves(host)).cloned());
-        (!channels.is_empty()).then(|| SharedGateway(Arc::new(HostGateway(channels))))
+        if channels.is_empty() {
+            return None;
+        }
+        Some(SharedGateway(Arc::new(HostGateway { channels })))
     }
 
     /// Passes the providers' reports of dead tokens to `sink`. The first call runs as long as the channels exist.
@@ -71,23 +74,27 @@ impl Hub {
     }
 }
 
-struct HostGateway(Vec<Arc<Channel>>);
+/// The channels that one virtual host's users may use.
+struct HostGateway {
+    channels: Vec<Arc<Channel>>,
+}
 
 impl HostGateway {
     fn channel(&self, app: &str, platform: Platform) -> Result<&Arc<Channel>, String> {
-        let mut channels = self.0.iter().filter(|channel| channel.app.name == app).peekable();
-        channels.peek().ok_or("This host has no app of that name.")?;
+        let mut channels = self.channels.iter().filter(|channel| channel.app.name == app).peekable();
+        if channels.peek().is_none() {
+            return Err("This host has no app of that name.".into());
+        }
         let channel = channels.find(|channel| channel.provider.platforms().contains(&platform));
         channel.ok_or_else(|| format!("The app {app} is not configured for {}.", platform.name()))
     }
 
-    /// iOS ends an app that reports no call after a VoIP push, and browsers end a subscription whose pushes show
-    /// nothing.
+    /// The channel for a notification. Refuses the kinds that would harm the device's registration: iOS ends an app
+    /// that reports no call after a VoIP push, and browsers end a subscription whose pushes show nothing.
     fn route(&self, Notification { device, content, .. }: &Notification) -> Result<&Arc<Channel>, String> {
         match device.platform {
-            _ if content.kind == Kind::Call => self.channel(&device.app, device.platform),
-            Platform::ApnsVoip => Err("A VoIP token receives only calls.".into()),
-            Platform::WebPush if content.kind != Kind::Message => {
+            Platform::ApnsVoip if content.kind != Kind::Call => Err("A VoIP token receives only calls.".into()),
+            Platform::WebPush if !matches!(content.kind, Kind::Message | Kind::Call) => {
                 Err("A browser receives only messages and calls.".into())
             }
             _ => self.channel(&device.app, device.platform),
@@ -104,7 +111,7 @@ impl fmt::Debug for HostGateway {
 #[async_trait]
 impl PushGateway for HostGateway {
     fn apps(&self) -> Vec<App> {
-        self.0.iter().flat_map(|channel| channel.apps()).collect()
+        self.channels.iter().flat_map(|channel| channel.apps()).collect()
     }
 
     fn health(&self, app: &App) -> Health {
@@ -127,7 +134,7 @@ impl PushGateway for HostGateway {
     }
 
     fn cancel(&self, account: &BareJid, is_obsolete: &dyn Fn(&Notification) -> bool) {
-        self.0.iter().for_each(|channel| channel.cancel(account, is_obsolete));
+        self.channels.iter().for_each(|channel| channel.cancel(account, is_obsolete));
     }
 
     async fn send_now(&self, notification: Notification) -> Result<(), String> {

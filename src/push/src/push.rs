@@ -18,6 +18,7 @@ const ENTRY_OVERHEAD_BYTES: usize = 1024;
 /// The length of the hash in a collapse id. It makes 32 characters of base64url.
 const COLLAPSE_HASH_BYTES: usize = 24;
 
+/// A notification that is ready for a provider.
 pub(crate) struct Push {
     pub notification: Notification,
     /// 32 characters of base64url, which all providers accept.
@@ -30,23 +31,10 @@ pub(crate) struct Push {
 
 impl Push {
     pub fn new(mut notification: Notification, app: &AppConfig, collapse_key: &Text, now: Instant) -> Self {
-        let Content { sender, sender_name, conversation, body, id, .. } = &mut notification.content;
-        for text in [sender, sender_name, conversation, body, id].into_iter().flatten() {
-            if text.capacity() > VALUE_BYTES_MAX {
-                *text = shortened(text, VALUE_BYTES_MAX).into_owned();
-                text.shrink_to_fit();
-            }
-        }
+        shorten_values(&mut notification.content);
         let collapse_id = collapse_id(&notification, collapse_key);
         let content = &mut notification.content;
-        if app.content != Disclosure::Full {
-            content.body = None;
-        }
-        if app.content == Disclosure::None {
-            content.sender = None;
-            content.sender_name = None;
-            content.conversation = None;
-        }
+        remove_undisclosed_values(content, app.content);
         let ttl = if content.kind == Kind::Call { app.call_ttl } else { app.ttl };
         Self {
             notification,
@@ -57,7 +45,8 @@ impl Push {
         }
     }
 
-    /// A copy without its message's text, if it may have replaced the notifications of earlier messages.
+    /// A copy without the message's text. `None` without a collapse id, because the notification then cannot have
+    /// replaced those of earlier messages.
     pub fn redacted(&self) -> Option<Self> {
         let collapse_id = Some(self.collapse_id.clone()?);
         let mut notification = self.notification.clone();
@@ -93,13 +82,42 @@ impl Push {
     }
 }
 
+/// Cuts the texts to a length that providers accept, and frees their spare memory.
+fn shorten_values(content: &mut Content) {
+    let Content { sender, sender_name, conversation, body, id, .. } = content;
+    for text in [sender, sender_name, conversation, body, id].into_iter().flatten() {
+        if text.capacity() > VALUE_BYTES_MAX {
+            *text = shortened(text, VALUE_BYTES_MAX).into_owned();
+            text.shrink_to_fit();
+        }
+    }
+}
+
+/// Removes the values that the app's setting `content` hides from the provider.
+fn remove_undisclosed_values(content: &mut Content, disclosure: Disclosure) {
+    if disclosure != Disclosure::Full {
+        content.body = None;
+    }
+    if disclosure == Disclosure::None {
+        content.sender = None;
+        content.sender_name = None;
+        content.conversation = None;
+    }
+}
+
 /// Hashes the collapse key, because providers see it in plaintext and limit its length.
 fn collapse_id(notification: &Notification, collapse_key: &Text) -> Option<String> {
     let Notification { account, node, device, content } = notification;
     let key = match content.kind {
         Kind::Call => return None,
-        Kind::Message => Some(collapse_key.render(Values::new(Some(account.as_str()), node, content)))
-            .filter(|key| !key.is_empty())?,
+        Kind::Message => {
+            let key = collapse_key.render(Values::new(Some(account.as_str()), node, content));
+            if key.is_empty() {
+                return None;
+            }
+            key
+        }
+        // Notifications of any other kind always replace those of the same kind.
         _ => String::new(),
     };
     let input = [account.as_str(), node, &device.auth, kind_name(content.kind), &key].join("\0");

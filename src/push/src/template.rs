@@ -75,13 +75,17 @@ impl<'a> Values<'a> {
             Variable::Sender => content.sender.as_deref()?,
             Variable::SenderName => content.sender_name.as_deref()?,
             Variable::Conversation => content.conversation.as_deref()?,
-            // The title is as private as the address.
-            Variable::RoomTitle => content.conversation.as_ref().map(|_| self.room_title)?,
+            // An app that hides the room's address also hides its title.
+            Variable::RoomTitle if content.conversation.is_none() => return None,
+            Variable::RoomTitle => self.room_title,
             Variable::Body => content.body.as_deref()?,
             Variable::Id => content.id.as_deref()?,
             Variable::Badge => return Some(content.badge?.to_string().into()),
         };
-        (!text.is_empty()).then(|| shortened(text, self.value_bytes_max))
+        if text.is_empty() {
+            return None;
+        }
+        Some(shortened(text, self.value_bytes_max))
     }
 }
 
@@ -107,6 +111,21 @@ enum Part {
     Placeholder { variable: Variable, fallback: Option<String> },
 }
 
+impl Part {
+    /// Parses the text between a placeholder's braces.
+    fn parse_placeholder(text: &str) -> Result<Self, String> {
+        let (name, fallback) = match text.split_once('|') {
+            Some((name, fallback)) => (name, Some(fallback.to_owned())),
+            None => (text, None),
+        };
+        let Some(&(_, variable)) = VARIABLES.iter().find(|(known, _)| *known == name.trim()) else {
+            let known = VARIABLES.map(|(name, _)| format!("{{{name}}}")).join(", ");
+            return Err(format!("there is no placeholder {name:?}; use {known}"));
+        };
+        Ok(Self::Placeholder { variable, fallback })
+    }
+}
+
 /// A string with placeholders: `{name}` or `{name|fallback}`.
 pub(crate) struct Text(Vec<Part>);
 
@@ -115,16 +134,11 @@ impl Text {
         let mut parts = Vec::new();
         while let Some((literal, rest)) = text.split_once('{') {
             let (placeholder, rest) = rest.split_once('}').ok_or("a placeholder lacks its closing brace")?;
-            let (name, fallback) =
-                placeholder.split_once('|').map_or((placeholder, None), |(name, text)| (name, Some(text.to_owned())));
-            let Some(&(_, variable)) = VARIABLES.iter().find(|(known, _)| *known == name.trim()) else {
-                let known = VARIABLES.map(|(name, _)| format!("{{{name}}}")).join(", ");
-                return Err(format!("there is no placeholder {name:?}; use {known}"));
-            };
+            let placeholder = Part::parse_placeholder(placeholder)?;
             if !literal.is_empty() {
                 parts.push(Part::Literal(literal.into()));
             }
-            parts.push(Part::Placeholder { variable, fallback });
+            parts.push(placeholder);
             text = rest;
         }
         if !text.is_empty() {
@@ -158,6 +172,7 @@ impl Text {
     }
 }
 
+/// A JSON value whose strings may have placeholders.
 enum Node {
     Constant(Value),
     Text(Text),
@@ -232,8 +247,12 @@ impl Templates {
         };
         (self.format.check)(kind, &json)?;
         self.by_kind.push((kind, Node::parse(json)?));
-        // The template must fit even the worst values that cannot be shortened further. These consist of quotes,
-        // which double in size when they are escaped.
+        self.check_worst_case_fits(kind)
+    }
+
+    /// Fails unless the template fits with the worst values that cannot be shortened further. These consist of quotes,
+    /// which double in size when they are escaped.
+    fn check_worst_case_fits(&self, kind: Kind) -> Result<(), String> {
         let quotes = "\"".repeat(VALUE_BYTES_MIN);
         let text = || Some(quotes.clone());
         let sample = Content {
@@ -257,7 +276,8 @@ impl Templates {
         let render_within = |value_bytes_max| {
             let mut payload = template.render(Values { value_bytes_max, ..values })?;
             (self.format.convert)(&mut payload);
-            (payload.to_string().len() <= bytes_max).then_some(payload)
+            let fits = payload.to_string().len() <= bytes_max;
+            if fits { Some(payload) } else { None }
         };
         if let Some(payload) = render_within(bytes_max) {
             return Ok(payload);
