@@ -22,7 +22,8 @@ use crate::template::{Format, Templates};
 const TOKEN_LIFETIME: Duration = Duration::from_secs(40 * 60);
 /// Apple refuses more frequent renewals.
 const RENEWAL_INTERVAL_MIN: Duration = Duration::from_secs(20 * 60);
-/// How long a registration that is newer than Apple's report of its end outweighs that report.
+/// Apple reports when a token became invalid, and a registration after that time is kept. The time is taken to be at
+/// most this long ago, so that only a recent registration survives.
 const REREGISTRATION_GRACE: Duration = Duration::from_secs(3600);
 /// A VoIP payload may have 5120 bytes, but the same template also serves calls to ordinary tokens.
 const FORMAT: Format = Format { bytes_max: 4096, default: default_template, check: check_template, convert: |_| {} };
@@ -38,6 +39,7 @@ fn default_template(kind: Kind) -> Value {
         })
     };
     let mut template = data_template(kind);
+    // A message has these values in `aps`, so they are not repeated as data.
     if let (Kind::Message, Some(fields)) = (kind, template.as_object_mut()) {
         fields.retain(|name, _| !["title", "room_title", "body", "badge"].contains(&name.as_str()));
     }
@@ -57,6 +59,7 @@ fn check_template(kind: Kind, template: &Value) -> Result<(), String> {
     Err(r#"add an object "aps" with "alert", "badge", "sound" or "content-available": 1"#.into())
 }
 
+/// Whether the user notices this payload, as an alert, a badge or a sound.
 pub(super) fn is_visible(payload: &Value) -> bool {
     ["alert", "badge", "sound"].iter().any(|key| payload["aps"].get(key).is_some())
 }
@@ -151,26 +154,32 @@ struct ProviderTokens {
     key: SigningKey,
     key_id: Option<String>,
     team_id: String,
-    current: Option<(String, Duration)>,
+    current: Option<IssuedToken>,
+    /// When a refused token was last discarded.
     discarded_at: Option<Duration>,
+}
+
+struct IssuedToken {
+    token: String,
+    issued_at: Duration,
 }
 
 impl ProviderTokens {
     fn get(&mut self, now: Duration) -> Result<String, Failure> {
-        if let Some((token, issued_at)) = &self.current
+        if let Some(IssuedToken { token, issued_at }) = &self.current
             && now.abs_diff(*issued_at) < TOKEN_LIFETIME
         {
             return Ok(token.clone());
         }
         let token = self.key.sign_jwt(self.key_id.as_deref(), &json!({ "iss": self.team_id, "iat": now.as_secs() }))?;
-        self.current = Some((token.clone(), now));
+        self.current = Some(IssuedToken { token: token.clone(), issued_at: now });
         Ok(token)
     }
 
     /// Forgets a token that Apple has refused, unless it was already replaced or the last such renewal is too recent.
     fn discard_expired(&mut self, token: &str, now: Duration) {
         let may_renew = self.discarded_at.is_none_or(|at| now.abs_diff(at) >= RENEWAL_INTERVAL_MIN);
-        if may_renew && self.current.take_if(|(current, _)| current == token).is_some() {
+        if may_renew && self.current.take_if(|current| current.token == token).is_some() {
             self.discarded_at = Some(now);
         }
     }
@@ -181,7 +190,31 @@ struct ApnsSender {
     url: String,
     topic: String,
     tokens: Mutex<ProviderTokens>,
+    /// Whether Apple has accepted a notification, which shows that the `sandbox` setting is right.
     has_succeeded: AtomicBool,
+}
+
+/// The header values that tell Apple how to deliver a notification.
+struct Delivery {
+    push_type: &'static str,
+    topic_suffix: &'static str,
+    priority: &'static str,
+}
+
+impl Delivery {
+    const IMMEDIATE: &'static str = "10";
+    const POWER_SAVING: &'static str = "5";
+
+    fn of(push: &Push, payload: &Value) -> Self {
+        if push.notification.device.platform == Platform::ApnsVoip {
+            return Self { push_type: "voip", topic_suffix: ".voip", priority: Self::IMMEDIATE };
+        }
+        if !is_visible(payload) {
+            return Self { push_type: "background", topic_suffix: "", priority: Self::POWER_SAVING };
+        }
+        let priority = if push.is_urgent() { Self::IMMEDIATE } else { Self::POWER_SAVING };
+        Self { push_type: "alert", topic_suffix: "", priority }
+    }
 }
 
 #[async_trait]
@@ -192,11 +225,7 @@ impl Sender for ApnsSender {
         if !is_device_token(&device.token) {
             return Err(Action::RemoveToken(None).because("the device token is malformed"));
         }
-        let (push_type, topic_suffix, priority) = match device.platform {
-            Platform::ApnsVoip => ("voip", ".voip", "10"),
-            _ if !is_visible(&payload) => ("background", "", "5"),
-            _ => ("alert", "", if push.is_urgent() { "10" } else { "5" }),
-        };
+        let Delivery { push_type, topic_suffix, priority } = Delivery::of(push, &payload);
         let token = self.tokens.lock().get(unix_time())?;
         let mut request = http::post(&self.client, &format!("{}/3/device/{}", self.url, device.token))?
             .header("authorization", format!("bearer {token}"))
@@ -219,6 +248,7 @@ impl Sender for ApnsSender {
     }
 }
 
+/// Decides what to do about an error response. `now` is the Unix time.
 fn classify(response: &Response, has_succeeded: bool, now: Duration) -> Failure {
     let reason = response.body["reason"].as_str().unwrap_or_default();
     let action = match (response.status, reason) {

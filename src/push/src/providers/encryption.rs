@@ -11,6 +11,7 @@ use super::keys::decode_base64;
 pub(super) const PLAINTEXT_BYTES_MAX: usize = 3993;
 const RECORD_SIZE: u32 = 4096;
 const PUBLIC_KEY_BYTES: u8 = 65;
+const AUTH_SECRET_BYTES: usize = 16;
 const UNCOMPRESSED_POINT: u8 = 4;
 const LAST_RECORD_DELIMITER: u8 = 2;
 
@@ -27,14 +28,13 @@ impl SubscriptionKeys {
                 && key.len() == usize::from(PUBLIC_KEY_BYTES)
                 && ParsedPublicKey::try_from(UnparsedPublicKey::new(&ECDH_P256, key)).is_ok()
         };
-        Ok(Self {
-            p256dh: decode_base64(p256dh)
-                .filter(is_point)
-                .ok_or("The key p256dh must be an uncompressed P-256 point in base64url.")?,
-            auth: decode_base64(auth)
-                .filter(|it| it.len() == 16)
-                .ok_or("The secret auth must be 16 bytes in base64url.")?,
-        })
+        let p256dh = decode_base64(p256dh)
+            .filter(is_point)
+            .ok_or("The key p256dh must be an uncompressed P-256 point in base64url.")?;
+        let auth = decode_base64(auth)
+            .filter(|it| it.len() == AUTH_SECRET_BYTES)
+            .ok_or("The secret auth must be 16 bytes in base64url.")?;
+        Ok(Self { p256dh, auth })
     }
 
     pub fn encrypt(&self, plaintext: &[u8]) -> Result<Vec<u8>, Unspecified> {
@@ -43,6 +43,7 @@ impl SubscriptionKeys {
         self.encrypt_with(&PrivateKey::generate(&ECDH_P256)?, &salt, plaintext)
     }
 
+    /// Derives the key and the nonce (RFC 8291 §3.4), and returns the header followed by the encrypted record.
     fn encrypt_with(&self, ephemeral: &PrivateKey, salt: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, Unspecified> {
         let public = ephemeral.compute_public_key()?;
         let browser = UnparsedPublicKey::new(&ECDH_P256, &self.p256dh);
@@ -58,6 +59,7 @@ impl SubscriptionKeys {
             Aad::empty(),
             &mut record,
         )?;
+        // The header (RFC 8188 §2.1) is the salt, the record size, and the sender's public key after its length.
         Ok([salt, &RECORD_SIZE.to_be_bytes(), &[PUBLIC_KEY_BYTES], public.as_ref(), &record].concat())
     }
 }

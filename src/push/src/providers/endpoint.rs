@@ -40,7 +40,10 @@ pub(super) fn is_browser_service(url: &Url) -> bool {
 pub(super) async fn check_address(url: &Url, allowed: &AllowList) -> Result<(), String> {
     let outcome = match url.domain() {
         Some(_) if is_browser_service(url) => Ok(()),
-        Some(name) => resolve(name).await.iter().flatten().try_for_each(|it| allowed.check_address(name, it.ip())),
+        Some(name) => {
+            let addresses = resolve(name).await.unwrap_or_default();
+            addresses.iter().try_for_each(|address| allowed.check_address(name, address.ip()))
+        }
         None => allowed.check_url(url),
     };
     outcome.map_err(|_| "The Web Push endpoint has a private address, which is not allowed.".into())
@@ -48,7 +51,7 @@ pub(super) async fn check_address(url: &Url, allowed: &AllowList) -> Result<(), 
 
 /// The addresses of a name. `None` if the lookup fails or times out, or if too many lookups are running.
 async fn resolve(name: &str) -> Option<Vec<SocketAddr>> {
-    // RFC 6761 §6.3, which not every resolver follows.
+    // Names under `localhost` are loopback addresses (RFC 6761 §6.3), but not every resolver knows that.
     if is_within(name.trim_end_matches('.'), "localhost") {
         return Some(vec![([127, 0, 0, 1], 0).into()]);
     }
@@ -58,5 +61,6 @@ async fn resolve(name: &str) -> Option<Vec<SocketAddr>> {
         let _permit = permit;
         (name, 0).to_socket_addrs().ok().map(Vec::from_iter)
     });
-    tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await.ok()?.ok()?
+    let finished = tokio::time::timeout(LOOKUP_TIMEOUT, lookup).await.ok()?;
+    finished.ok()?
 }

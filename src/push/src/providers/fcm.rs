@@ -32,24 +32,26 @@ const FORMAT: Format = Format {
     convert: stringify_data,
 };
 
+/// Refuses a template with an unknown top-level field, or with a data key that FCM reserves.
 fn check_template(_: Kind, template: &Value) -> Result<(), String> {
-    let mut fields = template.as_object().into_iter().flatten();
-    if let Some((name, _)) = fields.find(|(name, value)| !MESSAGE_FIELDS.contains(&name.as_str()) || !value.is_object())
-    {
-        return Err(format!(
-            "{name:?} is not allowed; the top level has only the objects {}",
-            MESSAGE_FIELDS.join(", ")
-        ));
+    for (name, value) in template.as_object().into_iter().flatten() {
+        if !MESSAGE_FIELDS.contains(&name.as_str()) || !value.is_object() {
+            let allowed = MESSAGE_FIELDS.join(", ");
+            return Err(format!("{name:?} is not allowed; the top level has only the objects {allowed}"));
+        }
     }
     let is_reserved =
         |key: &str| ["from", "message_type"].contains(&key) || key.starts_with("google") || key.starts_with("gcm");
-    let mut data = DATA_POINTERS.iter().filter_map(|pointer| template.pointer(pointer)?.as_object()).flatten();
-    match data.find(|(key, _)| is_reserved(key)) {
-        Some((key, _)) => Err(format!("FCM reserves the data key {key:?}; choose another")),
-        None => Ok(()),
+    for pointer in DATA_POINTERS {
+        let Some(Value::Object(data)) = template.pointer(pointer) else { continue };
+        if let Some(key) = data.keys().find(|key| is_reserved(key)) {
+            return Err(format!("FCM reserves the data key {key:?}; choose another"));
+        }
     }
+    Ok(())
 }
 
+/// Turns each data value into a string, because FCM accepts no other type there.
 fn stringify_data(message: &mut Value) {
     for pointer in DATA_POINTERS {
         let Some(Value::Object(data)) = message.pointer_mut(pointer) else { continue };
@@ -177,13 +179,15 @@ fn add_delivery_options(push: &Push, message: &mut Value) {
 fn fill_in(target: &mut Value, defaults: &Value) {
     let (Value::Object(target), Value::Object(defaults)) = (target, defaults) else { return };
     for (name, value) in defaults.iter().filter(|(_, value)| !value.is_null()) {
+        // Header names ignore letter case, so the template's spelling of a name is kept.
         let name = target.keys().find(|it| it.eq_ignore_ascii_case(name)).unwrap_or(name).clone();
         let field = target.entry(name).or_insert_with(|| if value.is_object() { json!({}) } else { value.clone() });
         fill_in(field, value);
     }
 }
 
-/// The status alone never condemns a token: a wrong project gives 404 too, and a bad payload 400.
+/// Decides what to do about an error response. The status alone never removes a token, because a wrong project also
+/// gives 404, and a bad payload also gives 400.
 fn classify(response: &Response) -> Failure {
     let error = &response.body["error"];
     let text = error["message"].as_str().unwrap_or_default();

@@ -23,6 +23,7 @@ const RESPONSE_BYTES_MAX: usize = 16 << 10;
 const DETAIL_BYTES_MAX: usize = 300;
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(24 * 3600);
 
+/// An HTTPS client that connects only to public addresses and to those in `allowed`.
 pub(super) fn client(
     allowed: AllowList,
     ca: Option<&Path>,
@@ -43,8 +44,10 @@ pub(super) fn client(
 
 /// Checks a URL that the operator has chosen, and allows its host to be private.
 pub(super) fn allow_operator_url(key: &str, url: &str) -> Result<AllowList, String> {
-    let url = Url::parse(url).ok().filter(|it| it.scheme() == "https" && it.query().or(it.fragment()).is_none());
-    let url = url.ok_or_else(|| format!("{key}: set an https:// URL without a query"))?;
+    let is_plain_https = |url: &Url| url.scheme() == "https" && url.query().is_none() && url.fragment().is_none();
+    let Some(url) = Url::parse(url).ok().filter(is_plain_https) else {
+        return Err(format!("{key}: set an https:// URL without a query"));
+    };
     Ok(AllowList { ranges: Vec::new(), host: url.host_str().map(String::from) })
 }
 
@@ -100,6 +103,7 @@ impl Response {
     }
 }
 
+/// Shortens a provider's text and escapes its control characters, for the log.
 fn printable(text: &str) -> String {
     escape_controls(truncated(text, DETAIL_BYTES_MAX))
 }

@@ -33,7 +33,7 @@ impl Credentials {
     ) -> Result<Self, String> {
         let (source, secret) = match (value, file, variable) {
             (Some(value), None, None) => (key.to_owned(), Ok(value.0.clone())),
-            // An error about the file would print its name.
+            // The operator has put the key where the file's name belongs. A read error would print it.
             (None, Some(file), None) if file.to_string_lossy().contains("PRIVATE KEY") => {
                 return Err(format!("{key}_file: set a file's name; the key itself belongs in {key}"));
             }
@@ -97,11 +97,13 @@ impl SigningKey {
                     .map(|()| encode_base64(signature))
             }
         };
-        Ok(format!("{input}.{}", signature.map_err(|_| Action::Discard.because("cannot sign with the app's key"))?))
+        let signature = signature.map_err(|_| Action::Discard.because("cannot sign with the app's key"))?;
+        Ok(format!("{input}.{signature}"))
     }
 }
 
-/// Also accepts indented lines, and spaces or `\n` for line breaks, as is common in environment variables.
+/// Parses a private key in PEM. Also accepts indented lines, and spaces or `\n` for line breaks, as is common in
+/// environment variables.
 fn parse_pem(text: &str) -> Option<PrivateKeyDer<'static>> {
     let to_line = |part: &str| {
         if part.starts_with("BEGIN ") || part.starts_with("END ") {
@@ -110,8 +112,9 @@ fn parse_pem(text: &str) -> Option<PrivateKeyDer<'static>> {
             part.split_whitespace().collect()
         }
     };
-    let text = Vec::from_iter(text.replace("\\n", "\n").split("-----").map(to_line)).join("\n");
-    PrivateKeyDer::from_pem_slice(text.as_bytes()).ok()
+    let unescaped = text.replace("\\n", "\n");
+    let lines: Vec<String> = unescaped.split("-----").map(to_line).collect();
+    PrivateKeyDer::from_pem_slice(lines.join("\n").as_bytes()).ok()
 }
 
 pub(super) fn encode_base64(bytes: impl AsRef<[u8]>) -> String {

@@ -68,13 +68,19 @@ pub(crate) trait Sender: Send + Sync {
     }
 }
 
+/// The providers that an app is configured for.
 pub(crate) fn of_app(app: &AppConfig, config: &Config) -> impl Iterator<Item = Box<dyn Provider>> {
-    let providers: [Option<Box<dyn Provider>>; 3] = [
-        app.apns.clone().map(|apns| Box::new(apns) as _),
-        app.fcm.clone().map(|fcm| Box::new(fcm) as _),
-        app.webpush.clone().map(|web| Box::new(webpush::WebPush::new(web, &config.allow_private)) as _),
-    ];
-    providers.into_iter().flatten()
+    let mut providers: Vec<Box<dyn Provider>> = Vec::new();
+    if let Some(apns) = &app.apns {
+        providers.push(Box::new(apns.clone()));
+    }
+    if let Some(fcm) = &app.fcm {
+        providers.push(Box::new(fcm.clone()));
+    }
+    if let Some(web) = &app.webpush {
+        providers.push(Box::new(webpush::WebPush::new(web.clone(), &config.allow_private)));
+    }
+    providers.into_iter()
 }
 
 /// The default template for a payload that the app's own code displays.

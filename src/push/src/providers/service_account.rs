@@ -19,6 +19,7 @@ const SCOPE: &str = "https://www.googleapis.com/auth/firebase.messaging";
 const GRANT_TYPE: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
 /// The longest lifetime of an assertion, and the usual one of an access token.
 const LIFETIME_SECONDS: u64 = 3600;
+/// How long requests share a failed exchange before the next one starts.
 const FAILURE_CACHE_TIME: Duration = Duration::from_secs(1);
 
 /// The result of one exchange, which all concurrent requests share.
@@ -34,6 +35,7 @@ pub(super) struct ServiceAccount {
     key_id: Option<String>,
     token_uri: String,
     client: Client,
+    /// The current exchange. The first request that finds the cell empty fills it, while the others wait.
     exchange: Mutex<Arc<OnceCell<Exchange>>>,
 }
 
@@ -92,6 +94,7 @@ impl ServiceAccount {
         }
     }
 
+    /// Signs an assertion, and exchanges it for an access token. Returns the token and its lifetime.
     async fn request_token(&self) -> Result<(String, Duration), Failure> {
         let now = unix_time().as_secs();
         let claims = json!({ "iss": self.email, "scope": SCOPE, "aud": self.token_uri, "iat": now, "exp": now + LIFETIME_SECONDS });

@@ -101,22 +101,30 @@ struct WebPushSender {
     pooled: Client,
     /// For other origins. Users can name any number of them, so idle connections would be unbounded.
     unpooled: Client,
-    /// The `Authorization` header by origin, with the Unix time of its signature.
-    authorizations: Mutex<LruCache<String, (String, Duration)>>,
+    /// The `Authorization` header by origin.
+    authorizations: Mutex<LruCache<String, Authorization>>,
+}
+
+/// A signed `Authorization` header.
+struct Authorization {
+    header: String,
+    /// The Unix time of the signature.
+    signed_at: Duration,
 }
 
 impl WebPushSender {
+    /// The VAPID header for the origin of `url`, from the cache if it is recent enough.
     fn authorization(&self, url: &Url) -> Result<String, Failure> {
         let origin = url.origin().ascii_serialization();
         let now = unix_time();
-        if let Some((header, signed_at)) = self.authorizations.lock().get(&origin)
+        if let Some(Authorization { header, signed_at }) = self.authorizations.lock().get(&origin)
             && now.abs_diff(*signed_at) < TOKEN_LIFETIME / 2
         {
             return Ok(header.clone());
         }
         let claims = json!({ "aud": origin, "exp": (now + TOKEN_LIFETIME).as_secs(), "sub": self.subject });
         let header = format!("vapid t={}, k={}", self.key.sign_jwt(None, &claims)?, self.key.public_key());
-        self.authorizations.lock().insert(origin, (header.clone(), now));
+        self.authorizations.lock().insert(origin, Authorization { header: header.clone(), signed_at: now });
         Ok(header)
     }
 }
@@ -125,6 +133,7 @@ impl WebPushSender {
 impl Sender for WebPushSender {
     async fn send(&self, push: &Push, payload: Value) -> Result<(), Failure> {
         let device = &push.notification.device;
+        // A subscription that does not parse can never work, so its token is removed.
         let malformed = Action::RemoveToken(None);
         let url = endpoint::parse(&device.token).map_err(|reason| malformed.because(reason))?;
         let keys = SubscriptionKeys::parse(&device.p256dh, &device.auth).map_err(|reason| malformed.because(reason))?;
