@@ -23,9 +23,13 @@ const PAUSE_MAX: Duration = Duration::from_secs(15 * 60);
 #[derive(Default)]
 pub(super) struct OriginHealth {
     in_flight: usize,
+    /// The number of final responses. It raises the concurrency limit, and is reset when the server is down.
     responses: usize,
+    /// The accounts whose requests have failed since the last final response.
     failed_accounts: Vec<BareJid>,
+    /// When the next request may start, while the server is down.
     next_probe_at: Option<Instant>,
+    /// The end of a pause that the server has asked for.
     paused_until: Option<Instant>,
 }
 
@@ -39,9 +43,13 @@ impl OriginHealth {
         self.next_probe_at.max(self.paused_until).filter(|until| *until > now)
     }
 
+    fn is_down(&self) -> bool {
+        self.failed_accounts.len() == FAILED_ACCOUNTS_MAX
+    }
+
     pub fn record_start(&mut self, now: Instant) {
         self.in_flight += 1;
-        self.next_probe_at = (self.failed_accounts.len() == FAILED_ACCOUNTS_MAX).then(|| now + PROBE_INTERVAL);
+        self.next_probe_at = if self.is_down() { Some(now + PROBE_INTERVAL) } else { None };
     }
 
     /// Records a final response, which shows that the server works.
@@ -54,7 +62,7 @@ impl OriginHealth {
 
     pub fn record_failure(&mut self, account: &BareJid, retry: Retry, now: Instant) {
         self.in_flight -= 1;
-        if self.failed_accounts.len() == FAILED_ACCOUNTS_MAX {
+        if self.is_down() {
             self.responses = 0;
         } else if !self.failed_accounts.contains(account) {
             self.failed_accounts.push(account.clone());
