@@ -1,5 +1,5 @@
-//! Typed requests to the shard of an account, a host or a service entity, in the XML that routers of earlier releases
-//! also speak.
+//! Typed requests to the shard of an account, a host or a service entity, encoded in XML that routers of earlier
+//! releases understand too.
 //!
 //! A module declares its requests once, with [`shard_requests!`], and their responses with
 //! [`encoded!`]. Each field names its [`Place`] in the XML. The requests of connection managers are declared here,
@@ -101,7 +101,11 @@ impl<T: Scalar> Scalar for Option<T> {
     }
 
     fn from_text(text: Option<&str>) -> Option<Self> {
-        if text.is_some() { T::from_text(text).map(Some) } else { Some(None) }
+        // A missing text is a valid `None`, but a malformed text fails.
+        if text.is_none() {
+            return Some(None);
+        }
+        T::from_text(text).map(Some)
     }
 }
 
@@ -178,7 +182,7 @@ impl<T: Encoded> Place<T> for Whole {
     }
 }
 
-/// A place in each child of this name.
+/// A list with one child element for each item. The fields are the children's name, and the item's place in its child.
 pub struct Each<P>(pub &'static str, pub P);
 
 impl<T, P: Place<T> + Copy> Place<Vec<T>> for Each<P> {
@@ -246,8 +250,9 @@ macro_rules! shard_requests {
         impl $all {
             /// Reads the first request that fits. The IQ's type only decides between requests of the same element.
             $visibility fn decode(is_set: bool, payload: &$crate::Element) -> Option<Self> {
-                for is_set in [is_set, !is_set] {
-                    $(if is_set == (stringify!($kind) == "set")
+                // Try the requests of the IQ's own type first, and then those of the other type.
+                for tries_set in [is_set, !is_set] {
+                    $(if tries_set == (stringify!($kind) == "set")
                         && let Some($name { $($field),* }) = $crate::Encoded::decode(payload)
                     {
                         return Some(Self::$name { $($field),* });

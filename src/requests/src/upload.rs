@@ -37,16 +37,20 @@ crate::shard_requests! {
     set Stored = "stored" { id: String = "id", attempt: String = "attempt" } -> ();
     /// The upload has failed.
     set Release = "release" { id: String = "id", attempt: String = "attempt" } -> ();
+    /// Asks for the record of a file that a client wants to download.
     set Get = "get" { id: String = "id", name: String = "name" } -> Download;
 }
 
 crate::encoded! {
     pub in NAMESPACE;
+    /// The file that a URL refers to, and its owner.
     Resolved = "file" { id: String = "id", owner: String = "owner" }
+    /// A granted upload slot, with the URLs for the upload and the download.
     Slot = "slot" { id: String = "id", put: String = "put", get: String = "get" }
     /// The part of a file's record that a download needs.
     Download = "file" { size: u64 = "size", media_type: Option<String> = "type" }
     /// `next` is the `after` of the next page.
     DueOwners = "due" { owners: Vec<String> = Each("owner", "id"), next: Option<String> = "next" }
+    /// The ids of the files whose bytes must be kept.
     FileList = "list" { ids: Vec<String> = Each("file", "id") }
 }
