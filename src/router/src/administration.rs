@@ -14,11 +14,11 @@ use vesta_wire::attach::{Leader, RouterInfo};
 use vesta_wire::cluster::{
     Admission, AdmitRequest, ClusterAcceptor, DrainReply, DrainRequest, RouterIdentity, SessionHandOver, ShardChange,
 };
-use vesta_wire::{ShardId, Term};
+use vesta_wire::{NodeId, ShardId, Term};
 use vesta_xmpp::BareJid;
 
 use crate::clock;
-use crate::meta::state::{MemberStatus, MetaCommand, MetaOutcome, Placement, RouterEntry};
+use crate::meta::state::{MemberStatus, MetaCommand, MetaOutcome, MetaState, Placement, RouterEntry};
 use crate::raft::{Group, Machine, ProposeError};
 use crate::router::Router;
 use crate::routing::commands::{LEADER_POLL_INTERVAL, LEADER_TIMEOUT, unavailable_error};
@@ -35,6 +35,11 @@ pub struct RouterAdministration {
     pub router: Arc<Router>,
     /// Returns a human-readable description of the store and its guarantees.
     pub database_description: Arc<dyn Fn() -> Notice + Send + Sync>,
+}
+
+/// The Raft id of the router with this name.
+fn node_named(state: &MetaState, name: &str) -> Option<NodeId> {
+    state.routers().find(|router| *router.name == *name).map(|router| router.node)
 }
 
 impl Router {
@@ -68,14 +73,10 @@ impl Router {
         let meta = self.meta_group().ok_or(AdministrationError::NoLeader)?;
         let command = match command {
             ClusterCommand::Decommission { router } => {
-                let named = meta.read(|machine| machine.0.routers().find(|it| *it.name == router).map(|it| it.node));
-                let node = named.ok_or_else(|| {
-                    AdministrationError::NotFound(notice!(
-                        "router-not-found",
-                        "the cluster has no router named {router:?}",
-                        router
-                    ))
-                })?;
+                let Some(node) = meta.read(|machine| node_named(&machine.0, &router)) else {
+                    let notice = notice!("router-not-found", "the cluster has no router named {router:?}", router);
+                    return Err(AdministrationError::NotFound(notice));
+                };
                 MetaCommand::Leave(node)
             }
             ClusterCommand::Resize { size: Some(0) } => {
@@ -99,6 +100,7 @@ impl Router {
         }
     }
 
+    /// The status of a Raft group, as this router's replica sees it.
     fn group_status<M: Machine>(group: &Group<M>, shard: Option<ShardId>, sessions: Option<u64>) -> GroupStatus {
         let status = group.status();
         let leader = status.leader;
@@ -140,6 +142,7 @@ impl Router {
         (is_reachable, problem)
     }
 
+    /// The linked connection managers, sorted by name, with their sessions in this router's replicas.
     fn manager_status(&self) -> Vec<ManagerStatus> {
         let mut managers: Vec<ManagerStatus> = self
             .managers
@@ -159,6 +162,55 @@ impl Router {
         }
         managers
     }
+}
+
+impl RouterAdministration {
+    /// The status of one router of the cluster. Another router is probed over the network.
+    async fn router_status(&self, entry: &RouterEntry, state: &MetaState, own_node: NodeId) -> RouterStatus {
+        let info = &entry.info;
+        let (reachable, problem) = if matches!(entry.status, MemberStatus::Replaced) {
+            (false, Some("replaced by a router with the same name and a new disk".into()))
+        } else if info.node == own_node {
+            (true, self.router.not_ready_reason())
+        } else {
+            self.router.probe_peer_readiness(info).await
+        };
+        RouterStatus {
+            node: info.node,
+            name: info.name.to_string(),
+            address: info.address.to_string(),
+            reachable,
+            is_leaving: !state.is_staying(info.node),
+            zone: entry.zone.to_string(),
+            problem,
+        }
+    }
+
+    /// Pings the database, and describes it or its error.
+    async fn database_status(&self) -> DatabaseStatus {
+        match self.router.store.ping().await {
+            Ok(()) => DatabaseStatus { reachable: true, description: (self.database_description)() },
+            Err(vesta_engine::StoreError::Unavailable(description)) => {
+                DatabaseStatus { reachable: false, description: description.into() }
+            }
+            Err(error) => DatabaseStatus { reachable: false, description: error.to_string().into() },
+        }
+    }
+
+    /// The leader of `meta`, if it is known and is another router.
+    fn remote_meta_leader(&self) -> Option<RouterInfo> {
+        let leader = self.router.meta_group()?.status().leader?;
+        if leader == self.router.node_id() {
+            return None;
+        }
+        self.router.router_info(leader)
+    }
+}
+
+/// The progress of the current resharding, if there is one.
+fn resharding_status(state: &MetaState) -> Option<ReshardingStatus> {
+    let resharding = state.layout().resharding.as_ref()?;
+    Some(ReshardingStatus { shards: resharding.shard_count, phase: resharding.phase.name().into() })
 }
 
 #[async_trait]
@@ -217,25 +269,8 @@ impl Administration for RouterAdministration {
             ));
         };
         let state = meta.read(|machine| machine.0.clone());
-        let routers = join_all(state.router_entries().map(async |RouterEntry { info, zone, status, .. }| {
-            let (reachable, problem) = match status {
-                MemberStatus::Replaced => {
-                    (false, Some("replaced by a router with the same name and a new disk".into()))
-                }
-                _ if info.node == own_node => (true, router.not_ready_reason()),
-                _ => router.probe_peer_readiness(info).await,
-            };
-            RouterStatus {
-                node: info.node,
-                name: info.name.to_string(),
-                address: info.address.to_string(),
-                reachable,
-                is_leaving: !state.is_staying(info.node),
-                zone: zone.to_string(),
-                problem,
-            }
-        }));
-        let routers = routers.await;
+        let probes = state.router_entries().map(|entry| self.router_status(entry, &state, own_node));
+        let routers = join_all(probes).await;
         // The group `meta` comes first. It has neither a shard nor sessions.
         let mut groups = vec![Router::group_status(meta, None, None)];
         groups.extend(state.placements().map(|(shard, placement)| router.shard_status(shard, placement)));
@@ -247,21 +282,11 @@ impl Administration for RouterAdministration {
             routers,
             managers: router.manager_status(),
             groups,
-            database: match router.store.ping().await {
-                Ok(()) => DatabaseStatus { reachable: true, description: (self.database_description)() },
-                Err(vesta_engine::StoreError::Unavailable(description)) => {
-                    DatabaseStatus { reachable: false, description: description.into() }
-                }
-                Err(error) => DatabaseStatus { reachable: false, description: error.to_string().into() },
-            },
+            database: self.database_status().await,
             rebalancing_shards: meta::plan::count_unconverged_shards(&view),
             max_routers: state.desired_router_count(),
             feature_level: state.feature_level(),
-            resharding: state
-                .layout()
-                .resharding
-                .as_ref()
-                .map(|it| ReshardingStatus { shards: it.shard_count, phase: it.phase.name().into() }),
+            resharding: resharding_status(&state),
         })
     }
 
@@ -274,9 +299,7 @@ impl Administration for RouterAdministration {
             cluster::resharding::check_versions(router, &meta.read(|machine| machine.0.clone()))?;
         }
         loop {
-            let leader =
-                router.meta_group().and_then(|meta| meta.status().leader).filter(|node| *node != router.node_id());
-            let outcome = match leader.and_then(|node| router.router_info(node)) {
+            let outcome = match self.remote_meta_leader() {
                 Some(leader) => router.dialers.cluster.run_cluster_command(&leader.address, command.clone()).await,
                 None => Ok(router.run_local_cluster_command(command.clone()).await),
             };
@@ -297,6 +320,7 @@ impl Administration for RouterAdministration {
     }
 }
 
+/// Answers the calls of other routers. `self.0` is this process's router.
 #[async_trait]
 impl ClusterAcceptor for LinkAcceptor {
     async fn identify(&self) -> RouterIdentity {
@@ -336,12 +360,8 @@ impl ClusterAcceptor for LinkAcceptor {
     }
 
     async fn handle_peer_call(&self, request: bytes::Bytes) -> Result<bytes::Bytes, AdministrationError> {
-        self.0
-            .inspection
-            .handler()
-            .ok_or_else(|| unavailable_error("the router is starting"))?
-            .handle_peer_call(request)
-            .await
+        let handler = self.0.inspection.handler().ok_or_else(|| unavailable_error("the router is starting"))?;
+        handler.handle_peer_call(request).await
     }
 
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Vec<SessionRecord> {

@@ -38,7 +38,7 @@ pub struct RouterConfig {
 /// The sizes of the queues between shards (P7). Tests shrink them to reach the bounds.
 #[derive(Clone, Copy, Debug)]
 pub struct QueueLimits {
-    /// The number of stanzas in all lanes from which a lane that has more than its share refuses new work.
+    /// Once all lanes together hold this many stanzas, a lane that has more than its share refuses new work.
     pub pending_stanzas: usize,
     /// The accepted stanzas that a lane keeps for an unreachable shard. They arrive in one burst, which must fit an
     /// outbox.
@@ -46,7 +46,7 @@ pub struct QueueLimits {
     /// The stanzas that a service entity may have in progress. It is below the 100 messages that a room's new leader
     /// repeats.
     pub entity_credits: usize,
-    /// The number of unconfirmed stanzas from which a session or a peer is behind.
+    /// A session or a peer counts as behind once it has this many unconfirmed stanzas.
     pub send_window: usize,
 }
 

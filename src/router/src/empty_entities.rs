@@ -1,8 +1,9 @@
 //! Removes temporary service entities ([`REMOVE_WHEN_EMPTY_KEY`]), such as rooms, that were left behind empty: their
 //! shard has lost its replicated records, such as occupants, or its leader has died before it could remove them.
 //!
-//! The database cannot tell which are empty. So a sweep rotates through them at one page per service and run, and goes
-//! faster only while it removes some. It rests once each of this router's leaderships has seen a whole rotation.
+//! The database cannot tell which entities are empty. So a sweep rotates through all temporary entities, and probes
+//! those without records, which makes the empty ones remove themselves. Each run reads one page per service, and more
+//! only while entities disappear. The sweep rests once each of this router's leaderships has seen a whole rotation.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -53,21 +54,28 @@ impl Sweep {
     /// Continues the current rotation. If that has ended, starts another one unless every leadership has seen one.
     async fn advance(&mut self, router: &Arc<Router>) -> Result<(), StoreError> {
         if self.cursors.is_empty() {
-            let terms = router.active_shard_leaders().iter().map(|it| (it.shard, it.state.term())).collect();
-            self.checked = std::mem::replace(&mut self.checking, terms);
-            let has_new_leadership = self.checking.iter().any(|(shard, term)| self.checked.get(shard) != Some(term));
-            if has_new_leadership {
-                self.cursors =
-                    router.engine().routes().domains(DomainKind::Service).map(|it| (it.into(), None)).collect();
-            }
+            self.start_rotation_if_needed(router);
         }
         for (domain, after) in self.cursors.clone() {
-            match self.probe_pages(router, &domain, after).await? {
-                None => self.cursors.remove(&domain),
-                last => self.cursors.insert(domain, last),
-            };
+            let last_read = self.probe_pages(router, &domain, after).await?;
+            if last_read.is_some() {
+                self.cursors.insert(domain, last_read);
+            } else {
+                self.cursors.remove(&domain);
+            }
         }
         Ok(())
+    }
+
+    /// Records which leaderships have seen the rotation that has ended. Starts another one if there is a new
+    /// leadership.
+    fn start_rotation_if_needed(&mut self, router: &Router) {
+        let terms = router.active_shard_leaders().iter().map(|leader| (leader.shard, leader.state.term())).collect();
+        self.checked = std::mem::replace(&mut self.checking, terms);
+        let has_new_leadership = self.checking.iter().any(|(shard, term)| self.checked.get(shard) != Some(term));
+        if has_new_leadership {
+            self.cursors = router.engine().routes().domains(DomainKind::Service).map(|it| (it.into(), None)).collect();
+        }
     }
 
     /// Probes entities so that the empty ones remove themselves, up to a page on which none does. Returns that page's
@@ -84,14 +92,17 @@ impl Sweep {
             // `None` if the page is not full, and so is the service's last one.
             let last = page.get(PAGE_SIZE as usize - 1).map(|(entity, _)| entity.clone());
             page.retain(|(entity, _)| self.needs_probe(router, entity));
-            page.iter().for_each(|(entity, _)| router.send_presence_probe(entity.to_domain(), entity.clone()));
+            for (entity, _) in &page {
+                router.send_presence_probe(entity.to_domain(), entity.clone());
+            }
             if last.is_none() || page.is_empty() {
                 return Ok(last);
             }
-            // An entity without records may have another reason to stay, as a room with subscribers does.
             tokio::time::sleep(REMOVAL_PAUSE).await;
             let remaining = read_page().await?;
-            if page.iter().all(|it| remaining.contains(it)) {
+            // An entity without records may have another reason to stay, as a room with subscribers does.
+            let have_all_stayed = page.iter().all(|probed| remaining.contains(probed));
+            if have_all_stayed {
                 return Ok(last);
             }
             after = last;
@@ -100,9 +111,9 @@ impl Sweep {
 
     /// Whether an entity has no records, in a shard whose local leadership has not seen a whole rotation yet.
     fn needs_probe(&self, router: &Router, entity: &BareJid) -> bool {
-        router.shard_leader_in_any_phase(shard_of(entity.as_str(), router.shard_count())).is_some_and(|leader| {
-            self.checked.get(&leader.shard) != Some(&leader.state.term())
-                && !leader.state.read(|state| state.entities().contains(entity))
-        })
+        let shard = shard_of(entity.as_str(), router.shard_count());
+        let Some(leader) = router.shard_leader_in_any_phase(shard) else { return false };
+        let has_seen_rotation = self.checked.get(&leader.shard) == Some(&leader.state.term());
+        !has_seen_rotation && !leader.state.read(|state| state.entities().contains(entity))
     }
 }

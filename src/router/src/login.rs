@@ -14,6 +14,23 @@ use crate::routing::TEMPORARY_AUTH_FAILURE;
 use crate::routing::managers::ManagerHandle;
 use crate::shard::leader::{AccountEvent, ShardLeader, ShardPorts, catch_panic, run_inline};
 
+/// The label under which the metrics count an answer.
+fn outcome_label(answer: &CredentialAnswer) -> &'static str {
+    match answer {
+        CredentialAnswer::Salt { .. } => "salt",
+        CredentialAnswer::Accepted { .. } => "accepted",
+        CredentialAnswer::Denied(condition) => condition.name(),
+    }
+}
+
+/// The name of the condition with which a login was denied, if it was.
+fn denial_of(verification: &Verification) -> Option<&'static str> {
+    match verification {
+        Verification::Decided(Verdict::Denied(condition)) => Some(condition.name()),
+        _ => None,
+    }
+}
+
 impl Router {
     /// Answers a SASL step. Runs concurrently with the account's other work, such as its stanzas, because key
     /// derivation takes milliseconds.
@@ -41,16 +58,13 @@ impl Router {
             let answer = catch_panic("a step of SASL", router.engine().authenticate_stream(question, &ports)).await;
             let (answer, generation) =
                 answer.unwrap_or((CredentialAnswer::Denied(SaslCondition::TemporaryAuthFailure), None));
-            router.metrics.count_authentication(match &answer {
-                CredentialAnswer::Salt { .. } => "salt",
-                CredentialAnswer::Accepted { .. } => "accepted",
-                CredentialAnswer::Denied(condition) => condition.name(),
-            });
+            router.metrics.count_authentication(outcome_label(&answer));
             let error = if let CredentialAnswer::Denied(condition) = &answer { Some(condition.name()) } else { None };
             span.end("authenticate", error, &[("xmpp.sasl.step", AttributeValue::Text(step))]);
             manager.send(ToManager::Answered { request, answer, credential_generation: generation.map(|it| it.0) });
             drop(permit);
         });
+        // The work starts on this task, and gets a task of its own only if it has to wait.
         if let Some(rest) = run_inline(work) {
             self.spawn(rest);
         }
@@ -86,21 +100,18 @@ impl Router {
             };
             let verification = catch_panic("a login", verify).await;
             let verification = verification.unwrap_or(Verification::Decided(TEMPORARY_AUTH_FAILURE));
-            let error = if let Verification::Decided(Verdict::Denied(condition)) = &verification {
-                Some(condition.name())
-            } else {
-                None
-            };
+            let error = denial_of(&verification);
             span.end("authenticate", error, &[("xmpp.sasl.step", AttributeValue::Text("login"))]);
             match verification {
                 Verification::Decided(verdict) => router.send_login_verdict(&manager, request, verdict, None),
-                Verification::Pending(verified_login) => leader.submit_or_refuse(
-                    &verified_login.account().clone(),
-                    AccountEvent::AdmitLogin { manager, request, verified_login },
-                ),
+                Verification::Pending(verified_login) => {
+                    let account = verified_login.account().clone();
+                    leader.submit_or_refuse(&account, AccountEvent::AdmitLogin { manager, request, verified_login });
+                }
             }
             drop(permit);
         });
+        // The work starts on this task, and gets a task of its own only if it has to wait.
         if let Some(rest) = run_inline(work) {
             self.spawn(rest);
         }

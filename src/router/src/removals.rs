@@ -28,9 +28,10 @@ pub async fn run(router: Arc<Router>) {
     loop {
         schedule.wait(REMOVAL_CHECK_INTERVAL).await;
         // An unavailable database is reported elsewhere.
-        if !router.store.is_away()
-            && let Err(error) = finish_pending_removals(&router).await
-        {
+        if router.store.is_away() {
+            continue;
+        }
+        if let Err(error) = finish_pending_removals(&router).await {
             tracing::warn!(%error, "could not list pending account removals; will retry");
         }
     }
@@ -55,9 +56,9 @@ async fn finish_pending_removals(router: &Arc<Router>) -> Result<(), StoreError>
 async fn finish_removal(router: &Arc<Router>, account: &BareJid) {
     let Some(leader) = router.active_shard_leader(shard_of(account.as_str(), router.shard_count())) else { return };
     let (reply, outcome) = oneshot::channel();
-    if leader.submit(account, AccountEvent::Administer { command: AdminCommand::FinishRemoval, reply }).is_ok()
-        && let Ok(Err(error)) = outcome.await
-    {
+    let event = AccountEvent::Administer { command: AdminCommand::FinishRemoval, reply };
+    let is_submitted = leader.submit(account, event).is_ok();
+    if is_submitted && let Ok(Err(error)) = outcome.await {
         tracing::warn!(%account, %error, "could not complete an account's removal; will retry");
     }
 }

@@ -21,8 +21,9 @@ const BATCH_PAUSE: Duration = Duration::from_millis(200);
 /// Whose retention a batch applies.
 #[derive(Clone, Copy)]
 enum Retention {
+    /// The retention period of the whole domain.
     Domain,
-    /// That of each room or other service entity that has its own.
+    /// The retention periods of the rooms and other service entities that have their own.
     Entities,
 }
 
@@ -51,7 +52,8 @@ async fn prune_round_robin<D: Copy, F: Future<Output = bool>>(
 ) {
     let next_pass = Instant::now() + PRUNE_INTERVAL;
     while let Some(domain) = domains.pop_front() {
-        if prune_batch(domain).await {
+        let has_more = prune_batch(domain).await;
+        if has_more {
             sleep(BATCH_PAUSE).await;
             if Instant::now() < next_pass {
                 domains.push_back(domain);
@@ -60,7 +62,7 @@ async fn prune_round_robin<D: Copy, F: Future<Output = bool>>(
     }
 }
 
-/// Returns whether this router has more to prune in the domain.
+/// Prunes one batch, if this router leads the domain's shard. Returns whether it has more to prune in the domain.
 async fn prune_batch(router: &Router, domain: &str, retention: Retention) -> bool {
     if router.active_shard_leader(shard_of(domain, router.shard_count())).is_none() {
         return false;

@@ -30,6 +30,10 @@ pub(crate) const UNREACHABLE_AFTER: Duration = Duration::from_secs(10);
 /// How long a stopping router waits for other routers to ack its forwarded stanzas.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
+// The values of the argument `active_only` of `local_leader` and `local_leaders`.
+const ONLY_ACTIVE: bool = true;
+const IN_ANY_PHASE: bool = false;
+
 /// A router node, with its replicas and shard leaderships.
 pub struct Router {
     pub(crate) core: Arc<RouterCore>,
@@ -157,22 +161,22 @@ impl Router {
 
     /// This node's leader for a shard, if it leads the shard and is not suspended.
     pub fn active_shard_leader(&self, shard: ShardId) -> Option<Arc<ShardLeader>> {
-        downcast_to_shard_leader(self.local_leader(shard, true)?)
+        downcast_to_shard_leader(self.local_leader(shard, ONLY_ACTIVE)?)
     }
 
     /// This node's leader for a shard, even while its leadership is suspended or ending.
     pub fn shard_leader_in_any_phase(&self, shard: ShardId) -> Option<Arc<ShardLeader>> {
-        downcast_to_shard_leader(self.local_leader(shard, false)?)
+        downcast_to_shard_leader(self.local_leader(shard, IN_ANY_PHASE)?)
     }
 
     /// Every shard that this node leads.
     pub fn active_shard_leaders(&self) -> Vec<Arc<ShardLeader>> {
-        self.local_leaders(true).into_iter().filter_map(downcast_to_shard_leader).collect()
+        self.local_leaders(ONLY_ACTIVE).into_iter().filter_map(downcast_to_shard_leader).collect()
     }
 
     /// Every leadership of this node, including suspended ones.
     pub fn all_shard_leaders(&self) -> Vec<Arc<ShardLeader>> {
-        self.local_leaders(false).into_iter().filter_map(downcast_to_shard_leader).collect()
+        self.local_leaders(IN_ANY_PHASE).into_iter().filter_map(downcast_to_shard_leader).collect()
     }
 
     /// Drops the caches of offline accounts now, and those of other accounts when they go offline. Call this after
@@ -196,7 +200,11 @@ impl Router {
     /// Divides the cache evenly among the shards that this router leads, and returns the bytes in use.
     pub(crate) fn rebalance_caches(&self) -> usize {
         let leaders = self.all_shard_leaders();
-        leaders.iter().map(|leader| leader.resize_cache(self.config.cache_bytes / leaders.len())).sum()
+        let mut used_bytes = 0;
+        for leader in &leaders {
+            used_bytes += leader.resize_cache(self.config.cache_bytes / leaders.len());
+        }
+        used_bytes
     }
 
     /// Forgets an unreachable router as the leader of shards without a local replica, so that another router is asked.
@@ -247,14 +255,14 @@ impl Router {
     /// Whether this router is being decommissioned and still belongs to the cluster.
     pub fn is_leaving(&self) -> bool {
         let own = self.node_id();
-        self.meta_group()
-            .is_some_and(|meta| meta.read(|machine| machine.0.router(own).is_some() && !machine.0.is_staying(own)))
+        let Some(meta) = self.meta_group() else { return false };
+        meta.read(|machine| machine.0.router(own).is_some() && !machine.0.is_staying(own))
     }
 
     /// Whether a shard's replicas are moving between routers.
     pub fn has_moving_shards(&self) -> bool {
-        self.meta_group()
-            .is_some_and(|meta| meta.read(|machine| machine.0.placements().any(|(_, it)| !it.target_voters.is_empty())))
+        let Some(meta) = self.meta_group() else { return false };
+        meta.read(|machine| machine.0.placements().any(|(_, placement)| !placement.target_voters.is_empty()))
     }
 
     /// Records that the cluster is bootstrapped, so its number of shards is known.

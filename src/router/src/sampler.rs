@@ -25,7 +25,10 @@ pub async fn run(router: Arc<Router>) {
         loop {
             sample_queues(&router);
             sample_shards(&router);
-            CACHE_METRICS.used_bytes.set(router.rebalance_caches() as i64);
+            sample_peers(&router);
+            sample_services(&router);
+            let used_bytes = router.rebalance_caches();
+            CACHE_METRICS.used_bytes.set(used_bytes as i64);
             CACHE_METRICS.limit_bytes.set(router.config.cache_bytes as i64);
             tokio::time::sleep(SAMPLE_INTERVAL).await;
         }
@@ -52,17 +55,24 @@ fn sample_queues(router: &Router) {
     queues::AUTHENTICATION_QUEUE.report_level(router.authentication_queue_level());
 }
 
+/// Samples the number of leaderless shards, the largest apply lag, and the Raft proposal queues.
 fn sample_shards(router: &Router) {
     let gauges = &router.metrics.health_gauges;
-    let mut leaderless = 0;
+    let mut leaderless: i64 = 0;
     let mut lag = router.meta_group().map_or(0, apply_lag);
     let mut proposals = QueueLevel::default();
     for shard in (0..router.shard_count()).map(ShardId) {
         let Some(group) = router.shard_group(shard) else {
-            leaderless += i64::from(router.leader(shard).node.is_none());
+            // This router has no replica of the shard, so it relies on the leader that it has learnt of.
+            if router.leader(shard).node.is_none() {
+                leaderless += 1;
+            }
             continue;
         };
-        leaderless += i64::from(!group.is_leader_now() && !group.had_leader_contact_within(LEADERLESS_AFTER));
+        let has_leader = group.is_leader_now() || group.had_leader_contact_within(LEADERLESS_AFTER);
+        if !has_leader {
+            leaderless += 1;
+        }
         lag = lag.max(apply_lag(&group));
         proposals = proposals.merge(group.proposal_queue_level());
     }
@@ -70,10 +80,17 @@ fn sample_shards(router: &Router) {
     gauges.shards.set(router.shard_count().into());
     gauges.leaderless_shards.set(leaderless);
     gauges.apply_lag.set(lag as i64);
-    let peers = Vec::from_iter(
-        router.peer_statuses().into_iter().map(|(_, it)| (it.state, it.stored_message_count, it.oldest_queued_at)),
-    );
+}
+
+/// Samples the state and the queued messages of the peers.
+fn sample_peers(router: &Router) {
+    let statuses = router.peer_statuses().into_iter();
+    let peers = Vec::from_iter(statuses.map(|(_, it)| (it.state, it.stored_message_count, it.oldest_queued_at)));
     router.metrics.peers.update_gauges(&peers, router.engine().settings().peers.queue_messages as usize);
+}
+
+/// Counts each service's entities and records in the shards that this router leads.
+fn sample_services(router: &Router) {
     for service in router.engine().routes().domains(DomainKind::Service) {
         let counts: Vec<_> = router
             .active_shard_leaders()
@@ -92,6 +109,7 @@ fn apply_lag<M: Machine>(group: &Group<M>) -> u64 {
     status.last_log_index.unwrap_or(0).saturating_sub(status.applied_index.unwrap_or(0))
 }
 
+/// Probes the other routers, and samples how many routers are up, down or leaving, and how many shards are at risk.
 async fn sample_members(router: &Router) {
     let Some(meta) = router.meta_group() else { return };
     let others = router.other_routers();
@@ -105,16 +123,16 @@ async fn sample_members(router: &Router) {
         let down = staying.iter().filter(|node| unreachable.contains(node)).count();
         gauges.set_members(staying.len() - down, down, leaving.len());
         gauges.desired_members.set(state.desired_router_count().map_or(staying.len() as i64, i64::from));
-        // A shard is at risk if it has lost a voter, and would lose its quorum with one more.
-        let is_at_risk = |voters: &[NodeId]| {
-            let up = voters.iter().filter(|node| !unreachable.contains(node)).count();
-            let quorum = voters.len() / 2 + 1;
-            up < voters.len() && up == quorum
-        };
-        gauges
-            .shards_at_risk
-            .set(state.placements().filter(|(_, placement)| is_at_risk(&placement.voters)).count() as i64);
+        let at_risk = state.placements().filter(|(_, placement)| is_at_risk(&placement.voters, &unreachable)).count();
+        gauges.shards_at_risk.set(at_risk as i64);
     });
+}
+
+/// Whether a shard with these voters has lost a voter, and would lose its quorum with one more.
+fn is_at_risk(voters: &[NodeId], unreachable: &[NodeId]) -> bool {
+    let up = voters.iter().filter(|node| !unreachable.contains(node)).count();
+    let quorum = voters.len() / 2 + 1;
+    up < voters.len() && up == quorum
 }
 
 impl super::RouterMetrics {

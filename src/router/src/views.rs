@@ -70,10 +70,12 @@ impl Router {
         for leader in self.active_shard_leaders() {
             leader.state.read(|state| {
                 for sessions in state.jid_index().domains(domain) {
-                    let mut run =
-                        sessions.numbers_from(start, is_descending).filter_map(|it| state.record_by_number(it));
-                    // `all` stops at the first session for which `visit` returns `false`.
-                    run.all(|record| visit(SessionView::new(leader.shard, record)));
+                    for number in sessions.numbers_from(start, is_descending) {
+                        let Some(record) = state.record_by_number(number) else { continue };
+                        if !visit(SessionView::new(leader.shard, record)) {
+                            break;
+                        }
+                    }
                 }
             });
         }
@@ -132,7 +134,13 @@ impl Router {
     pub async fn call_other_routers(&self, request: Bytes) -> Vec<Bytes> {
         let others = self.other_routers();
         let calls = others.iter().map(|other| self.dialers.cluster.call_peer(&other.address, request.clone()));
-        let failed = |error: &_| tracing::debug!(%error, "a router did not answer an administrative request");
-        join_all(calls).await.into_iter().filter_map(|response| response.inspect_err(failed).ok()).collect()
+        let mut responses = Vec::new();
+        for outcome in join_all(calls).await {
+            match outcome {
+                Ok(response) => responses.push(response),
+                Err(error) => tracing::debug!(%error, "a router did not answer an administrative request"),
+            }
+        }
+        responses
     }
 }
