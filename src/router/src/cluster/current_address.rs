@@ -24,9 +24,11 @@ impl CurrentAddressDialer {
         Arc::new(Self { dialer: router.dialers.raft.clone(), router: Arc::downgrade(router) })
     }
 
+    /// The member with its newest known address: the one it has announced, or else the one in `meta`.
     fn with_current_address(&self, member: &RouterInfo) -> RouterInfo {
         let Some(router) = self.router.upgrade() else { return member.clone() };
-        router.announcements.with_announced_address(router.router_info(member.node).unwrap_or_else(|| member.clone()))
+        let recorded = router.router_info(member.node).unwrap_or_else(|| member.clone());
+        router.announcements.with_announced_address(recorded)
     }
 }
 

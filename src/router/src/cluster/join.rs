@@ -27,7 +27,7 @@ use super::{leaders, placer, readiness, resharding, shards};
 use crate::clock;
 use crate::meta::state::{BOOTSTRAP_NODE, MemberStatus, MetaCommand, MetaOutcome, RouterEntry};
 use crate::meta::{MetaMachine, propose};
-use crate::raft::{OpenError, ProposeError, RaftHost};
+use crate::raft::{Group, OpenError, ProposeError, RaftHost};
 use crate::router::Router;
 
 /// Delay between admission attempts.
@@ -98,16 +98,10 @@ pub fn join(router: Arc<Router>, host: RaftHost) -> BoxFuture<'static, Result<()
     Box::pin(join_and_start_tasks(router, host))
 }
 
+/// Obtains this router's identity in the cluster, opens `meta`, and starts the cluster's background tasks.
 async fn join_and_start_tasks(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> {
     let stored_member = load_node_identity(&router, &host)?;
-    if host.read_identity(ROLLED_BACK_KEY)?.is_some() {
-        return Err(JoinError::RolledBack);
-    }
-    if let Some((_, node)) = stored_member
-        && host.read_identity(shards::NODE_REMOVED_KEY)?.is_some()
-    {
-        return Err(JoinError::Removed(node));
-    }
+    check_raft_data_is_current(&host, stored_member)?;
     router.set_membership(stored_member);
     let disk = load_or_create_disk_id(&host).await?;
     let ((cluster, node), is_recorded) = match stored_member {
@@ -121,12 +115,7 @@ async fn join_and_start_tasks(router: Arc<Router>, host: RaftHost) -> Result<(),
     router.set_membership(Some((cluster, node)));
     let meta = host.open_group(GroupId::META, node, MetaMachine::default(), CurrentAddressDialer::new(&router)).await?;
     if node == BOOTSTRAP_NODE {
-        let name = router.config.name.as_str().into();
-        let address = router.config.address.as_str().into();
-        // Raft refuses this if the group is already initialized.
-        if let Err(error) = meta.initialize(&[RouterInfo { node, name, address }]).await {
-            tracing::error!(%error, "cannot bootstrap the meta group; check the data directory");
-        }
+        initialize_meta_group(&router, &meta).await;
     }
     router.set_meta_group(meta);
     if !router.config.is_single_node() {
@@ -143,11 +132,39 @@ async fn join_and_start_tasks(router: Arc<Router>, host: RaftHost) -> Result<(),
     Ok(())
 }
 
+/// Fails if the Raft data is marked as rolled back, or belongs to a router that was removed.
+fn check_raft_data_is_current(host: &RaftHost, stored_member: Option<NodeIdentity>) -> Result<(), JoinError> {
+    if host.read_identity(ROLLED_BACK_KEY)?.is_some() {
+        return Err(JoinError::RolledBack);
+    }
+    if let Some((_, node)) = stored_member
+        && host.read_identity(shards::NODE_REMOVED_KEY)?.is_some()
+    {
+        return Err(JoinError::Removed(node));
+    }
+    Ok(())
+}
+
+/// Makes this router, which bootstraps the cluster, the first member of `meta`.
+async fn initialize_meta_group(router: &Router, meta: &Group<MetaMachine>) {
+    let name = router.config.name.as_str().into();
+    let address = router.config.address.as_str().into();
+    // Raft refuses this if the group is already initialized.
+    if let Err(error) = meta.initialize(&[RouterInfo { node: BOOTSTRAP_NODE, name, address }]).await {
+        tracing::error!(%error, "cannot bootstrap the meta group; check the data directory");
+    }
+}
+
+/// The big-endian number in the 8 bytes at `offset`. `None` if `bytes` is too short.
+fn u64_at(bytes: &[u8], offset: usize) -> Option<u64> {
+    let field = bytes.get(offset..offset + 8)?;
+    Some(u64::from_be_bytes(field.try_into().ok()?))
+}
+
 /// Reads the identity stored on disk: the cluster id (8 bytes), the Raft id (8 bytes), and then the router's name.
 fn load_node_identity(router: &Router, host: &RaftHost) -> Result<Option<NodeIdentity>, JoinError> {
     let Some(bytes) = host.read_identity("member")? else { return Ok(None) };
-    let number = |at: usize| bytes.get(at..at + 8).and_then(|bytes| bytes.try_into().ok()).map(u64::from_be_bytes);
-    let (Some(cluster), Some(node)) = (number(0), number(8)) else {
+    let (Some(cluster), Some(node)) = (u64_at(&bytes, 0), u64_at(&bytes, 8)) else {
         return Err(JoinError::UnreadableIdentity(format!("{} bytes", bytes.len())));
     };
     let found = String::from_utf8_lossy(&bytes[16..]).into_owned();
@@ -162,9 +179,13 @@ fn load_node_identity(router: &Router, host: &RaftHost) -> Result<Option<NodeIde
 /// # Errors
 /// The disk cannot be read.
 pub fn stored_router_name(host: &RaftHost) -> Result<Option<String>, OpenError> {
-    Ok(host.read_identity("member")?.and_then(|bytes| Some(String::from_utf8_lossy(bytes.get(16..)?).into_owned())))
+    let Some(bytes) = host.read_identity("member")? else { return Ok(None) };
+    // The name follows the cluster id and the Raft id.
+    let Some(name) = bytes.get(16..) else { return Ok(None) };
+    Ok(Some(String::from_utf8_lossy(name).into_owned()))
 }
 
+/// Writes the identity that [`load_node_identity`] reads.
 async fn save_node_identity(router: &Router, host: &RaftHost, (cluster, node): NodeIdentity) -> Result<(), JoinError> {
     let mut bytes = Vec::new();
     bytes.extend_from_slice(&cluster.0.to_be_bytes());
@@ -209,8 +230,7 @@ impl BootstrapMarker {
         own[8..16].copy_from_slice(&disk_id.to_be_bytes());
         let marker = store.deployment_secret(BOOTSTRAP_MARKER_KEY, own).await?;
         let bytes = marker.expose();
-        let number = |at: usize| bytes.get(at..at + 8).and_then(|bytes| bytes.try_into().ok()).map(u64::from_be_bytes);
-        match (number(0), number(8), bytes.get(16..)) {
+        match (u64_at(bytes, 0), u64_at(bytes, 8), bytes.get(16..)) {
             (Some(cluster), Some(disk_id), Some(token)) => {
                 Ok(Self { cluster: ClusterId(cluster), disk_id, token: Secret::new(token) })
             }
@@ -320,12 +340,7 @@ async fn maintain_membership(router: Arc<Router>, host: RaftHost, disk: u64, mut
         if is_recorded && (meta.is_leader_now() || meta.had_leader_contact_within(META_CONTACT_TIMEOUT)) {
             continue;
         }
-        // DNS may be cached, and `meta` may be out of date. Either can have a peer's current address.
-        let mut addresses = resolve_routers(&router).await;
-        let known = router.other_routers().into_iter().chain(meta.membership().members);
-        addresses.extend(known.map(|peer| router.announcements.with_announced_address(peer).address.to_string()));
-        addresses.sort();
-        addresses.dedup();
+        let addresses = peer_addresses(&router, meta).await;
         match request_admission_from_all(&router, &addresses, disk, &Secret::new([]), Some(member)).await {
             Ok(AdmissionOutcome::RetryLater(reason)) => {
                 tracing::debug!(%reason, "the cluster has not recorded this router's address and version yet")
@@ -340,6 +355,18 @@ async fn maintain_membership(router: Arc<Router>, host: RaftHost, disk: u64, mut
     }
 }
 
+/// Every address at which a peer may be. DNS may be cached and `meta` may be out of date, so both are used.
+async fn peer_addresses(router: &Router, meta: &Group<MetaMachine>) -> Vec<String> {
+    let mut addresses = resolve_routers(router).await;
+    for peer in router.other_routers().into_iter().chain(meta.membership().members) {
+        addresses.push(router.announcements.with_announced_address(peer).address.to_string());
+    }
+    addresses.sort();
+    addresses.dedup();
+    addresses
+}
+
+/// The result of an attempt to join that was not refused for good.
 enum AdmissionOutcome {
     Admitted(NodeIdentity),
     RetryLater(String),
@@ -410,38 +437,71 @@ impl Router {
     /// already a member.
     pub(crate) async fn admit(&self, request: AdmitRequest) -> Admission {
         let Some((cluster, _)) = self.cluster_and_node_id() else { return Admission::Redirect(None) };
-        if let Some((_, node)) = request.membership.filter(|(their_cluster, _)| *their_cluster == cluster)
-            && self.router_info(node).is_none_or(|known| *known.name == request.name)
-        {
+        self.record_announced_address(cluster, &request);
+        let Some(meta) = self.meta_group() else { return Admission::Redirect(None) };
+        let checked = match request.membership {
+            Some(claimed) => self.check_claimed_membership(meta, cluster, claimed, request.disk_id),
+            None => self.check_admission_token(&request.token).await,
+        };
+        match checked {
+            Ok(()) => self.propose_admission(meta, cluster, request).await,
+            Err(answer) => answer,
+        }
+    }
+
+    /// Notes the address of a member of this cluster, unless its id is known under another name.
+    fn record_announced_address(&self, cluster: ClusterId, request: &AdmitRequest) {
+        let Some((their_cluster, node)) = request.membership else { return };
+        if their_cluster == cluster && self.router_info(node).is_none_or(|known| *known.name == request.name) {
             self.announcements.record(node, &request.address);
         }
-        let Some(meta) = self.meta_group() else { return Admission::Redirect(None) };
-        if let Some((their_cluster, node)) = request.membership {
-            if their_cluster != cluster {
-                let reason =
-                    format!("its data directory belongs to cluster {:016x}, not {:016x}", their_cluster.0, cluster.0);
-                return Admission::Refused(reason);
-            }
-            if meta.read(|machine| machine.0.was_removed(node)) {
-                return Admission::Removed;
-            }
-            // An existing member presents no token. Its disk id identifies it.
-            let has_matching_disk = |entry: &RouterEntry| entry.info.node == node && entry.disk_id == request.disk_id;
-            if !meta.read(|machine| machine.0.router_entries().any(has_matching_disk)) {
-                return if meta.is_leader_now() {
-                    Admission::Refused(format!("node {node} is registered with a different data directory"))
-                } else {
-                    // The leader of `meta` may have newer membership data than this replica, so let it decide.
-                    Admission::Redirect(self.meta_leader_address())
-                };
-            }
-        } else {
-            match BootstrapMarker::read_or_create(&*self.store, 0).await {
-                Ok(marker) if marker.token.matches(request.token.expose()) => {}
-                Ok(_) => return Admission::Refused("it uses a different database from the cluster".into()),
-                Err(error) => return Admission::RetryLater(format!("the cluster's database does not answer: {error}")),
-            }
+    }
+
+    /// Checks a router that claims to be a member. It presents no token, because its disk id identifies it. The error
+    /// is the answer for that router.
+    fn check_claimed_membership(
+        &self,
+        meta: &Group<MetaMachine>,
+        cluster: ClusterId,
+        (their_cluster, node): NodeIdentity,
+        disk_id: u64,
+    ) -> Result<(), Admission> {
+        if their_cluster != cluster {
+            let reason =
+                format!("its data directory belongs to cluster {:016x}, not {:016x}", their_cluster.0, cluster.0);
+            return Err(Admission::Refused(reason));
         }
+        if meta.read(|machine| machine.0.was_removed(node)) {
+            return Err(Admission::Removed);
+        }
+        let has_matching_disk = |entry: &RouterEntry| entry.info.node == node && entry.disk_id == disk_id;
+        if meta.read(|machine| machine.0.router_entries().any(has_matching_disk)) {
+            Ok(())
+        } else if meta.is_leader_now() {
+            Err(Admission::Refused(format!("node {node} is registered with a different data directory")))
+        } else {
+            // The leader of `meta` may have newer membership data than this replica, so let it decide.
+            Err(Admission::Redirect(self.meta_leader_address()))
+        }
+    }
+
+    /// Checks that a new router uses this cluster's database. The error is the answer for that router.
+    async fn check_admission_token(&self, token: &Secret) -> Result<(), Admission> {
+        let no_disk_id = 0;
+        match BootstrapMarker::read_or_create(&*self.store, no_disk_id).await {
+            Ok(marker) if marker.token.matches(token.expose()) => Ok(()),
+            Ok(_) => Err(Admission::Refused("it uses a different database from the cluster".into())),
+            Err(error) => Err(Admission::RetryLater(format!("the cluster's database does not answer: {error}"))),
+        }
+    }
+
+    /// Proposes a checked router to `meta`. It replaces a lost router of the same name.
+    async fn propose_admission(
+        &self,
+        meta: &Group<MetaMachine>,
+        cluster: ClusterId,
+        request: AdmitRequest,
+    ) -> Admission {
         let info = RouterInfo {
             // `meta` assigns the id.
             node: NodeId(0),
@@ -486,8 +546,11 @@ impl Router {
 
     /// The address of the leader of `meta`, if that is another router.
     pub(super) fn meta_leader_address(&self) -> Option<String> {
-        let leader =
-            self.meta_group()?.watch_leadership().borrow().leader.filter(|leader| *leader != self.node_id())?;
-        self.router_info(leader).map(|leader| self.announcements.with_announced_address(leader).address.to_string())
+        let node = self.meta_group()?.watch_leadership().borrow().leader?;
+        if node == self.node_id() {
+            return None;
+        }
+        let leader = self.router_info(node)?;
+        Some(self.announcements.with_announced_address(leader).address.to_string())
     }
 }

@@ -18,6 +18,7 @@ use crate::raft::RaftHost;
 use crate::router::Router;
 use crate::shard::state::{Command, ShardState, term_in_generation};
 
+/// How often the router checks whether its old shard leaders have stopped.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Makes the router route by the layout in `state`, unless it does already. The replicas of other layouts must be

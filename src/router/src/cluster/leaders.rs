@@ -31,11 +31,12 @@ pub async fn run(router: Arc<Router>) {
         let others = router.other_routers();
         if last_announced.as_ref() != Some(&(own.clone(), others.clone())) {
             let all_answered = exchange_leaderships(&router, &own, &others).await;
-            last_announced = all_answered.then_some((own, others));
+            last_announced = if all_answered { Some((own, others)) } else { None };
         }
+        let needs_retry = last_announced.is_none() || has_unknown_leader(&router);
         tokio::select! {
             changed = changes.changed() => if changed.is_err() { return },
-            () = tokio::time::sleep(RETRY_DELAY), if last_announced.is_none() || has_unknown_leader(&router) => last_announced = None,
+            () = tokio::time::sleep(RETRY_DELAY), if needs_retry => last_announced = None,
         }
         tokio::time::sleep(BATCH_DELAY).await;
     }
@@ -49,9 +50,8 @@ fn has_unknown_leader(router: &Router) -> bool {
 
 /// Sends this router's leaderships to the other routers and learns theirs. Returns whether all of them answered.
 async fn exchange_leaderships(router: &Router, own: &[Leader], others: &[RouterInfo]) -> bool {
-    let replies =
-        join_all(others.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.to_vec())))
-            .await;
+    let calls = others.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.to_vec()));
+    let replies = join_all(calls).await;
     let mut all_answered = true;
     for theirs in replies {
         match theirs {
@@ -75,9 +75,8 @@ pub fn local_leaderships(router: &Router) -> Vec<Leader> {
 /// The shards that have a leader now, as reported by the leaders themselves. Leaders before `first_term` do not count.
 pub async fn shards_with_leader(router: &Arc<Router>, routers: &[RouterInfo], first_term: Term) -> HashSet<ShardId> {
     let own = local_leaderships(router);
-    let replies =
-        join_all(routers.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.clone())))
-            .await;
+    let calls = routers.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.clone()));
+    let replies = join_all(calls).await;
     let reported = replies.into_iter().filter_map(Result::ok).flatten();
     reported.chain(own).filter(|leader| leader.term >= first_term).map(|leader| leader.shard).collect()
 }

@@ -71,6 +71,7 @@ pub async fn run(router: Arc<Router>, cluster: ClusterId, disk: u64) {
     }
 }
 
+/// Commits the cluster's first state, with this router as its only member.
 async fn bootstrap(router: &Router, meta: &Group<MetaMachine>, cluster: ClusterId, disk_id: u64) -> Result<(), String> {
     let name = router.config.name.as_str().into();
     let address = router.config.address.as_str().into();
@@ -114,14 +115,19 @@ struct Placer {
     started_at: Instant,
     tasks: JoinSet<TaskKey>,
     running_tasks: HashSet<TaskKey>,
-    /// Each shard's leader, and when the placer first saw it.
-    leaders: HashMap<ShardId, (Option<NodeId>, Instant)>,
+    leaders: HashMap<ShardId, ObservedLeader>,
     /// Since when each leaderless shard has had no known leader.
     leaderless_since: HashMap<ShardId, Instant>,
     /// When the placer first saw that each of these members of `meta` was removed.
     removed_at: HashMap<NodeId, Instant>,
     /// When the placer first saw each lost router as lost.
     lost_since: BTreeMap<NodeId, Instant>,
+}
+
+/// A shard's leader, and when the placer first saw it.
+struct ObservedLeader {
+    node: Option<NodeId>,
+    since: Instant,
 }
 
 /// Identifies what a task changes: the members of `meta`, the number of shards, or one shard. At most one task runs per
@@ -207,10 +213,9 @@ impl Placer {
         let usable_count = view.members.iter().filter(|it| !it.is_leaving && !it.is_unreachable).count();
         if !timeout.is_zero() && usable_count >= plan::REPLICAS_PER_SHARD {
             for member in view.members.iter_mut().filter(|it| it.is_unreachable) {
-                member.is_leaving |= self
-                    .lost_since
-                    .get(&member.node)
-                    .is_some_and(|at| self.has_elapsed(*at, timeout.saturating_sub(ROUTER_LOST_AFTER)));
+                let Some(lost_since) = self.lost_since.get(&member.node) else { continue };
+                // The router had been silent for `ROUTER_LOST_AFTER` already when it was recorded as lost.
+                member.is_leaving |= self.has_elapsed(*lost_since, timeout.saturating_sub(ROUTER_LOST_AFTER));
             }
         }
         view
@@ -220,6 +225,7 @@ impl Placer {
         clock::monotonic_now().saturating_duration_since(since) > duration
     }
 
+    /// Runs a task in the background. After a failure, `key` stays taken for `RETRY_DELAY`, which delays the retry.
     fn spawn_task(&mut self, key: TaskKey, task: impl Future<Output = Result<(), String>> + Send + 'static) {
         self.running_tasks.insert(key);
         self.tasks.spawn(async move {
@@ -235,21 +241,15 @@ impl Placer {
     fn reconcile_members(&mut self, state: &MetaState) {
         let membership = self.meta_group.membership();
         let present: Vec<_> = membership.members.iter().map(|member| member.node).collect();
-        let now = clock::monotonic_now();
-        let mut in_removal_grace = Vec::new();
-        for node in present.iter().copied().filter(|node| state.was_removed(*node)) {
-            let removed_at = *self.removed_at.entry(node).or_insert(now);
-            if now < removed_at + REMOVAL_GRACE && self.is_responsive(node) {
-                in_removal_grace.push(node);
-            }
-        }
+        let in_removal_grace = self.members_in_removal_grace(state, &present);
         let view = self.view(state);
         let voters = plan::meta_voters(&view.members, membership.voters.last().map_or(&[], Vec::as_slice));
         let mut members: Vec<_> = state.routers().cloned().collect();
         members.extend(membership.members.iter().filter(|member| in_removal_grace.contains(&member.node)).cloned());
-        let is_done = membership.voters == [voters.clone()]
-            && members.len() == present.len()
-            && members.iter().all(|member| present.contains(&member.node));
+        let has_planned_voters = membership.voters == [voters.clone()];
+        let has_planned_members =
+            members.len() == present.len() && members.iter().all(|member| present.contains(&member.node));
+        let is_done = has_planned_voters && has_planned_members;
         if is_done || self.running_tasks.contains(&TaskKey::Members) {
             return;
         }
@@ -258,6 +258,19 @@ impl Placer {
         self.spawn_task(TaskKey::Members, async move {
             meta.set_members(&voters, &learners, std::future::ready(())).await.map_err(|error| error.to_string())
         });
+    }
+
+    /// The removed routers among `present` that stay in `meta` for now, so that they learn of their removal.
+    fn members_in_removal_grace(&mut self, state: &MetaState, present: &[NodeId]) -> Vec<NodeId> {
+        let now = clock::monotonic_now();
+        let mut in_removal_grace = Vec::new();
+        for node in present.iter().copied().filter(|node| state.was_removed(*node)) {
+            let removed_at = *self.removed_at.entry(node).or_insert(now);
+            if now < removed_at + REMOVAL_GRACE && self.is_responsive(node) {
+                in_removal_grace.push(node);
+            }
+        }
+        in_removal_grace
     }
 
     /// Continues the moves in progress, starts the plan's next steps, removes the leaving routers that have no duties
@@ -273,9 +286,18 @@ impl Placer {
             self.continue_move(state, shard, &placement.target_voters);
         }
         self.record_leaders(&view);
-        for step in plan::plan(&view) {
+        self.start_planned_steps(state, &view).await?;
+        self.remove_idle_leaving_routers(state).await?;
+        self.recover_leaderless_shards(state, &view).await
+    }
+
+    /// Starts the planner's next steps, except for shards whose leader has just changed.
+    async fn start_planned_steps(&mut self, state: &MetaState, view: &ClusterView) -> Result<(), String> {
+        for step in plan::plan(view) {
+            if !self.is_past_cooldown(step.shard()) {
+                continue;
+            }
             match step {
-                step if !self.is_past_cooldown(step.shard()) => {}
                 Step::Move { shard, target_voters: to } => {
                     tracing::info!(%shard, voters = ?to, "moving a shard to other voters");
                     self.propose(&MetaCommand::Move { shard, target_voters: to }).await?;
@@ -283,6 +305,11 @@ impl Placer {
                 Step::HandOver { shard, to } => self.transfer_shard_leadership(state, shard, to),
             }
         }
+        Ok(())
+    }
+
+    /// Removes each leaving router that holds no replica, and neither votes in `meta` nor leads it.
+    async fn remove_idle_leaving_routers(&self, state: &MetaState) -> Result<(), String> {
         for node in state.router_entries().map(|entry| entry.info.node) {
             let is_meta_voter = self.meta_group.membership().voters.iter().any(|voters| voters.contains(&node));
             let has_duties = state.holds_replica(node) || is_meta_voter || node == self.meta_group.node();
@@ -291,7 +318,7 @@ impl Placer {
                 self.propose(&MetaCommand::Remove(node)).await?;
             }
         }
-        self.recover_leaderless_shards(state, &view).await
+        Ok(())
     }
 
     /// Runs the next step of a resharding. No shard moves meanwhile.
@@ -312,18 +339,19 @@ impl Placer {
         self.recover_leaderless_shards(state, view).await
     }
 
+    /// Notes when each shard's leader changes, which starts the shard's cooldown.
     fn record_leaders(&mut self, view: &ClusterView) {
         for (shard, replicas) in (0..).map(ShardId).zip(&view.shards) {
-            let known = self.leaders.entry(shard).or_insert((replicas.leader, self.started_at));
-            let (known_leader, _) = *known;
-            if known_leader != replicas.leader {
-                *known = (replicas.leader, clock::monotonic_now());
+            let first_seen = ObservedLeader { node: replicas.leader, since: self.started_at };
+            let known = self.leaders.entry(shard).or_insert(first_seen);
+            if known.node != replicas.leader {
+                *known = ObservedLeader { node: replicas.leader, since: clock::monotonic_now() };
             }
         }
     }
 
     fn is_past_cooldown(&self, shard: ShardId) -> bool {
-        self.leaders.get(&shard).is_none_or(|(_, since)| self.has_elapsed(*since, LEADER_CHANGE_COOLDOWN))
+        self.leaders.get(&shard).is_none_or(|leader| self.has_elapsed(leader.since, LEADER_CHANGE_COOLDOWN))
     }
 
     async fn propose(&self, command: &MetaCommand) -> Result<(), String> {
@@ -339,10 +367,11 @@ impl Placer {
         let router = self.router.clone();
         let meta = self.meta_group.clone();
         let voters = next.to_vec();
-        let holders = router_infos(
-            state,
-            &state.placement(shard).map_or(Vec::new(), |placement| placement.replica_nodes().collect()),
-        );
+        let holder_nodes: Vec<NodeId> = match state.placement(shard) {
+            Some(placement) => placement.replica_nodes().collect(),
+            None => Vec::new(),
+        };
+        let holders = router_infos(state, &holder_nodes);
         self.spawn_task(TaskKey::Shard(shard), async move {
             request_shard_change(&router, &holders, change).await?;
             router.metrics.shards_moved.inc();
@@ -372,6 +401,36 @@ impl Placer {
     /// Starts quorum recovery, on a reachable router, for shards that have been leaderless for too long. The plan then
     /// adds the other replicas.
     async fn recover_leaderless_shards(&mut self, state: &MetaState, view: &ClusterView) -> Result<(), String> {
+        let overdue = self.overdue_leaderless_shards(view);
+        if overdue.is_empty() {
+            return Ok(());
+        }
+        let mut generations = Vec::new();
+        for _ in &overdue {
+            generations.push(self.router.take_generation_after(0).await.map_err(|error| error.to_string())?);
+        }
+        // A shard may have a leader whose announcement was lost. This check comes last, because a quorum may have
+        // returned in the meantime.
+        let member_nodes: Vec<_> = view.members.iter().map(|member| member.node).collect();
+        let routers = router_infos(state, &member_nodes);
+        let first_term = term_in_generation(state.layout().generation, 0);
+        let led_shards = leaders::shards_with_leader(&self.router, &routers, first_term).await;
+        let loads = replica_counts(state);
+        for (shard, generation) in overdue.into_iter().zip(generations) {
+            if led_shards.contains(&shard) {
+                continue;
+            }
+            let Some(target_node) = recovery_target(state, view, &loads, shard) else { return Ok(()) };
+            tracing::error!(%shard, %target_node, generation, "the shard has lost its quorum permanently; recovering it from a surviving replica. Replace the lost routers");
+            self.router.metrics.quorum_recoveries.inc();
+            self.propose(&MetaCommand::Recover { shard, generation, recovering_node: target_node }).await?;
+            self.leaderless_since.remove(&shard);
+        }
+        Ok(())
+    }
+
+    /// Updates `leaderless_since`, and returns the shards that have lacked a leader or a quorum for too long.
+    fn overdue_leaderless_shards(&mut self, view: &ClusterView) -> Vec<ShardId> {
         let now = clock::monotonic_now();
         let mut overdue = Vec::new();
         for (shard, replicas) in (0..).map(ShardId).zip(&view.shards) {
@@ -387,41 +446,33 @@ impl Placer {
                 overdue.push(shard);
             }
         }
-        if overdue.is_empty() {
-            return Ok(());
-        }
-        let mut generations = Vec::new();
-        for _ in &overdue {
-            generations.push(self.router.take_generation_after(0).await.map_err(|error| error.to_string())?);
-        }
-        // A shard may have a leader whose announcement was lost. This check comes last, because a quorum may have
-        // returned in the meantime.
-        let led_shards = leaders::shards_with_leader(
-            &self.router,
-            &router_infos(state, &view.members.iter().map(|it| it.node).collect::<Vec<_>>()),
-            term_in_generation(state.layout().generation, 0),
-        )
-        .await;
-        let mut loads = BTreeMap::<NodeId, usize>::new();
-        state.placements().flat_map(|(_, it)| &it.voters).for_each(|node| *loads.entry(*node).or_default() += 1);
-        for (shard, generation) in overdue.into_iter().zip(generations).filter(|(shard, _)| !led_shards.contains(shard))
-        {
-            // Prefer to recover on one of the shard's voters, because a voter still has a copy of the shard's state.
-            let is_voter = |node: NodeId| state.placement(shard).is_some_and(|it| it.voters.contains(&node));
-            let candidates =
-                view.members.iter().filter(|it| !it.is_unreachable && (!it.is_leaving || is_voter(it.node)));
-            let Some(target_node) =
-                candidates.map(|member| member.node).min_by_key(|node| (!is_voter(*node), loads.get(node)))
-            else {
-                return Ok(());
-            };
-            tracing::error!(%shard, %target_node, generation, "the shard has lost its quorum permanently; recovering it from a surviving replica. Replace the lost routers");
-            self.router.metrics.quorum_recoveries.inc();
-            self.propose(&MetaCommand::Recover { shard, generation, recovering_node: target_node }).await?;
-            self.leaderless_since.remove(&shard);
-        }
-        Ok(())
+        overdue
     }
+}
+
+/// The number of shards in which each router is a voter.
+fn replica_counts(state: &MetaState) -> BTreeMap<NodeId, usize> {
+    let mut counts = BTreeMap::new();
+    for (_, placement) in state.placements() {
+        for node in &placement.voters {
+            *counts.entry(*node).or_default() += 1;
+        }
+    }
+    counts
+}
+
+/// The reachable router on which to recover a shard. The shard's voters come first, because they still have a copy of
+/// its state. Among equals, the router with the lowest load wins.
+fn recovery_target(
+    state: &MetaState,
+    view: &ClusterView,
+    loads: &BTreeMap<NodeId, usize>,
+    shard: ShardId,
+) -> Option<NodeId> {
+    let is_voter = |node: NodeId| state.placement(shard).is_some_and(|it| it.voters.contains(&node));
+    let reachable = view.members.iter().filter(|member| !member.is_unreachable);
+    let candidates = reachable.filter(|member| !member.is_leaving || is_voter(member.node));
+    candidates.map(|member| member.node).min_by_key(|node| (!is_voter(*node), loads.get(node)))
 }
 
 fn router_infos(state: &MetaState, nodes: &[NodeId]) -> Vec<RouterInfo> {
@@ -453,6 +504,7 @@ pub fn planner_input(router: &Router, state: &MetaState, is_lost: impl Fn(NodeId
 async fn request_shard_change(router: &Arc<Router>, holders: &[RouterInfo], change: ShardChange) -> Result<(), String> {
     let known = router.leader(change.shard).node;
     let mut holders: Vec<_> = holders.iter().collect();
+    // `false` sorts first, so the presumed leader comes first.
     holders.sort_by_key(|holder| Some(holder.node) != known);
     for holder in holders {
         let outcome = if holder.node == router.node_id() {

@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use vesta_wire::ShardId;
 
+use crate::meta::MetaMachine;
+use crate::raft::Group;
 use crate::router::{Router, UNREACHABLE_AFTER};
 
 /// How often a follower of `meta` calls its leader.
@@ -33,6 +35,11 @@ impl Router {
             return Some(problem.into());
         }
         let Some(meta) = self.meta_group() else { return Some("waiting to join the cluster".into()) };
+        self.reachability_problem(meta).or_else(|| self.replica_catch_up_problem(meta))
+    }
+
+    /// Why the other routers do not seem to reach this one, or `None` if they do.
+    fn reachability_problem(&self, meta: &Group<MetaMachine>) -> Option<String> {
         let address = &self.config.address;
         if meta.is_leader_now() {
             if meta.status().voters.len() > 1 && !self.readiness.was_probed_recently() {
@@ -43,6 +50,11 @@ impl Router {
                 "no leader has reached this router at {address}: it is unreachable, or the cluster has no quorum"
             ));
         }
+        None
+    }
+
+    /// Why this router's replicas have not caught up, or `None` if they have.
+    fn replica_catch_up_problem(&self, meta: &Group<MetaMachine>) -> Option<String> {
         // The replicas need to catch up only once after a start.
         if self.readiness.has_caught_up.load(Ordering::Relaxed) {
             return None;
@@ -52,7 +64,8 @@ impl Router {
         }
         let own = self.node_id();
         let voter_shards: Vec<ShardId> = meta.read(|machine| {
-            machine.0.placements().filter(|(_, it)| it.voters.contains(&own)).map(|(shard, _)| shard).collect()
+            let own_placements = machine.0.placements().filter(|(_, placement)| placement.voters.contains(&own));
+            own_placements.map(|(shard, _)| shard).collect()
         });
         let has_caught_up = |shard: ShardId| self.shard_group(shard).is_some_and(|group| group.has_caught_up());
         let lagging_count = voter_shards.iter().filter(|shard| !has_caught_up(**shard)).count();

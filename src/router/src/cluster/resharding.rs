@@ -84,12 +84,14 @@ pub(crate) fn check_versions(router: &Router, state: &MetaState) -> Result<()> {
     )))
 }
 
-/// Logins wait until a change is complete, so one that would stall must not begin.
+/// Fails unless the database answers and every shard has a leader. Logins wait until a resharding is complete, so a
+/// resharding that would stall must not begin.
 async fn check_health(router: &Arc<Router>, state: &MetaState) -> Result<()> {
     router.store.ping().await.map_err(database_error)?;
     check_leaders(router, state).await
 }
 
+/// Fails unless every shard has a leader in the current generation.
 async fn check_leaders(router: &Arc<Router>, state: &MetaState) -> Result<()> {
     let first_term = term_in_generation(state.layout().generation, 0);
     let led = leaders::shards_with_leader(router, &router.other_routers(), first_term).await;
@@ -142,6 +144,7 @@ async fn drain(router: &Router, meta: &Group<MetaMachine>, state: &MetaState) ->
     Ok(generation)
 }
 
+/// Copies a drained shard's records to `meta`, one page at a time.
 async fn copy_records(router: &Router, meta: &Group<MetaMachine>, mut request: DrainRequest) -> Result<()> {
     loop {
         let records = request_drain(router, request).await?;
@@ -169,8 +172,10 @@ async fn request_drain(router: &Router, request: DrainRequest) -> Result<Vec<Byt
 
 /// Drains a shard, if this router leads it in the requested generation.
 pub(crate) fn drain_local_shard(router: &Router, request: DrainRequest) -> DrainReply {
-    let leader = router.active_shard_leader(request.shard).filter(|it| it.state.fence.generation == request.generation);
-    leader.map(|leader| leader.drain(request.offset as usize)).unwrap_or_default()
+    match router.active_shard_leader(request.shard) {
+        Some(leader) if leader.state.fence.generation == request.generation => leader.drain(request.offset as usize),
+        _ => DrainReply::default(),
+    }
 }
 
 /// Makes the database reject the writes of every old leader (P6). A new leader's own fence would stop only the old
@@ -188,7 +193,11 @@ pub(super) async fn follow_configuration(router: Arc<Router>) {
     let mut last_error = None;
     loop {
         sleep(CONFIGURATION_INTERVAL).await;
-        if !meta.is_leader_now() || meta.read(|machine| machine.0.layout().configured_count) == Some(shards) {
+        if !meta.is_leader_now() {
+            continue;
+        }
+        let recorded_count = meta.read(|machine| machine.0.layout().configured_count);
+        if recorded_count == Some(shards) {
             continue;
         }
         let error = apply_configuration(&router, meta).await.err();
@@ -209,7 +218,9 @@ async fn apply_configuration(router: &Arc<Router>, meta: &Group<MetaMachine>) ->
     check_versions(router, &state)?;
     for other in router.other_routers().into_iter().filter(|other| state.is_staying(other.node)) {
         let identity = router.dialers.cluster.identify(&other.address).await;
-        if !identity.is_ok_and(|it| it.desired_shard_count == Some(configured) && it.problem.is_none()) {
+        let agrees_and_is_ready =
+            identity.is_ok_and(|it| it.desired_shard_count == Some(configured) && it.problem.is_none());
+        if !agrees_and_is_ready {
             return Err(unavailable_error(format!("{} is not ready, or is configured differently", other.name)));
         }
     }
@@ -231,6 +242,7 @@ async fn apply_configuration(router: &Arc<Router>, meta: &Group<MetaMachine>) ->
     Ok(())
 }
 
+/// Proposes a layout command to `meta`, and turns a refusal into an error for the operator.
 async fn commit(meta: &Group<MetaMachine>, command: LayoutCommand) -> Result<()> {
     match meta::propose(meta, &MetaCommand::Layout(command)).await {
         Ok(MetaOutcome::Done) => Ok(()),

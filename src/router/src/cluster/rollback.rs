@@ -29,7 +29,8 @@ impl Router {
         *self.database_state.borrow()
     }
 
-    /// Suspends or resumes this router's leaderships accordingly. Returns whether the state has changed.
+    /// Publishes the database's state, which suspends or resumes this router's leaderships. Returns whether the state
+    /// has changed.
     pub fn set_database_state(&self, new: DatabaseState) -> bool {
         self.database_state.send_if_modified(|state| std::mem::replace(state, new) != new)
     }
@@ -59,7 +60,8 @@ impl Router {
         })
     }
 
-    /// Whether the database allows this router to lead a shard of this generation.
+    /// Whether the database allows this router to lead a shard of this generation. Below the feature level `RESET`,
+    /// outdated shards cannot be reset, so they keep running.
     pub(super) fn may_lead(&self, generation: u64) -> bool {
         match self.database_state() {
             DatabaseState::ValidFrom(oldest) => generation >= oldest || self.feature_level() < levels::RESET,
@@ -75,13 +77,14 @@ impl Router {
         }
     }
 
-    /// Lets a single process store its detached sessions' messages in the restored database. No session can send
-    /// meanwhile.
+    /// Ends the detached sessions of a single process, so that their queued messages are stored in the restored
+    /// database. All sessions are invalidated first, so that none can send while the leaders run again.
     pub async fn store_queued_messages_after_rollback(&self) {
         if self.config.is_single_node() {
             let leaders = self.all_shard_leaders();
             for leader in &leaders {
-                leader.failover.invalidate_sessions_before(leader.state.fence.generation + 1);
+                let next_generation = leader.state.fence.generation + 1;
+                leader.failover.invalidate_sessions_before(next_generation);
                 leader.resume();
             }
             end_detached_sessions(&leaders).await;
@@ -94,7 +97,10 @@ impl Router {
             return Some(reason);
         }
         let generation = self.meta_group()?.read(|machine| machine.0.bootstrap_generation());
-        (!self.may_lead(generation)).then_some("the database was rolled back, and the shards have not been reset yet")
+        if self.may_lead(generation) {
+            return None;
+        }
+        Some("the database was rolled back, and the shards have not been reset yet")
     }
 }
 
@@ -113,20 +119,23 @@ pub(super) async fn reset_outdated_shards(router: &Router, meta: &Group<MetaMach
     let generation = router.take_generation_after(oldest_valid).await.map_err(|error| error.to_string())?;
     tracing::warn!(generation, "resetting all shards after a rollback of the database; clients log in again");
     let reset = MetaCommand::ResetShards { generation, nodes };
-    propose(meta, &reset).await.map(drop).map_err(|error| error.to_string())
+    propose(meta, &reset).await.map_err(|error| error.to_string())?;
+    Ok(())
 }
 
-/// Waits until each shard has a reachable voter, and returns the reachable routers. This one comes first, because the
-/// others may still have to restart.
+/// Waits until each shard has a reachable voter, or for `VOTER_TIMEOUT`, and returns the reachable routers. This
+/// router comes first in the list, because the others may still have to restart.
 async fn wait_for_voters(meta: &Group<MetaMachine>) -> Vec<NodeId> {
     let deadline = clock::monotonic_now() + VOTER_TIMEOUT;
     let is_reachable = |node: &NodeId| meta.time_since_reply(*node).is_some_and(|silence| silence < UNREACHABLE_AFTER);
     loop {
         let state = meta.read(|machine| machine.0.clone());
         let others = state.router_entries().map(|entry| entry.info.node).filter(|node| *node != meta.node());
-        let nodes = Vec::from_iter([meta.node()].into_iter().chain(others.filter(is_reachable)));
-        let has_voters = state.placements().all(|(_, it)| it.voters.iter().any(|voter| nodes.contains(voter)));
-        if has_voters || clock::monotonic_now() >= deadline {
+        let mut nodes = vec![meta.node()];
+        nodes.extend(others.filter(is_reachable));
+        let has_every_shard_a_voter =
+            state.placements().all(|(_, placement)| placement.voters.iter().any(|voter| nodes.contains(voter)));
+        if has_every_shard_a_voter || clock::monotonic_now() >= deadline {
             return nodes;
         }
         tokio::time::sleep(VOTER_POLL_INTERVAL).await;

@@ -59,6 +59,13 @@ pub(super) async fn collect_placement_changes(shard_count: u32) {
     }
 }
 
+/// The replicas that one state of `meta` assigns to this router.
+struct Assignment<'a> {
+    state: &'a MetaState,
+    own_node: NodeId,
+    placements: BTreeMap<ShardId, &'a Placement>,
+}
+
 /// Keeps the local replicas in line with the placement until shutdown.
 pub async fn run(router: Arc<Router>, host: RaftHost) {
     let Some(meta) = router.meta_group().cloned() else { return };
@@ -69,47 +76,14 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
         applied.borrow_and_update();
         let own_node = router.node_id();
         let state = meta.read(|machine| machine.0.clone());
-        let wanted = placements_on(&state, own_node);
+        let assignment = Assignment { state: &state, own_node, placements: placements_on(&state, own_node) };
         if state.was_removed(own_node) {
             return exit_after_removal(&router, &host).await;
         }
-        let closing = open.extract_if(.., |shard, open| wanted.get(shard).is_none_or(|it| it.group != open.group));
-        let mut surviving = BTreeMap::new();
-        for (shard, placement) in closing.collect::<Vec<_>>() {
-            tracing::info!(%shard, node = %own_node, "closed a shard replica");
-            let replica = router.shard_group(shard);
-            router.unregister_replica(shard);
-            // The replica's data stays on disk, so it still has its votes if it is opened again (D1).
-            host.close_group(placement.group).await;
-            let is_retired = placement.group.0 <= state.layout().last_retired_group;
-            let recovers_here = !is_retired && wanted.get(&shard).is_some_and(|it| it.voters == [own_node]);
-            if let Some(replica) = replica
-                && recovers_here
-                && let Some(replica_state) = quorum_recovery::state_from_replica(&replica)
-            {
-                surviving.insert(shard, replica_state);
-            }
-        }
+        let surviving = close_unassigned_replicas(&router, &host, &assignment, &mut open).await;
         layout::adopt(&router, &host, &state).await;
-        let mut inherited = layout::inherited_states(&state);
-        let mut opening = Vec::new();
-        for (&shard, &placement) in &wanted {
-            let Entry::Vacant(vacant) = open.entry(shard) else { continue };
-            let mut initial_state = surviving
-                .remove(&shard)
-                .or_else(|| load_surviving_state(&host, own_node, placement))
-                .or_else(|| inherited.remove(&shard));
-            if state.starts_without_entities(placement) {
-                initial_state = initial_state.map(ShardState::without_entities);
-            }
-            opening.push(open_shard(&router, &host, &state, shard, placement, initial_state));
-            vacant.insert(placement.clone());
-            // A result of `false` means that a replica could not be opened, and that the router is exiting.
-            if opening.len() == REPLICAS_PER_BATCH && join_all(std::mem::take(&mut opening)).await.contains(&false) {
-                return;
-            }
-        }
-        if join_all(opening).await.contains(&false) {
+        let are_all_open = open_assigned_replicas(&router, &host, &assignment, &mut open, surviving).await;
+        if !are_all_open {
             return;
         }
         let present: Vec<_> = state.routers().cloned().collect();
@@ -125,6 +99,74 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
     }
 }
 
+/// Closes the open replicas whose shard has moved away or has a new Raft group. Returns the states of the shards whose
+/// new group this router must start in a quorum recovery.
+async fn close_unassigned_replicas(
+    router: &Router,
+    host: &RaftHost,
+    assignment: &Assignment<'_>,
+    open: &mut BTreeMap<ShardId, Placement>,
+) -> BTreeMap<ShardId, ShardState> {
+    let own_node = assignment.own_node;
+    let wanted = &assignment.placements;
+    let closing: Vec<_> =
+        open.extract_if(.., |shard, old| wanted.get(shard).is_none_or(|new| new.group != old.group)).collect();
+    let mut surviving = BTreeMap::new();
+    for (shard, placement) in closing {
+        tracing::info!(%shard, node = %own_node, "closed a shard replica");
+        let replica = router.shard_group(shard);
+        router.unregister_replica(shard);
+        // The replica's data stays on disk, so it still has its votes if it is opened again (D1).
+        host.close_group(placement.group).await;
+        let is_retired = placement.group.0 <= assignment.state.layout().last_retired_group;
+        let recovers_here = !is_retired && wanted.get(&shard).is_some_and(|new| new.voters == [own_node]);
+        if let Some(replica) = replica
+            && recovers_here
+            && let Some(replica_state) = quorum_recovery::state_from_replica(&replica)
+        {
+            surviving.insert(shard, replica_state);
+        }
+    }
+    surviving
+}
+
+/// Opens the assigned replicas that are not open yet. `surviving` has the states of the replicas that were just closed.
+/// Returns `false` if a replica could not be opened, in which case the router is exiting.
+async fn open_assigned_replicas(
+    router: &Arc<Router>,
+    host: &RaftHost,
+    assignment: &Assignment<'_>,
+    open: &mut BTreeMap<ShardId, Placement>,
+    mut surviving: BTreeMap<ShardId, ShardState>,
+) -> bool {
+    let state = assignment.state;
+    let mut inherited = layout::inherited_states(state);
+    let mut opening = Vec::new();
+    for (&shard, &placement) in &assignment.placements {
+        let Entry::Vacant(vacant) = open.entry(shard) else { continue };
+        let mut initial_state = surviving.remove(&shard);
+        if initial_state.is_none() {
+            initial_state = load_surviving_state(host, assignment.own_node, placement);
+        }
+        if initial_state.is_none() {
+            initial_state = inherited.remove(&shard);
+        }
+        if state.starts_without_entities(placement) {
+            initial_state = initial_state.map(ShardState::without_entities);
+        }
+        opening.push(open_shard(router, host, state, shard, placement, initial_state));
+        vacant.insert(placement.clone());
+        if opening.len() == REPLICAS_PER_BATCH {
+            let successes = join_all(std::mem::take(&mut opening)).await;
+            if successes.contains(&false) {
+                return false;
+            }
+        }
+    }
+    let successes = join_all(opening).await;
+    !successes.contains(&false)
+}
+
 /// Records on disk that the cluster has removed this router, and shuts it down.
 pub(super) async fn exit_after_removal(router: &Router, host: &RaftHost) {
     tracing::info!("this router has been removed from the cluster; exiting");
@@ -135,6 +177,7 @@ pub(super) async fn exit_after_removal(router: &Router, host: &RaftHost) {
     router.stop_as_removed();
 }
 
+/// The placements of the shards of which `node` holds a replica.
 fn placements_on(state: &MetaState, node: NodeId) -> BTreeMap<ShardId, &Placement> {
     state.placements().filter(|(_, placement)| placement.replica_nodes().any(|holder| holder == node)).collect()
 }
@@ -143,8 +186,10 @@ fn placements_on(state: &MetaState, node: NodeId) -> BTreeMap<ShardId, &Placemen
 /// process exited during quorum recovery, or if recovery was started again.
 fn load_surviving_state(host: &RaftHost, own_node: NodeId, placement: &Placement) -> Option<ShardState> {
     let is_sole_voter = placement.voters == [own_node];
-    let earlier_groups = if is_sole_voter { &placement.earlier_groups[..] } else { &[] };
-    let mut newest_first = earlier_groups.iter().rev();
+    if !is_sole_voter {
+        return None;
+    }
+    let mut newest_first = placement.earlier_groups.iter().rev();
     newest_first.find_map(|earlier_group| quorum_recovery::state_from_disk(host, *earlier_group))
 }
 
@@ -181,7 +226,8 @@ async fn open_shard(
     true
 }
 
-/// Tracks a shard's leader, and runs the shard while this node is the leader.
+/// Tracks a shard's leader, and runs the shard while this node is the leader. If there is a `surviving` state, this
+/// node proposes it as the group's initial state before it acts as the leader.
 async fn track_leadership(
     router: Arc<Router>,
     shard: ShardId,
@@ -203,7 +249,8 @@ async fn track_leadership(
         if now.is_leader
             && let Some(state) = &surviving
         {
-            if quorum_recovery::restore_state(shard, &group, state).await {
+            let is_restored = quorum_recovery::restore_state(shard, &group, state).await;
+            if is_restored {
                 surviving = None;
             } else {
                 // The wait also ends when the replica is closed.
@@ -211,36 +258,27 @@ async fn track_leadership(
             }
             continue;
         }
-        match router.shard_leader_in_any_phase(shard) {
-            Some(leader) if leader.state.fence.term != now.term.0 => {
+        if let Some(leader) = router.shard_leader_in_any_phase(shard) {
+            if leader.state.fence.term != now.term.0 {
                 tracing::info!(%shard, term = leader.state.fence.term, "shard leadership ended");
                 publish_leader(&router, shard, generation, Leadership { is_leader: false, ..now });
                 end_leadership(&router, &leader).await;
                 // Check again, because this node may lead in the new term.
                 continue;
             }
-            Some(leader) if !router.may_lead(generation) => {
-                let was_active = router.set_leader_active(shard, false);
-                if was_active {
-                    leader.suspend();
-                }
+            if router.may_lead(generation) {
+                set_leader_active(&router, &leader, now.is_leader);
+            } else {
+                suspend_for_rollback(&router, &leader);
             }
-            Some(leader) => set_leader_active(&router, &leader, now.is_leader),
-            None if now.is_leader => {
-                if !router.config.is_single_node() {
-                    takeover_span.in_scope(|| tracing::info!(%shard, term = now.term.0, "became the shard's leader"));
-                }
-                router.metrics.leaderships_started.inc();
-                let fence = Fence { shard: shard.0, generation, term: now.term.0 };
-                let leader = ShardLeader::begin_leadership(router.core.clone(), fence, group.clone());
-                if let Some(rollback) = router.rollback_before(generation) {
-                    leader.failover.invalidate_sessions_before(rollback);
-                }
-                router.set_shard_leader(shard, Some(leader));
+        } else if now.is_leader {
+            if !router.config.is_single_node() {
+                takeover_span.in_scope(|| tracing::info!(%shard, term = now.term.0, "became the shard's leader"));
             }
-            None => {}
+            begin_leadership(&router, Fence { shard: shard.0, generation, term: now.term.0 }, &group);
         }
-        if now.is_leader || !is_elected {
+        let is_taking_over = is_elected && !now.is_leader;
+        if !is_taking_over {
             takeover_span = Span::none();
         }
         publish_leader(&router, shard, generation, now);
@@ -259,6 +297,26 @@ async fn track_leadership(
     }
 }
 
+/// Starts to run the shard that `fence` names on this router.
+fn begin_leadership(router: &Router, fence: Fence, group: &Group<ShardMachine>) {
+    let shard = ShardId(fence.shard);
+    let generation = fence.generation;
+    router.metrics.leaderships_started.inc();
+    let leader = ShardLeader::begin_leadership(router.core.clone(), fence, group.clone());
+    if let Some(rollback) = router.rollback_before(generation) {
+        leader.failover.invalidate_sessions_before(rollback);
+    }
+    router.set_shard_leader(shard, Some(leader));
+}
+
+/// Suspends a leader whose shard no longer matches the database.
+fn suspend_for_rollback(router: &Router, leader: &Arc<ShardLeader>) {
+    let was_active = router.set_leader_active(leader.shard, false);
+    if was_active {
+        leader.suspend();
+    }
+}
+
 async fn end_leadership(router: &Router, leader: &Arc<ShardLeader>) {
     router.set_leader_active(leader.shard, false);
     leader.end_leadership().await;
@@ -268,7 +326,8 @@ async fn end_leadership(router: &Router, leader: &Arc<ShardLeader>) {
 /// Suspends or resumes a leader. A leader is suspended when it has had no quorum for a while. No other node leads in
 /// its term, so it resumes with its state intact as soon as a quorum answers.
 pub(crate) fn set_leader_active(router: &RouterCore, leader: &Arc<ShardLeader>, is_active: bool) {
-    if !router.set_leader_active(leader.shard, is_active) {
+    let has_changed = router.set_leader_active(leader.shard, is_active);
+    if !has_changed {
         return;
     }
     if is_active {
@@ -276,8 +335,9 @@ pub(crate) fn set_leader_active(router: &RouterCore, leader: &Arc<ShardLeader>, 
         leader.resume();
     } else {
         leader.suspend();
-        let layout = router.meta_group().map_or(0, |meta| meta.read(|machine| machine.0.layout().generation));
-        if leader.state.fence.generation < layout {
+        let layout_generation =
+            router.meta_group().map_or(0, |meta| meta.read(|machine| machine.0.layout().generation));
+        if leader.state.fence.generation < layout_generation {
             return tracing::debug!(shard = %leader.shard, "stopping a shard that resharding has replaced");
         }
         if leader.may_be_deposed() {
@@ -296,12 +356,16 @@ pub(crate) fn set_leader_active(router: &RouterCore, leader: &Arc<ShardLeader>, 
 /// [`AdministrationError::NoLeader`]: this node does not lead the shard.
 pub async fn change_shard(router: &Arc<Router>, change: ShardChange) -> Result<CommandOutcome, AdministrationError> {
     let (answer, answered) = oneshot::channel();
-    let node = router.clone();
-    // Sending fails if the caller has stopped waiting, which is harmless.
-    router.spawn(async move { drop(answer.send(try_change_shard(&node, change).await)) });
+    let task_router = router.clone();
+    router.spawn(async move {
+        let outcome = try_change_shard(&task_router, change).await;
+        // Sending fails if the caller has stopped waiting, which is harmless.
+        drop(answer.send(outcome));
+    });
     answered.await.unwrap_or(Err(AdministrationError::NoLeader))
 }
 
+/// Sets the shard's voters, and then transfers its leadership if the change names another leader.
 async fn try_change_shard(router: &Router, change: ShardChange) -> Result<CommandOutcome, AdministrationError> {
     let failed = |error| match error {
         MembershipChangeError::NotLeader(_) => AdministrationError::NoLeader,
@@ -334,7 +398,8 @@ async fn try_change_shard(router: &Router, change: ShardChange) -> Result<Comman
 /// transfer it again.
 async fn can_take_over(router: &Router, successor: &RouterInfo) -> bool {
     let identity = router.dialers.cluster.identify(&successor.address).await;
-    identity.is_ok_and(|it| !it.is_stopping && it.membership.is_some_and(|(_, node)| node == successor.node))
+    let Ok(identity) = identity else { return false };
+    !identity.is_stopping && identity.membership.is_some_and(|(_, node)| node == successor.node)
 }
 
 /// Transfers the leadership of `meta` and of every shard that this node leads to other voters, so that stopping it
@@ -344,8 +409,8 @@ pub async fn transfer_all_leaderships(router: &Router) {
     router.set_stopping();
     let shards = router.active_shard_leaders();
     let permits = Semaphore::new(CONCURRENT_TRANSFERS_MAX);
-    let shards = join_all(shards.iter().map(|leader| transfer_in_turn(router, leader, &permits)));
-    tokio::join!(shards, async {
+    let shard_transfers = join_all(shards.iter().map(|leader| transfer_in_turn(router, leader, &permits)));
+    tokio::join!(shard_transfers, async {
         if let Some(meta) = router.meta_group() {
             transfer_meta_leadership(meta).await;
         }
@@ -360,8 +425,9 @@ async fn transfer_in_turn(router: &Router, leader: &ShardLeader, permits: &Semap
         None if leader.may_be_deposed() => {}
         None => leader.wait_until_forwarded().await,
     }
-    if let Some(reelected) =
-        router.active_shard_leader(leader.shard).filter(|it| it.state.term() != leader.state.term())
+    // This router may have been elected again meanwhile, and must then transfer the new leadership too.
+    if let Some(reelected) = router.active_shard_leader(leader.shard)
+        && reelected.state.term() != leader.state.term()
     {
         transfer_shard_leadership(router.node_id(), &reelected).await;
     }
@@ -373,6 +439,7 @@ pub(crate) async fn transfer_shard_leadership(own_node: NodeId, shard_leader: &A
     shard_leader.failover.save_all_checkpoints().await;
     let mut successors: Vec<_> =
         shard_leader.state.group.status().voters.into_iter().filter(|voter| *voter != own_node).collect();
+    // The voter that has replied most recently is tried first.
     successors.sort_by_key(|successor| shard_leader.state.group.time_since_reply(*successor).unwrap_or(Duration::MAX));
     for successor in successors {
         // After a failed transfer, this router may have been elected again. Only the new term's leader can suspend its
@@ -381,13 +448,8 @@ pub(crate) async fn transfer_shard_leadership(own_node: NodeId, shard_leader: &A
             return shard_leader.wait_until_forwarded().await;
         }
         let span = info_span!("hand over a shard", vesta.shard = shard_leader.shard.0, vesta.successor = successor.0);
-        match shard_leader
-            .state
-            .group
-            .transfer_leadership(successor, suspend_and_await_acks(shard_leader))
-            .instrument(span)
-            .await
-        {
+        let transfer = shard_leader.state.group.transfer_leadership(successor, suspend_and_await_acks(shard_leader));
+        match transfer.instrument(span).await {
             Ok(()) | Err(MembershipChangeError::NotLeader(_)) => return shard_leader.wait_until_forwarded().await,
             Err(error) => {
                 tracing::warn!(shard = %shard_leader.shard, %successor, %error, "shard leadership transfer failed; this router stays the leader or an election follows")
@@ -416,6 +478,7 @@ async fn flush_commands(state: &ReplicatedState) {
     }
 }
 
+/// Transfers the leadership of `meta` to the voter that has replied most recently.
 async fn transfer_meta_leadership(meta: &Group<MetaMachine>) {
     let others = meta.status().voters.into_iter().filter(|voter| *voter != meta.node());
     if let Some(successor) = meta.most_recent_responder(others)
