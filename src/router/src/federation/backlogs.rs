@@ -30,6 +30,7 @@ struct Position {
     confirmed: StoredId,
 }
 
+/// The positions of the peer's occupants in one room.
 #[derive(Debug, Default)]
 struct RoomPosition {
     by_occupant: BTreeMap<Jid, Position>,
@@ -37,6 +38,7 @@ struct RoomPosition {
     is_active: bool,
 }
 
+/// The stanzas that a peer has yet to get. A source is the bare JID of their sender, such as a room.
 #[derive(Debug, Default)]
 pub(super) struct PeerBacklogs {
     /// By source and recipient.
@@ -76,6 +78,7 @@ impl PeerBacklogs {
         self.backlogs.get(source)?.get(to)
     }
 
+    /// Changes a route's backlog, and keeps `held_bytes` current. The backlog exists only while it is not empty.
     fn update<R>(&mut self, (source, to): &Route, change: impl FnOnce(&mut Backlog) -> R) -> R {
         let of_source = self.backlogs.entry(source.clone()).or_default();
         let backlog = of_source.entry(to.clone()).or_default();
@@ -91,14 +94,16 @@ impl PeerBacklogs {
         result
     }
 
-    fn position_mut(&mut self, (room, occupant): &Route) -> Option<&mut Position> {
+    /// An occupant's position. The lookup marks the room as active, so that it is not forgotten.
+    fn use_position(&mut self, (room, occupant): &Route) -> Option<&mut Position> {
         let room = self.positions.get_mut(room)?;
         room.is_active = true;
         room.by_occupant.get_mut(occupant)
     }
 
+    /// Whether an occupant has a position. Asking marks the room as active.
     pub(super) fn has_position(&mut self, route: &Route) -> bool {
-        self.position_mut(route).is_some()
+        self.use_position(route).is_some()
     }
 
     /// Makes an occupant's messages begin after `id`, or continue there once it has those in its backlog.
@@ -106,20 +111,23 @@ impl PeerBacklogs {
         let (room, occupant) = route;
         let room_position = self.positions.entry(room.clone()).or_default();
         room_position.is_active = true;
-        let position = room_position.by_occupant.entry(occupant.clone());
-        position.or_insert(Position { queued: id, confirmed: id }).queued = id;
+        let entry = room_position.by_occupant.entry(occupant.clone());
+        let position = entry.or_insert(Position { queued: id, confirmed: id });
+        position.queued = id;
         self.changed_rooms.insert(room.clone());
     }
 
     pub(super) fn remove_position(&mut self, (room, occupant): &Route) {
-        if self.positions.get_mut(room).is_some_and(|position| position.by_occupant.remove(occupant).is_some()) {
+        let Some(room_position) = self.positions.get_mut(room) else { return };
+        let removed = room_position.by_occupant.remove(occupant);
+        if removed.is_some() {
             self.changed_rooms.insert(room.clone());
         }
     }
 
     /// Records that the peer has a room's message, or the response to a join with the room's newest id.
     pub(super) fn confirm(&mut self, route: &Route, id: StoredId) {
-        if let Some(position) = self.position_mut(route) {
+        if let Some(position) = self.use_position(route) {
             position.confirmed = id;
             let (room, _) = route;
             self.changed_rooms.insert(room.clone());
@@ -130,20 +138,23 @@ impl PeerBacklogs {
     pub(super) fn place_stored(&mut self, route: &Route, message: &Envelope, is_behind: bool) -> Placement {
         let id = StoredId(message.stored_id());
         let has_backlog = self.get(route).is_some();
-        let Some(position) = self.position_mut(route) else { return Placement::Window };
-        if id <= position.queued {
+        let Some(position) = self.use_position(route) else { return Placement::Window };
+        let is_already_queued = id <= position.queued;
+        if is_already_queued {
             return Placement::Backlog;
         }
         let after = std::mem::replace(&mut position.queued, id);
         let has_gap = direct_previous_id(message).is_some_and(|previous| after < previous);
-        if !(is_behind || has_backlog || has_gap) {
+        let must_wait = is_behind || has_backlog || has_gap;
+        if !must_wait {
             return Placement::Window;
         }
         self.update(route, |backlog| backlog.push_range(IdRange { after, up_to: id }));
         Placement::Backlog
     }
 
-    /// Places a stanza that no store has. If it is due now, [`PeerBacklogs::take_preceding_state`] goes first.
+    /// Places a stanza that no store has. If it is due now, the caller must first send the stanzas that
+    /// `take_preceding_state` returns.
     pub(super) fn place_unstored(&mut self, route: &Route, stanza: &Arc<Envelope>, is_behind: bool) -> Placement {
         let backlog = self.get(route);
         let must_wait = if is_state(stanza) {
@@ -154,7 +165,8 @@ impl PeerBacklogs {
         if !must_wait {
             return Placement::Window;
         }
-        // An occupant is always told of its removal, which is the only presence here that is no state.
+        // An occupant is told of its removal even if the backlogs are full. A removal is the only unavailable presence
+        // here that does not count as state.
         let is_removal = !is_state(stanza) && stanza.kind == StanzaType::Presence(PresenceType::Unavailable);
         if self.held_bytes >= HELD_BYTES_MAX && !is_removal {
             return Placement::Refused;
@@ -168,10 +180,12 @@ impl PeerBacklogs {
         if self.get(route).is_none_or(Backlog::has_range) {
             return Vec::new();
         }
-        self.update(route, std::mem::take).stanzas().cloned().collect()
+        let backlog = self.update(route, std::mem::take);
+        backlog.stanzas().cloned().collect()
     }
 
-    /// The source whose turn it is, and the stored messages that its next recipient needs first.
+    /// Gives the turn to the next source, round robin. Returns that source, and the range that covers the stored
+    /// messages which its recipients need next.
     pub(super) fn next_source(&mut self) -> Option<(BareJid, Option<IdRange>)> {
         let after = self.last_read.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
         let later = self.backlogs.range::<BareJid, _>((after, Bound::Unbounded)).next();
@@ -186,19 +200,15 @@ impl PeerBacklogs {
     /// Takes a source's stanzas that are held or in `page`, one for each recipient in turn, until they have about
     /// `limit` (count, bytes).
     pub(super) fn take(&mut self, source: &BareJid, page: Option<&Page>, limit: (usize, usize)) -> Vec<Arc<Envelope>> {
-        let recipients = self.backlogs.get(source).into_iter().flat_map(BTreeMap::keys);
-        let mut routes: Vec<Route> = recipients.map(|to| (source.clone(), to.clone())).collect();
+        let Some(by_recipient) = self.backlogs.get(source) else { return Vec::new() };
+        let mut routes: Vec<Route> = by_recipient.keys().map(|to| (source.clone(), to.clone())).collect();
         let (count_max, bytes_max) = limit;
         let mut taken = Vec::new();
         let mut bytes = 0;
         while !routes.is_empty() && taken.len() < count_max && bytes < bytes_max {
             // One round takes a stanza for each recipient, and drops the recipients that have none left.
             routes.retain(|route| {
-                let Some(mut stanza) = self.update(route, |backlog| backlog.pop(page)) else { return false };
-                if stanza.to.is_none() {
-                    let (_, recipient) = route;
-                    Arc::make_mut(&mut stanza).to = Some(recipient.clone());
-                }
+                let Some(stanza) = self.pop_addressed(route, page) else { return false };
                 bytes += stanza.estimated_size();
                 taken.push(stanza);
                 true
@@ -207,6 +217,17 @@ impl PeerBacklogs {
         taken
     }
 
+    /// Takes a route's next stanza that is held or in `page`, and addresses it to the recipient if it has none.
+    fn pop_addressed(&mut self, route: &Route, page: Option<&Page>) -> Option<Arc<Envelope>> {
+        let mut stanza = self.update(route, |backlog| backlog.pop(page))?;
+        if stanza.to.is_none() {
+            let (_, recipient) = route;
+            Arc::make_mut(&mut stanza).to = Some(recipient.clone());
+        }
+        Some(stanza)
+    }
+
+    /// Takes all backlogs. The positions stay.
     pub(super) fn take_all(&mut self) -> impl Iterator<Item = (Route, Backlog)> + use<> {
         self.held_bytes = 0;
         std::mem::take(&mut self.backlogs).into_iter().flat_map(|(source, backlogs)| {
@@ -214,12 +235,12 @@ impl PeerBacklogs {
         })
     }
 
-    /// Drops the positions that were not used since the last call.
+    /// Drops the positions that were not used since the last call, unless their room still has a backlog to deliver.
     pub(super) fn forget_idle_rooms(&mut self) {
         self.positions.retain(|room, position| {
             let is_confirmed = position.by_occupant.values().all(|it| it.confirmed >= it.queued);
-            let is_kept =
-                std::mem::take(&mut position.is_active) || (!is_confirmed && self.backlogs.contains_key(room));
+            let was_active = std::mem::take(&mut position.is_active);
+            let is_kept = was_active || (!is_confirmed && self.backlogs.contains_key(room));
             if !is_kept {
                 self.changed_rooms.insert(room.clone());
             }

@@ -18,13 +18,13 @@ use super::journal::CompletedWrite;
 use super::positions::POSITION_LIFETIME;
 use super::task::{QueueTask, component_absent_error, random_u128};
 use super::usage::QueueSize;
-use super::window::{State, WindowEntry};
+use super::window::{State, UNSTORED_POSITION, WindowEntry};
 use crate::clock;
 use crate::routing::RoutedStanza;
 use crate::routing::backlog::{is_removal_from_room, is_room_traffic, is_stored_room_message};
 
-/// How long a sender waits until a manager has its unstored stanza. Until then, it would retransmit the stanza to a new
-/// leader.
+/// How long a sender waits until a manager has its unstored stanza. While the sender waits, it would retransmit the
+/// stanza to a new leader.
 const HAND_OFF_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How long a client's ack waits for a peer that is behind, which slows that client.
 const ACK_DELAY_MAX: Duration = Duration::from_secs(5);
@@ -63,7 +63,8 @@ impl QueueTask {
             // The error may report that the database is down. A component must get it before the answers to its later
             // requests.
             StanzaType::Message(MessageType::Error) if self.is_component() => false,
-            // A node has no use for a bounce, and its subscriber would not learn of the gap.
+            // A service's headline is a notification. A bounce is of no use to the service, and the subscriber would
+            // not learn of the gap. So a notification that has to wait is stored.
             StanzaType::Message(MessageType::Headline) => {
                 let must_wait = self.is_behind() || self.streams.is_empty() || self.journal.usage.has_sender_of(stanza);
                 must_wait && self.is_from_service(stanza) && !self.router().store.is_away()
@@ -83,6 +84,7 @@ impl QueueTask {
         }
     }
 
+    /// Takes a stanza into the journal, a backlog or the window, or refuses it.
     pub(super) async fn enqueue(&mut self, routed: RoutedStanza) {
         if self.is_absent_component() {
             return self.refuse(routed, &component_absent_error());
@@ -99,7 +101,8 @@ impl QueueTask {
         if !self.should_store(&routed.stanza) {
             return self.enqueue_unstored(route, routed);
         }
-        if let Err(error) = Box::pin(self.journal.load_and_create_account()).await {
+        let prepared = Box::pin(self.journal.load_and_create_account()).await;
+        if let Err(error) = prepared {
             return self.handle_store_error(routed, error);
         }
         if !self.has_storage_capacity(&routed.stanza) {
@@ -128,6 +131,7 @@ impl QueueTask {
         }
     }
 
+    /// Queues a message that its room has stored. The journal does not need it, because it can be read from the room.
     async fn enqueue_room_message(&mut self, route: &Route, routed: RoutedStanza) {
         if self.load_positions().await.is_err() {
             // The message is retried later. The occupant's position then restores the order.
@@ -137,13 +141,15 @@ impl QueueTask {
         }
         if !self.backlogs.has_position(route) {
             let id = StoredId(routed.stanza.stored_id());
-            // A room repeats its newest messages whenever it is loaded. One that the peer lacks would be recent, or
-            // have a position.
-            let is_old = id.arrival_time().0 + (POSITION_LIFETIME.as_millis() as u64) < clock::now().0;
+            // A room repeats its newest messages whenever it is loaded. If the peer lacked such a message, the message
+            // would be recent, or the occupant would have a position. So an old repeat is dropped.
+            let position_expires_at_ms = id.arrival_time().0 + POSITION_LIFETIME.as_millis() as u64;
+            let is_old = position_expires_at_ms < clock::now().0;
             if is_old && routed.stanza.flags.has(Flags::MAYBE_DELIVERED) {
                 return routed.guard.mark_done();
             }
-            self.backlogs.start_after(route, direct_previous_id(&routed.stanza).unwrap_or(StoredId(id.0 - 1)));
+            let previous_id = direct_previous_id(&routed.stanza).unwrap_or(StoredId(id.0 - 1));
+            self.backlogs.start_after(route, previous_id);
             self.positions.mark_new(route);
         }
         self.positions.hold_while_new(route, &routed.guard);
@@ -153,6 +159,7 @@ impl QueueTask {
         }
     }
 
+    /// Queues a stanza only in memory. Without a `route`, it bypasses the backlogs.
     fn enqueue_unstored(&mut self, route: Option<Route>, routed: RoutedStanza) {
         if let Some(route) = &route {
             match self.backlogs.place_unstored(route, &routed.stanza, self.is_behind()) {
@@ -172,13 +179,13 @@ impl QueueTask {
         }
     }
 
-    /// Adds a stanza to the window without storing it. Such a stanza has position 0.
+    /// Adds a stanza to the window without storing it.
     pub(super) fn push_to_window(&mut self, routed: RoutedStanza) {
         let deadline = self.ack_deadline(&routed);
         let RoutedStanza { stanza, ingress, guard } = routed;
         let is_message = matches!(stanza.kind, StanzaType::Message(_));
         let id = self.id_of(&stanza, ingress).or_else(|| is_message.then(random_u128));
-        let queued_stanza = QueuedStanza { id, position: 0, stanza };
+        let queued_stanza = QueuedStanza { id, position: UNSTORED_POSITION, stanza };
         let mut entry = WindowEntry::new(queued_stanza, clock::now(), State::Ready);
         match deadline {
             Some(deadline) => entry.sender = Some((guard, deadline)),
@@ -196,10 +203,14 @@ impl QueueTask {
         let now = clock::monotonic_now();
         let is_from_client = ingress.is_some_and(|ingress| ingress.session.shard != PEER_SHARD);
         let is_request = stanza.kind.may_be_answered() && !matches!(stanza.kind, StanzaType::Presence(_));
-        if self.is_behind() && is_from_client && is_request && !guard.is_from_congested_router() {
+        let should_slow_client = self.is_behind() && is_from_client && is_request && !guard.is_from_congested_router();
+        if should_slow_client {
             return Some(now + ACK_DELAY_MAX);
         }
-        (!self.is_stalled && !self.is_behind()).then_some(now + HAND_OFF_TIMEOUT)
+        if self.is_stalled || self.is_behind() {
+            return None;
+        }
+        Some(now + HAND_OFF_TIMEOUT)
     }
 
     /// Whether the next leader would send this stanza if the peer lacks it.
@@ -215,7 +226,8 @@ impl QueueTask {
         if let Some(ingress) = ingress
             && !stanza.is_ephemeral()
         {
-            return Some(digest128(&[&self.leader.dedup_key_of(ingress).0.to_be_bytes(), to]));
+            let frame_key = self.leader.dedup_key_of(ingress);
+            return Some(digest128(&[&frame_key.0.to_be_bytes(), to]));
         }
         if is_stored_room_message(stanza) {
             return Some(digest128(&[&stanza.stored_id().to_be_bytes(), from, to]));
@@ -243,6 +255,7 @@ impl QueueTask {
         self.router().fail_stanza(routed, error);
     }
 
+    /// Handles a stanza that could not be stored: leaves it to the next leader, sends it unstored or bounces it.
     fn handle_store_error(&mut self, routed: RoutedStanza, error: StoreError) {
         // An error cannot be bounced, and without it the remote sender would take its message for delivered (P1). The
         // bounce of a notification or a removal would reach nobody.
@@ -254,38 +267,48 @@ impl QueueTask {
             // The stanza is dropped unacknowledged, so the sending router retransmits it to the next leader.
             StoreError::Fenced if routed.guard.will_be_retransmitted() => {}
             StoreError::Fenced => self.leader.clone().retry_later(&self.queue_jid, routed),
-            _ if must_not_bounce => self.enqueue_unstored(None, routed),
-            error => self.refuse(routed, &error.into()),
+            error => {
+                if must_not_bounce {
+                    self.enqueue_unstored(None, routed);
+                } else {
+                    self.refuse(routed, &error.into());
+                }
+            }
         }
     }
 
     /// Acks the messages that the journal has stored, and takes those whose write has failed out of the queue.
     pub(super) fn handle_completed_writes(&mut self, writes: impl IntoIterator<Item = Box<CompletedWrite>>) {
-        let mut durable = None;
-        for CompletedWrite { routed_stanza, id, position, outcome } in writes.into_iter().map(|it| *it) {
+        let mut newest_durable = None;
+        for write in writes {
+            let CompletedWrite { routed_stanza, id, position, outcome } = *write;
             self.journal.pending_writes -= 1;
-            match (outcome, position) {
-                // This is a duplicate, and the write of its first copy has failed.
-                (Ok(()), None) if !self.journal.contains(id) => {
-                    self.refuse(routed_stanza, &Condition::ResourceConstraint.into())
+            if let Err(error) = outcome {
+                if let Some(position) = position {
+                    self.undo_append(&routed_stanza.stanza, id, position);
                 }
-                (Ok(()), _) => {
-                    durable = position.or(durable);
-                    routed_stanza.guard.mark_done();
-                }
-                (Err(error), _) => {
-                    if let Some(position) = position {
-                        self.journal.set_stored(id, false);
-                        self.journal.message_count = self.journal.message_count.saturating_sub(1);
-                        self.journal.usage.remove(&routed_stanza.stanza);
-                        self.window.remove_matching(|item| item.queued_stanza.position == position);
-                    }
-                    self.handle_store_error(routed_stanza, error);
-                }
+                self.handle_store_error(routed_stanza, error);
+                continue;
+            }
+            let is_duplicate = position.is_none();
+            let has_first_copy_failed = is_duplicate && !self.journal.contains(id);
+            if has_first_copy_failed {
+                self.refuse(routed_stanza, &Condition::ResourceConstraint.into());
+            } else {
+                newest_durable = position.or(newest_durable);
+                routed_stanza.guard.mark_done();
             }
         }
-        if let Some(position) = durable {
+        if let Some(position) = newest_durable {
             self.window.mark_written(position);
         }
+    }
+
+    /// Takes a message whose write has failed out of the journal's counts and out of the window.
+    fn undo_append(&mut self, stanza: &Envelope, id: u128, position: u64) {
+        self.journal.set_stored(id, false);
+        self.journal.message_count = self.journal.message_count.saturating_sub(1);
+        self.journal.usage.remove(stanza);
+        self.window.remove_matching(|item| item.queued_stanza.position == position);
     }
 }

@@ -10,7 +10,8 @@ use vesta_xmpp::BareJid;
 
 /// The domain of the placeholder accounts, whose offline messages are the peers' outbound queues.
 pub(super) const PLACEHOLDER_DOMAIN: &str = "peer-queue.invalid";
-/// The key in a single process, which leads all shards, and beside routers that know no other key.
+/// The key that names no shard. A single process uses it, because it leads all shards. A cluster uses it while some
+/// router is too old to know the other keys.
 const UNSHARDED_KEY: &str = "address";
 const KEY_PREFIX: &str = "peer-queue";
 const PAGE_SIZE: u32 = 1_000;
@@ -22,11 +23,18 @@ fn shard_key(shard: ShardId, shard_count: u32) -> String {
 /// The changes that leave a placeholder account with only the current key. Without `shard_count`, that is the unsharded
 /// key.
 pub(super) fn key_changes(queue_jid: &BareJid, shard_count: Option<u32>, stored_keys: Vec<String>) -> Vec<Change> {
-    let key = shard_count.map_or(UNSHARDED_KEY.into(), |count| shard_key(shard_of(queue_jid.as_str(), count), count));
+    let key = match shard_count {
+        Some(count) => shard_key(shard_of(queue_jid.as_str(), count), count),
+        None => UNSHARDED_KEY.to_owned(),
+    };
     let is_missing = !stored_keys.contains(&key);
-    let outdated =
-        stored_keys.into_iter().filter(|it| *it != key && (it == UNSHARDED_KEY || it.starts_with(KEY_PREFIX)));
-    let mut changes = Vec::from_iter(outdated.map(|key| Change::DataRemove { key }));
+    let mut changes = Vec::new();
+    for stored_key in stored_keys {
+        let is_address_key = stored_key == UNSHARDED_KEY || stored_key.starts_with(KEY_PREFIX);
+        if is_address_key && stored_key != key {
+            changes.push(Change::DataRemove { key: stored_key });
+        }
+    }
     if is_missing {
         changes.push(Change::DataPut { key, value: queue_jid.to_string().into() });
     }
@@ -40,27 +48,41 @@ pub async fn stored_queues(
     shard_count: u32,
 ) -> Result<Vec<BareJid>, StoreError> {
     let mut keys = vec![UNSHARDED_KEY.to_owned()];
-    // The keys for other numbers of shards lie on both sides of the current ones. `;` follows `:` in ASCII.
-    for (mut after, before) in [
-        (format!("{KEY_PREFIX}:"), format!("{KEY_PREFIX}:{shard_count}:")),
-        (format!("{KEY_PREFIX}:{shard_count};"), format!("{KEY_PREFIX};")),
-    ] {
-        while let Some(key) = store.keys_between(&after, &before, 1).await?.pop() {
+    keys.extend(keys_for_other_shard_counts(store, shard_count).await?);
+    keys.extend(shards.iter().map(|shard| shard_key(*shard, shard_count)));
+    let mut queues = Vec::new();
+    for key in keys {
+        queues.extend(queues_under_key(store, &key).await?);
+    }
+    Ok(queues)
+}
+
+/// The keys in the store that name another number of shards than `shard_count`.
+async fn keys_for_other_shard_counts(store: &dyn Store, shard_count: u32) -> Result<Vec<String>, StoreError> {
+    const ONE_KEY: u32 = 1;
+    // These keys sort on both sides of the current ones. `;` follows `:` in ASCII.
+    let below_current = (format!("{KEY_PREFIX}:"), format!("{KEY_PREFIX}:{shard_count}:"));
+    let above_current = (format!("{KEY_PREFIX}:{shard_count};"), format!("{KEY_PREFIX};"));
+    let mut keys = Vec::new();
+    for (mut after, before) in [below_current, above_current] {
+        while let Some(key) = store.keys_between(&after, &before, ONE_KEY).await?.pop() {
             keys.push(key.clone());
             after = key;
         }
     }
-    keys.extend(shards.iter().map(|shard| shard_key(*shard, shard_count)));
+    Ok(keys)
+}
+
+/// The addresses that the placeholder accounts store under `key`.
+async fn queues_under_key(store: &dyn Store, key: &str) -> Result<Vec<BareJid>, StoreError> {
     let mut queues = Vec::new();
-    for key in keys {
-        let mut after = None;
-        loop {
-            let page = store.data_by_account(PLACEHOLDER_DOMAIN, &key, after.as_ref(), PAGE_SIZE).await?;
-            queues.extend(page.iter().filter_map(|(_, jid)| BareJid::parse(&String::from_utf8_lossy(jid)).ok()));
-            // A page that is not full is the last one.
-            let Some((last, _)) = page.get(PAGE_SIZE as usize - 1) else { break };
-            after = Some(last.clone());
-        }
+    let mut after = None;
+    loop {
+        let page = store.data_by_account(PLACEHOLDER_DOMAIN, key, after.as_ref(), PAGE_SIZE).await?;
+        queues.extend(page.iter().filter_map(|(_, jid)| BareJid::parse(&String::from_utf8_lossy(jid)).ok()));
+        // A page that is not full is the last one.
+        let Some((last, _)) = page.get(PAGE_SIZE as usize - 1) else { break };
+        after = Some(last.clone());
     }
     Ok(queues)
 }

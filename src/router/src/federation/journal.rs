@@ -25,6 +25,10 @@ use crate::routing::RoutedStanza;
 /// How many of a queue's newest message ids a new leader reads, to recognise retransmissions.
 const RECENT_IDS_TO_LOAD: u32 = 8_192;
 const PAGE_SIZE: u32 = 256;
+/// An id that precedes those of all messages.
+const BEFORE_FIRST: StoredId = StoredId(0);
+/// The number of hexadecimal digits with which an entry begins.
+const ID_DIGITS: usize = 32;
 
 /// A completed write. `position` is `None` for a duplicate, which stored nothing and only waited for the write of its
 /// first copy.
@@ -35,6 +39,7 @@ pub(super) struct CompletedWrite {
     pub(super) outcome: Result<(), StoreError>,
 }
 
+/// The stored part of one peer's queue.
 pub(super) struct Journal {
     leader: Arc<dyn PeerQueueLeader>,
     queue_jid: BareJid,
@@ -52,13 +57,15 @@ pub(super) struct Journal {
     pub(super) usage: QueueUsage,
 }
 
+/// An entry's message id and stanza, or `None` if the entry is unreadable.
 fn parse_stored_message(entry: &StoredMessage) -> Option<(u128, Envelope)> {
-    let (id, stanza) = entry.stanza.split_at_checked(32)?;
+    let (id, stanza) = entry.stanza.split_at_checked(ID_DIGITS)?;
     let id = u128::from_str_radix(str::from_utf8(id).ok()?, 16).ok()?;
     let stanza = Envelope::read_standalone(stanza).ok()?;
     Some((id, stanza))
 }
 
+/// The account whose offline messages are this queue.
 pub(super) fn placeholder_account(queue_jid: &str) -> BareJid {
     BareJid::parse(&format!("{:032x}@{PLACEHOLDER_DOMAIN}", digest128(&[queue_jid.as_bytes()])))
         .expect("digits are a valid localpart")
@@ -70,18 +77,18 @@ impl Journal {
         queue_jid: BareJid,
         completions: mpsc::UnboundedSender<Box<CompletedWrite>>,
     ) -> Self {
-        let owner = placeholder_account(queue_jid.as_str());
+        let placeholder_account = placeholder_account(queue_jid.as_str());
         Self {
             leader,
             queue_jid,
-            placeholder_account: owner,
-            is_loaded: Default::default(),
-            is_account_created: Default::default(),
-            last_id: Default::default(),
-            unread_after: Default::default(),
+            placeholder_account,
+            is_loaded: false,
+            is_account_created: false,
+            last_id: StoredId::default(),
+            unread_after: None,
             completions,
-            pending_writes: Default::default(),
-            message_count: Default::default(),
+            pending_writes: 0,
+            message_count: 0,
             usage: QueueUsage::default(),
         }
     }
@@ -94,16 +101,17 @@ impl Journal {
     pub(super) fn write(&self, changes: Vec<Change>) -> BoxFuture<'static, Result<(), StoreError>> {
         let leader = self.leader.clone();
         let account = self.placeholder_account.clone();
-        Box::pin(
-            async move { leader.peer_queues().router.store.write(leader.peer_queues().fence, &account, changes).await },
-        )
+        Box::pin(async move {
+            let queues = leader.peer_queues();
+            queues.router.store.write(queues.fence, &account, changes).await
+        })
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.is_loaded && self.message_count == 0 && self.pending_writes == 0
     }
 
-    /// Whether a message with this id was stored recently.
+    /// Whether a message with this id was stored recently, as `set_stored` has recorded it.
     pub(super) fn contains(&self, id: u128) -> bool {
         let recent = &self.leader.peer_queues().dedup_table;
         recent.latest_number(recent.hash_key((&self.queue_jid, id))) == Some(1)
@@ -117,23 +125,21 @@ impl Journal {
 
     /// Reads the queue's length, usage and recent message ids from the store, once.
     async fn load(&mut self) -> Result<(), StoreError> {
-        if !self.is_loaded {
-            let state = self
-                .leader
-                .peer_queues()
-                .router
-                .store
-                .log_state(self.leader.peer_queues().fence, &self.placeholder_account, RECENT_IDS_TO_LOAD)
-                .await?;
-            state.recent.iter().filter_map(|(_, id, _)| *id).for_each(|id| self.set_stored(id.0, true));
-            if state.waiting > 0 {
-                self.usage = self.read_usage().await?;
-            }
-            self.is_loaded = true;
-            self.last_id = state.last;
-            self.message_count = state.waiting;
-            self.unread_after = (state.waiting > 0).then_some(StoredId(0));
+        if self.is_loaded {
+            return Ok(());
         }
+        let queues = self.leader.peer_queues();
+        let state = queues.router.store.log_state(queues.fence, &self.placeholder_account, RECENT_IDS_TO_LOAD).await?;
+        for id in state.recent.iter().filter_map(|(_, id, _)| *id) {
+            self.set_stored(id.0, true);
+        }
+        if state.waiting > 0 {
+            self.usage = self.read_usage().await?;
+        }
+        self.is_loaded = true;
+        self.last_id = state.last;
+        self.message_count = state.waiting;
+        self.unread_after = (state.waiting > 0).then_some(BEFORE_FIRST);
         Ok(())
     }
 
@@ -142,12 +148,14 @@ impl Journal {
     async fn read_usage(&self) -> Result<QueueUsage, StoreError> {
         let limit = self.leader.peer_queues().router.engine().limits().peer_queue_bytes_max;
         let mut usage = QueueUsage::default();
-        let mut after = StoredId(0);
+        let mut after = BEFORE_FIRST;
         while usage.total.bytes < limit {
             let page = self.read_page(after).await?;
             let Some(last) = page.last() else { break };
             after = last.id;
-            page.iter().filter_map(parse_stored_message).for_each(|(_, stanza)| usage.add(&stanza));
+            for (_, stanza) in page.iter().filter_map(parse_stored_message) {
+                usage.add(&stanza);
+            }
         }
         Ok(usage)
     }
@@ -167,14 +175,8 @@ impl Journal {
         if !self.is_account_created {
             let store = &self.leader.peer_queues().router.store;
             let fence = self.leader.peer_queues().fence;
-            store
-                .create_account(
-                    fence,
-                    &self.placeholder_account,
-                    &Credentials { verifiers: BTreeMap::new() },
-                    clock::now(),
-                )
-                .await?;
+            let no_credentials = Credentials { verifiers: BTreeMap::new() };
+            store.create_account(fence, &self.placeholder_account, &no_credentials, clock::now()).await?;
             self.write_key(Vec::new()).await?;
             self.is_account_created = true;
         }
@@ -187,6 +189,7 @@ impl Journal {
         if keys.is_empty() { Ok(()) } else { self.write_key(keys).await }
     }
 
+    /// Stores the queue's address under the current key, and removes the outdated ones among `stored_keys`.
     async fn write_key(&self, stored_keys: Vec<String>) -> Result<(), StoreError> {
         let router = &self.leader.peer_queues().router;
         let fence = self.leader.peer_queues().fence;
@@ -200,46 +203,45 @@ impl Journal {
         let mut changes = Vec::new();
         let mut position = None;
         if !self.contains(id) {
-            let before = self.last_id;
-            let now = clock::now();
-            self.last_id = StoredId::next(before, now);
-            self.message_count += 1;
-            self.set_stored(id, true);
-            self.usage.add(&routed_stanza.stanza);
-            let mut content = format!("{id:032x}").into_bytes();
-            routed_stanza.stanza.write_standalone(&mut content);
-            let peer = self.queue_jid.clone().into();
-            let ingress = Some(DedupHash(id));
-            let stanza = content.into();
-            changes.push(Change::Log(MessageEntry {
-                id: self.last_id,
-                peer,
-                ingress,
-                origin: None,
-                archived: false,
-                waiting: true,
-                stanza,
-            }));
+            changes.push(Change::Log(self.add_message(&routed_stanza.stanza, id, window)));
             position = Some(self.last_id.0);
-            if self.unread_after.is_none() && window.has_capacity() {
-                let queued_stanza =
-                    QueuedStanza { id: Some(id), position: self.last_id.0, stanza: routed_stanza.stanza.clone() };
-                window.push(WindowEntry::new(queued_stanza, now, State::Writing));
-            } else {
-                self.unread_after.get_or_insert(before);
-            }
         }
         self.pending_writes += 1;
         let completions = self.completions.clone();
         // If the queue's task has ended, the stanza is dropped unacknowledged, so its sender retransmits it.
         let done =
             move |outcome| drop(completions.send(Box::new(CompletedWrite { routed_stanza, id, position, outcome })));
-        self.leader.peer_queues().router.store.submit(
-            self.leader.peer_queues().fence,
-            &self.placeholder_account,
-            changes,
-            Box::new(done),
-        );
+        let queues = self.leader.peer_queues();
+        queues.router.store.submit(queues.fence, &self.placeholder_account, changes, Box::new(done));
+    }
+
+    /// Gives a new message the next position and counts it. It enters the window too, unless the window is full or
+    /// earlier messages are still unread. Returns the entry that the caller must write.
+    fn add_message(&mut self, stanza: &Arc<Envelope>, id: u128, window: &mut SendWindow) -> MessageEntry {
+        let previous_id = self.last_id;
+        let now = clock::now();
+        self.last_id = StoredId::next(previous_id, now);
+        self.message_count += 1;
+        self.set_stored(id, true);
+        self.usage.add(stanza);
+        let mut content = format!("{id:032x}").into_bytes();
+        stanza.write_standalone(&mut content);
+        let entry = MessageEntry {
+            id: self.last_id,
+            peer: self.queue_jid.clone().into(),
+            ingress: Some(DedupHash(id)),
+            origin: None,
+            archived: false,
+            waiting: true,
+            stanza: content.into(),
+        };
+        if self.unread_after.is_none() && window.has_capacity() {
+            let queued_stanza = QueuedStanza { id: Some(id), position: self.last_id.0, stanza: stanza.clone() };
+            window.push(WindowEntry::new(queued_stanza, now, State::Writing));
+        } else {
+            self.unread_after.get_or_insert(previous_id);
+        }
+        entry
     }
 
     /// Reads the next stored messages into the in-memory send window, as far as they fit. Returns whether there were
@@ -272,7 +274,8 @@ impl Journal {
         Ok(!page.is_empty())
     }
 
-    /// Deletes `count` messages. If that fails, the next leader sends them again.
+    /// Deletes the messages in these inclusive ranges of ids, which are `count` in all. If that fails, the next leader
+    /// sends them again.
     pub(super) fn delete_messages(&mut self, ranges: Vec<(StoredId, StoredId)>, count: usize) {
         if ranges.is_empty() {
             return;
@@ -289,12 +292,8 @@ impl Journal {
                 tracing::warn!(queue = %queue_jid, %error, "cannot delete delivered messages from a peer's queue; they may be sent again")
             }
         };
-        self.leader.peer_queues().router.store.submit(
-            self.leader.peer_queues().fence,
-            &self.placeholder_account,
-            changes,
-            Box::new(done),
-        );
+        let queues = self.leader.peer_queues();
+        queues.router.store.submit(queues.fence, &self.placeholder_account, changes, Box::new(done));
     }
 
     /// Removes the placeholder account of an empty queue.

@@ -98,6 +98,7 @@ impl PendingManagerCall {
     }
 }
 
+/// A running queue's task. The permits count the queue against the quotas of its sender and of its domain.
 struct QueueHandle {
     events: mpsc::Sender<Box<Event>>,
     status: Arc<Mutex<PeerStatus>>,
@@ -159,26 +160,48 @@ impl PeerQueues {
     }
 
     pub fn statuses(&self) -> Vec<(BareJid, PeerStatus)> {
-        let statuses = self
-            .queues
-            .lock()
-            .iter()
-            .map(|(queue_jid, it)| (queue_jid.clone(), it.status.lock().clone()))
-            .collect::<Vec<_>>();
+        let mut statuses = Vec::new();
+        for (queue_jid, handle) in self.queues.lock().iter() {
+            statuses.push((queue_jid.clone(), handle.status.lock().clone()));
+        }
         // The state is empty until a queue's task has reported its first status.
-        statuses.into_iter().filter(|(_, status)| !status.state.is_empty()).collect()
+        statuses.retain(|(_, status)| !status.state.is_empty());
+        statuses
     }
 
     /// Takes the per-sender and per-domain permits for a new queue. Queues that belong to components, that an
     /// administrator opens, or that are recovered from an earlier leader count against no sender or domain.
     fn try_take_permits(&self, queue_jid: &BareJid, event: &Event) -> Option<[Permit<String>; 2]> {
-        let counts_against_quota = queue_jid.local().is_some() && !matches!(event, Event::Dial | Event::Wake);
-        let sender = if let Event::Stanza(routed) = event { routed.stanza.from.as_ref() } else { None };
-        let sender = if counts_against_quota { sender.map(|sender| sender.bare_str().to_owned()) } else { None };
-        // Subdomains share the quota of their last two labels.
-        let last_labels = queue_jid.domain().rmatch_indices('.').nth(1).map_or(0, |(dot, _)| dot + 1);
-        let parent = counts_against_quota.then(|| queue_jid.domain()[last_labels..].to_owned());
-        Some([self.queue_permits_by_sender.try_take(sender, 1)?, self.queue_permits_by_domain.try_take(parent, 1)?])
+        let is_component = queue_jid.local().is_none();
+        let counts_against_quota = !is_component && !matches!(event, Event::Dial | Event::Wake);
+        let mut sender = None;
+        let mut domain = None;
+        if counts_against_quota {
+            if let Event::Stanza(routed) = event {
+                sender = routed.stanza.from.as_ref().map(|from| from.bare_str().to_owned());
+            }
+            domain = Some(last_two_labels(queue_jid.domain()).to_owned());
+        }
+        let sender_permit = self.queue_permits_by_sender.try_take(sender, 1)?;
+        let domain_permit = self.queue_permits_by_domain.try_take(domain, 1)?;
+        Some([sender_permit, domain_permit])
+    }
+}
+
+/// The part of a domain by which its subdomains share a quota: `example.org` for `chat.example.org`.
+fn last_two_labels(domain: &str) -> &str {
+    match domain.rmatch_indices('.').nth(1) {
+        Some((second_last_dot, _)) => &domain[second_last_dot + 1..],
+        None => domain,
+    }
+}
+
+/// Answers a manager's request for the key that authenticates a stream.
+async fn reply_with_key(queues: &PeerQueues, caller: PendingManagerCall, queue_jid: &BareJid, stream_id: &str) {
+    match keys::stream_authentication_key(&queues.router, queue_jid, stream_id).await {
+        Ok(authentication_key) => caller.reply(PeerReply { authentication_key, ..PeerReply::default() }),
+        // The store logs its own outages.
+        Err(_) => caller.redirect(queues),
     }
 }
 
@@ -193,12 +216,12 @@ impl dyn PeerQueueLeader {
         let event = Box::new(event);
         if !queues.contains_key(queue_jid)
             && !self.peer_queues().leadership_ended.is_cancelled()
-            && let Some(_permits) = self.peer_queues().try_take_permits(queue_jid, &event)
+            && let Some(permits) = self.peer_queues().try_take_permits(queue_jid, &event)
         {
             let (events, receiver) = mpsc::channel(PENDING_EVENTS_MAX);
             let status = Arc::<Mutex<PeerStatus>>::default();
             self.spawn_task(task::run(self.clone(), queue_jid.clone(), receiver, status.clone()));
-            queues.insert(queue_jid.clone(), QueueHandle { events, status, _permits });
+            queues.insert(queue_jid.clone(), QueueHandle { events, status, _permits: permits });
         }
         match queues.get(queue_jid) {
             Some(handle) => handle.events.try_send(event).map_err(mpsc::error::TrySendError::into_inner),
@@ -228,6 +251,7 @@ impl dyn PeerQueueLeader {
         }
     }
 
+    /// Queues a stanza for a peer.
     pub fn send(self: &Arc<Self>, queue_jid: &BareJid, routed: RoutedStanza) {
         // Refuse the stanza while any router runs a release without peer queues: that router would discard the queue if
         // it became the leader.
@@ -257,15 +281,9 @@ impl dyn PeerQueueLeader {
             PeerCall::Key(stream_id) => {
                 let leader = self.clone();
                 let queue_jid = queue_jid.clone();
-                self.spawn_task(async move {
-                    match keys::stream_authentication_key(&leader.peer_queues().router, &queue_jid, &stream_id).await {
-                        Ok(authentication_key) => {
-                            caller.reply(PeerReply { authentication_key, ..PeerReply::default() })
-                        }
-                        // The store logs its own outages.
-                        Err(_) => caller.redirect(leader.peer_queues()),
-                    }
-                });
+                self.spawn_task(
+                    async move { reply_with_key(leader.peer_queues(), caller, &queue_jid, &stream_id).await },
+                );
             }
         }
         None
@@ -293,17 +311,14 @@ impl dyn PeerQueueLeader {
         self.dispatch(queue_jid, Event::Wake);
     }
 
+    /// Starts an attempt to connect, at an administrator's request.
     pub fn dial(self: &Arc<Self>, queue_jid: &BareJid) {
         // Update the status immediately, so that an earlier attempt's result is not mistaken for this attempt's.
-        if let Some(mut status) = self
-            .peer_queues()
-            .queues
-            .lock()
-            .get(queue_jid)
-            .map(|it| it.status.lock())
-            .filter(|it| it.state != "connected")
-        {
-            status.state = "connecting";
+        if let Some(handle) = self.peer_queues().queues.lock().get(queue_jid) {
+            let mut status = handle.status.lock();
+            if status.state != "connected" {
+                status.state = "connecting";
+            }
         }
         self.dispatch(queue_jid, Event::Dial);
     }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
 use vesta_engine::StoreError;
-use vesta_engine::message_store::{StoredId, StoredQuery, View};
+use vesta_engine::message_store::{StoredQuery, View};
 use vesta_engine::store::Change;
 use vesta_wire::levels;
 use vesta_xmpp::stanza_error::Condition;
@@ -39,10 +39,15 @@ pub(super) struct StoredPositions {
     new_rooms: BTreeSet<BareJid>,
     /// The senders that wait for the next save.
     waiting: Vec<AckGuard>,
+    /// The save in progress, which the queue's task polls.
     pub(super) write: Option<BoxFuture<'static, Result<(), StoreError>>>,
-    /// The rooms and the senders of that write.
-    writing: (Vec<BareJid>, Vec<AckGuard>),
+    /// The rooms whose positions that write saves.
+    rooms_of_write: Vec<BareJid>,
+    /// The senders that wait for that write.
+    senders_of_write: Vec<AckGuard>,
+    /// When the last save began.
     saved_at: Instant,
+    /// When idle positions were last deleted.
     expired_at: Instant,
 }
 
@@ -54,7 +59,8 @@ impl StoredPositions {
             new_rooms: BTreeSet::new(),
             waiting: Vec::new(),
             write: None,
-            writing: Default::default(),
+            rooms_of_write: Vec::new(),
+            senders_of_write: Vec::new(),
             saved_at: now,
             expired_at: now,
         }
@@ -104,8 +110,8 @@ impl QueueTask {
         Ok(())
     }
 
-    /// Probes the rooms for the occupants that lack stored messages. A room answers with its newest one, if they are
-    /// still its occupants.
+    /// Finds the occupants whose restored position is before their room's newest message, and probes the room in their
+    /// name. If they are still occupants, the room answers with its newest message.
     async fn check_restored_rooms(&mut self) -> Result<(), StoreError> {
         let query = StoredQuery {
             view: View::Archived,
@@ -118,16 +124,18 @@ impl QueueTask {
         };
         for _ in 0..SOURCES_PER_TURN {
             let Some(room) = self.positions.unchecked_rooms.last() else { break };
-            let newest = self.router().store.log_page(room, &query).await?.pop().map_or(StoredId(0), |it| it.id);
-            for occupant in self.backlogs.occupants_before(room, newest) {
-                self.router().send_presence_probe(occupant.clone(), room.clone());
+            let page = self.router().store.log_page(room, &query).await?;
+            if let Some(newest) = page.last() {
+                for occupant in self.backlogs.occupants_before(room, newest.id) {
+                    self.router().send_presence_probe(occupant.clone(), room.clone());
+                }
             }
             self.positions.unchecked_rooms.pop();
         }
         Ok(())
     }
 
-    /// Moves stanzas from the backlogs into the window, if the peer has taken most of that.
+    /// Moves stanzas from the backlogs into the window, once the peer has taken most of the window's stanzas.
     pub(super) async fn advance_backlogs(&mut self) -> Result<(), StoreError> {
         if !self.router().store.is_away() {
             if self.has_stored_queue {
@@ -139,6 +147,12 @@ impl QueueTask {
         if !self.window.has_capacity_for_burst(send_window) {
             return Ok(());
         }
+        self.move_burst_to_window(send_window).await
+    }
+
+    /// Moves the sources' stanzas into the window in turn, until the burst is full. After a failed read of the store,
+    /// only the stanzas that are held in memory are moved, and the error is returned at the end.
+    async fn move_burst_to_window(&mut self, send_window: usize) -> Result<(), StoreError> {
         let mut outcome = Ok(());
         for _ in 0..SOURCES_PER_TURN {
             let Some(limit) = self.window.space_for_burst(send_window) else { break };
@@ -147,7 +161,6 @@ impl QueueTask {
             if let Some(range) = range
                 && outcome.is_ok()
             {
-                // After a failure, the held stanzas still go out.
                 match self.leader.clone().read_page(&source, range).await {
                     Ok(read) => page = Some(read),
                     Err(error) => outcome = Err(error),
@@ -160,7 +173,7 @@ impl QueueTask {
         outcome
     }
 
-    /// Starts to save the changed positions, if that is due.
+    /// Forgets idle positions and starts to save the changed ones, each if it is due.
     pub(super) async fn save_positions(&mut self, now: Instant) {
         if now >= self.positions.expired_at + POSITION_LIFETIME {
             self.positions.expired_at = now;
@@ -169,21 +182,24 @@ impl QueueTask {
         let is_slow = self.positions.write.is_some() && now >= self.positions.saved_at + SAVE_TIMEOUT;
         if is_slow || !self.stores_positions() || !self.positions.is_loaded || self.router().store.is_away() {
             // No save will complete soon, so the senders stop waiting for one.
-            let (_, senders_of_write) = &mut self.positions.writing;
-            senders_of_write.drain(..).for_each(AckGuard::mark_done);
+            self.positions.senders_of_write.drain(..).for_each(AckGuard::mark_done);
             self.positions.waiting.drain(..).for_each(AckGuard::mark_done);
             return;
         }
         let is_due = !self.positions.new_rooms.is_empty()
             || (self.backlogs.has_changed_positions() && now >= self.positions.saved_at + SAVE_INTERVAL);
-        if !is_due || self.positions.write.is_some() {
-            return;
+        if is_due && self.positions.write.is_none() {
+            self.start_saving(now).await;
         }
+    }
+
+    /// Begins the write of the changed positions. The senders that wait for the next save now wait for this write.
+    async fn start_saving(&mut self, now: Instant) {
         self.positions.saved_at = now;
         self.positions.new_rooms.clear();
         let changed = self.backlogs.take_changed_positions();
-        let rooms = changed.iter().map(|(room, _)| room.clone()).collect();
-        self.positions.writing = (rooms, std::mem::take(&mut self.positions.waiting));
+        self.positions.rooms_of_write = changed.iter().map(|(room, _)| room.clone()).collect();
+        self.positions.senders_of_write = std::mem::take(&mut self.positions.waiting);
         if let Err(error) = self.journal.load_and_create_account().await {
             return self.finish_saving(Err(error));
         }
@@ -197,14 +213,16 @@ impl QueueTask {
         self.positions.write = Some(self.journal.write(changes.collect()));
     }
 
+    /// Ends a save, and releases the senders that have waited for it. The next save repeats a failed one.
     pub(super) fn finish_saving(&mut self, outcome: Result<(), StoreError>) {
         self.positions.write = None;
-        let (rooms, guards) = std::mem::take(&mut self.positions.writing);
+        let rooms = std::mem::take(&mut self.positions.rooms_of_write);
+        let guards = std::mem::take(&mut self.positions.senders_of_write);
         if let Err(error) = &outcome {
             tracing::debug!(queue = %self.queue_jid, %error, "cannot save a peer's positions; retrying");
             self.backlogs.mark_changed(rooms);
         }
-        // Dropping the guards makes the senders retransmit to the newer leader.
+        // If a newer leader has fenced this one, the guards are dropped instead, so that the senders retransmit to it.
         if outcome != Err(StoreError::Fenced) {
             guards.into_iter().for_each(AckGuard::mark_done);
         }
@@ -222,14 +240,15 @@ impl QueueTask {
         }
     }
 
-    /// Makes a room remove an occupant that lacks some of its stanzas (XEP-0045 §18.1.2).
+    /// Makes a room remove an occupant that lacks some of its stanzas (XEP-0045 §18.1.2), by bouncing a groupchat
+    /// message to the room.
     fn leave_room(&self, (room, occupant): &Route) {
         let missed = Envelope::new(StanzaType::Message(MessageType::Groupchat));
         let missed = missed.with_from(room.clone()).with_to(occupant.clone());
         self.router().bounce(&missed, &Condition::RecipientUnavailable.into());
     }
 
-    /// Tells the senders of the stanzas that end with this leadership, and that nobody would retransmit.
+    /// Deals with the stanzas that would be lost when this leadership ends, because nobody would retransmit them.
     pub(super) fn report_unsent(&mut self) {
         let mut unsent = self.window.take_unsent();
         for (route, backlog) in self.backlogs.take_all() {
@@ -239,20 +258,26 @@ impl QueueTask {
             unsent.extend(backlog.stanzas().cloned());
         }
         unsent.retain(|stanza| !self.has_durable_position(stanza));
+        self.replace_unsent(unsent);
+    }
+
+    /// Makes up for each unsent stanza. Presence is requested again, other state is dropped, an occupant that misses a
+    /// room's stanza is removed from the room, and all else is forwarded to the next leader.
+    fn replace_unsent(&self, unsent: Vec<Arc<Envelope>>) {
         let mut probes = BTreeSet::<(Jid, Jid)>::new();
         for stanza in unsent {
-            let Some((from, to)) = stanza.from.clone().zip(stanza.to.clone()) else { continue };
-            match stanza.kind {
-                // A newer presence may overtake this one, so its sender is asked for the current one.
-                StanzaType::Presence(_) if is_state(&stanza) => {
-                    let from = if is_room_traffic(&stanza) { from } else { from.to_bare().into() };
-                    probes.insert((to, from));
+            let Some(from) = stanza.from.clone() else { continue };
+            let Some(to) = stanza.to.clone() else { continue };
+            if is_state(&stanza) {
+                if matches!(stanza.kind, StanzaType::Presence(_)) {
+                    // A newer presence may overtake this one, so its sender is asked for the current one.
+                    let probed = if is_room_traffic(&stanza) { from } else { from.to_bare().into() };
+                    probes.insert((to, probed));
                 }
-                _ if is_state(&stanza) => {}
-                _ if is_room_traffic(&stanza) && self.is_from_service(&stanza) && !is_removal_from_room(&stanza) => {
-                    self.leave_room(&(from.to_bare(), to));
-                }
-                _ => self.leader.forward_to_next_leader(RoutedStanza::untracked(Arc::clone(&stanza))),
+            } else if is_room_traffic(&stanza) && self.is_from_service(&stanza) && !is_removal_from_room(&stanza) {
+                self.leave_room(&(from.to_bare(), to));
+            } else {
+                self.leader.forward_to_next_leader(RoutedStanza::untracked(Arc::clone(&stanza)));
             }
         }
         for (from, to) in probes {

@@ -18,9 +18,9 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, StanzaError};
 
 use super::backlogs::{PeerBacklogs, route_of};
-use super::journal::Journal;
+use super::journal::{CompletedWrite, Journal};
 use super::positions::StoredPositions;
-use super::window::{SendWindow, State, WindowEntry};
+use super::window::{SendWindow, State, UNSTORED_POSITION, WindowEntry};
 use super::{PeerQueueLeader, PeerStatus, PendingManagerCall};
 use crate::clock;
 use crate::routing::backlog::is_removal_from_room;
@@ -55,7 +55,10 @@ const BOUNCES_PER_TICK_MAX: usize = 256;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 /// The most events, or completed writes, that one turn of the task's loop handles.
 const ITEMS_PER_TURN_MAX: usize = 1024;
+/// Every server accepts stanzas of this size (RFC 6120 §13.12).
+const ALWAYS_ACCEPTED_STANZA_BYTES: usize = 10_000;
 
+/// An input of a queue's task.
 pub(super) enum Event {
     Stanza(RoutedStanza),
     Poll(PendingManagerCall, QueuePoll),
@@ -71,8 +74,10 @@ pub(super) enum Event {
     Wake,
 }
 
+/// A stream to the peer. A connection manager holds it, and polls the queue for batches to write to it.
 pub(super) struct Stream {
     id: u64,
+    /// The random number that the queue gave the stream when it took the queue. The stream's polls must repeat it.
     lease: u64,
     /// The number of the last batch sent to this stream.
     last_sent_batch: u64,
@@ -83,6 +88,14 @@ pub(super) struct Stream {
     pending_poll: Option<PendingManagerCall>,
 }
 
+/// An attempt to connect that a manager was asked to make.
+struct PendingDial {
+    manager: Arc<ManagerHandle>,
+    started_at: Instant,
+    _permit: Permit<String>,
+}
+
+/// The state of one peer's queue.
 pub(super) struct QueueTask {
     pub(super) leader: Arc<dyn PeerQueueLeader>,
     pub(super) queue_jid: BareJid,
@@ -97,7 +110,8 @@ pub(super) struct QueueTask {
     /// The stanzas that have bounced, but must wait in the journal instead.
     to_store: Vec<Arc<Envelope>>,
     pub(super) streams: Vec<Stream>,
-    pending_dial: Option<(Arc<ManagerHandle>, Instant, Permit<String>)>,
+    pending_dial: Option<PendingDial>,
+    /// Whether an administrator has requested an attempt to connect.
     wants_dial: bool,
     /// Consecutive connection attempts after which the peer acknowledged nothing.
     consecutive_failures: u32,
@@ -106,7 +120,8 @@ pub(super) struct QueueTask {
     /// When the last attempt failed or the last stream ended.
     disconnected_at: Instant,
     retry_at: Instant,
-    /// Messages that were queued before this time are bounced, because the peer does not exist.
+    /// Messages that were queued before this time, in milliseconds, are bounced, because the peer does not exist. 0
+    /// bounces none.
     bounce_queued_before: u64,
     last_active_at: Instant,
     ticked_at: Instant,
@@ -114,6 +129,7 @@ pub(super) struct QueueTask {
     connection_trace: ConnectionLog,
 }
 
+/// Runs a queue until the leadership ends, or until the queue has been idle for `IDLE_TIMEOUT`.
 pub(super) async fn run(
     leader: Arc<dyn PeerQueueLeader>,
     queue_jid: BareJid,
@@ -121,30 +137,7 @@ pub(super) async fn run(
     status: Arc<Mutex<PeerStatus>>,
 ) {
     let (sender, mut completions) = mpsc::unbounded_channel();
-    let now = clock::monotonic_now();
-    let mut task = QueueTask {
-        journal: Journal::new(leader.clone(), queue_jid.clone(), sender),
-        disconnected_at: leader.quorum_held_since(),
-        leader: leader.clone(),
-        queue_jid,
-        window: SendWindow::default(),
-        backlogs: PeerBacklogs::default(),
-        positions: StoredPositions::new(now),
-        has_stored_queue: false,
-        is_stalled: false,
-        to_store: Vec::new(),
-        streams: Vec::new(),
-        pending_dial: None,
-        wants_dial: false,
-        consecutive_failures: 0,
-        unreachable_since: None,
-        retry_at: now,
-        bounce_queued_before: 0,
-        last_active_at: now,
-        ticked_at: now,
-        incoming_auth_method: None,
-        connection_trace: ConnectionLog::default(),
-    };
+    let mut task = QueueTask::new(&leader, queue_jid, sender);
     while !leader.peer_queues().leadership_ended.is_cancelled() {
         let is_quiet = task.is_empty() && task.pending_dial.is_none();
         let mut new_events = Vec::new();
@@ -163,11 +156,12 @@ pub(super) async fn run(
         }
         Box::pin(task.drive_queue()).await;
         *status.lock() = task.status();
-        let is_idle = task.streams.is_empty() && task.is_empty();
-        if is_idle
-            && clock::monotonic_now() > task.last_active_at + IDLE_TIMEOUT
-            && task.journal.remove_placeholder_account().await.is_ok()
-        {
+        if !task.has_idled_out() {
+            continue;
+        }
+        let removal = task.journal.remove_placeholder_account().await;
+        if removal.is_ok() {
+            // Events are sent under this lock, so none can arrive between the check and the queue's removal.
             let mut queues = leader.peer_queues().queues.lock();
             if events.is_empty() {
                 queues.remove(&task.queue_jid);
@@ -175,11 +169,13 @@ pub(super) async fn run(
             }
         }
     }
+    // The leadership has ended. The polls, stanzas and events that are left go to the next leader.
     events.close();
-    task.streams
-        .drain(..)
-        .filter_map(|stream| stream.pending_poll)
-        .for_each(|caller| caller.redirect(leader.peer_queues()));
+    for stream in task.streams.drain(..) {
+        if let Some(caller) = stream.pending_poll {
+            caller.redirect(leader.peer_queues());
+        }
+    }
     while task.journal.pending_writes > 0
         && let Some(written) = completions.recv().await
     {
@@ -196,10 +192,42 @@ pub(super) fn random_u128() -> u128 {
 }
 
 impl QueueTask {
+    fn new(
+        leader: &Arc<dyn PeerQueueLeader>,
+        queue_jid: BareJid,
+        completions: mpsc::UnboundedSender<Box<CompletedWrite>>,
+    ) -> Self {
+        let now = clock::monotonic_now();
+        Self {
+            journal: Journal::new(leader.clone(), queue_jid.clone(), completions),
+            disconnected_at: leader.quorum_held_since(),
+            leader: leader.clone(),
+            queue_jid,
+            window: SendWindow::default(),
+            backlogs: PeerBacklogs::default(),
+            positions: StoredPositions::new(now),
+            has_stored_queue: false,
+            is_stalled: false,
+            to_store: Vec::new(),
+            streams: Vec::new(),
+            pending_dial: None,
+            wants_dial: false,
+            consecutive_failures: 0,
+            unreachable_since: None,
+            retry_at: now,
+            bounce_queued_before: 0,
+            last_active_at: now,
+            ticked_at: now,
+            incoming_auth_method: None,
+            connection_trace: ConnectionLog::default(),
+        }
+    }
+
     pub(super) fn is_component(&self) -> bool {
         self.queue_jid.local().is_none()
     }
 
+    /// Whether the peer is a component that has had no stream for `COMPONENT_GRACE`.
     pub(super) fn is_absent_component(&self) -> bool {
         self.is_component()
             && self.streams.is_empty()
@@ -230,6 +258,11 @@ impl QueueTask {
             && !has_unsaved_positions
     }
 
+    /// Whether the queue has no stream and no work, and its last event was more than `IDLE_TIMEOUT` ago.
+    fn has_idled_out(&self) -> bool {
+        self.streams.is_empty() && self.is_empty() && clock::monotonic_now() > self.last_active_at + IDLE_TIMEOUT
+    }
+
     async fn handle(&mut self, event: Event) {
         let now = clock::monotonic_now();
         self.last_active_at = now;
@@ -253,6 +286,7 @@ impl QueueTask {
                     tracing::debug!(queue = %self.queue_jid, %error, "cannot index a peer's queue; the next leader will");
                 }
             }
+            // Another attempt has succeeded meanwhile.
             Event::DialFailed { .. } => {}
         }
     }
@@ -261,51 +295,76 @@ impl QueueTask {
     fn handle_poll(&mut self, caller: PendingManagerCall, poll: QueuePoll) {
         self.drop_lost_streams();
         if let Some(at) = self.streams.iter().position(|stream| stream.id == poll.stream_id) {
-            let stream = &mut self.streams[at];
-            let is_current = stream.lease == poll.lease;
+            let stream = &self.streams[at];
+            let has_current_lease = stream.lease == poll.lease;
             let has_received_all_batches = stream.last_sent_batch == poll.last_received_batch;
-            if is_current && poll.last_acked_batch > stream.last_acked_batch {
-                stream.last_acked_batch = poll.last_acked_batch;
-                self.consecutive_failures = 0;
-                let is_done = |entry: &WindowEntry| match entry.state {
-                    State::Sent { stream_id, batch_number } => {
-                        stream_id == poll.stream_id && batch_number <= poll.last_acked_batch
-                    }
-                    State::Writing | State::Ready => false,
-                };
-                let sent = self.remove_matching(is_done);
-                self.confirm_room_messages(&sent);
-                self.router().metrics.peers.count_stanzas("sent", sent.len());
+            if has_current_lease && poll.last_acked_batch > stream.last_acked_batch {
+                self.apply_acks(at, &poll);
             }
-            if is_current && has_received_all_batches && !poll.is_closed {
-                self.window.release_received(poll.stream_id);
-                let stream = &mut self.streams[at];
-                stream.polled_at = clock::monotonic_now();
-                stream.manager = caller.manager.clone();
-                if poll.is_busy {
-                    let batch_number = stream.last_sent_batch;
-                    return caller.reply(PeerReply { lease: stream.lease, batch_number, ..PeerReply::default() });
-                }
-                stream.pending_poll = Some(caller);
-                return;
+            if has_current_lease && has_received_all_batches && !poll.is_closed {
+                return self.accept_poll(at, caller, &poll);
             }
             // The stream has ended, or a reply to one of its polls was lost. In the second case the stream gets a new
             // lease on the queue, and its unacknowledged stanzas are sent again.
-            let largest = self.drop_stream(at);
-            // RFC 6120 §13.12: every server accepts stanzas of 10,000 bytes. If the peer has ended the stream over a
-            // larger stanza, sending that stanza again would end each new stream too.
-            if let Some(oversized) = largest.filter(|it| poll.is_rejected && it.stanza.estimated_size() > 10_000) {
-                self.remove_matching(|item| Arc::ptr_eq(&item.queued_stanza.stanza, &oversized.stanza));
-                self.router().metrics.peers.count_stanzas("bounced", 1);
-                if let Some(error) = size_limit_error(&oversized.stanza) {
-                    self.router().send_generated(Arc::new(error));
-                }
+            let largest_unacked = self.drop_stream(at);
+            if poll.is_rejected
+                && let Some(largest) = largest_unacked
+            {
+                self.bounce_if_oversized(&largest.stanza);
             }
         }
         let streams_max = if self.is_component() { COMPONENT_INSTANCES_MAX } else { 1 };
         if poll.is_closed || self.streams.len() >= streams_max {
+            // The default reply grants no lease.
             return caller.reply(PeerReply::default());
         }
+        self.grant_lease(caller, poll);
+    }
+
+    /// Removes the stanzas of the batches that the peer has acked on the stream at index `at`.
+    fn apply_acks(&mut self, at: usize, poll: &QueuePoll) {
+        self.streams[at].last_acked_batch = poll.last_acked_batch;
+        self.consecutive_failures = 0;
+        let is_acked = |entry: &WindowEntry| match entry.state {
+            State::Sent { stream_id, batch_number } => {
+                stream_id == poll.stream_id && batch_number <= poll.last_acked_batch
+            }
+            State::Writing | State::Ready => false,
+        };
+        let sent = self.remove_matching(is_acked);
+        self.confirm_room_messages(&sent);
+        self.router().metrics.peers.count_stanzas("sent", sent.len());
+    }
+
+    /// Keeps the poll of the stream at index `at` for the next batch. A busy stream gets an empty reply at once.
+    fn accept_poll(&mut self, at: usize, caller: PendingManagerCall, poll: &QueuePoll) {
+        self.window.release_received(poll.stream_id);
+        let stream = &mut self.streams[at];
+        stream.polled_at = clock::monotonic_now();
+        stream.manager = caller.manager.clone();
+        if poll.is_busy {
+            let batch_number = stream.last_sent_batch;
+            caller.reply(PeerReply { lease: stream.lease, batch_number, ..PeerReply::default() });
+        } else {
+            stream.pending_poll = Some(caller);
+        }
+    }
+
+    /// Bounces a stanza of a stream that the peer has rejected, if its size may be the cause. Sending that stanza again
+    /// would end each new stream too.
+    fn bounce_if_oversized(&mut self, stanza: &Arc<Envelope>) {
+        if stanza.estimated_size() <= ALWAYS_ACCEPTED_STANZA_BYTES {
+            return;
+        }
+        self.remove_matching(|item| Arc::ptr_eq(&item.queued_stanza.stanza, stanza));
+        self.router().metrics.peers.count_stanzas("bounced", 1);
+        if let Some(error) = size_limit_error(stanza) {
+            self.router().send_generated(Arc::new(error));
+        }
+    }
+
+    /// Adds the polling stream to the queue's streams, and replies with its new lease.
+    fn grant_lease(&mut self, caller: PendingManagerCall, poll: QueuePoll) {
         // The lowest bit is set so that a lease is never 0, the value in a reply that grants none.
         let lease = random_u128() as u64 | 1;
         let manager = caller.manager.clone();
@@ -330,6 +389,7 @@ impl QueueTask {
         caller.reply(PeerReply { lease, ..PeerReply::default() });
     }
 
+    /// Advances the occupants' positions past the acked stanzas that carry an id of their room's store.
     fn confirm_room_messages(&mut self, sent: &[QueuedStanza]) {
         for stanza in sent.iter().map(|it| &it.stanza).filter(|stanza| stanza.stored_id() > 0) {
             if let Some(route) = route_of(stanza) {
@@ -340,9 +400,11 @@ impl QueueTask {
 
     /// Removes a stream, and requeues its unacknowledged stanzas. Returns the largest of them.
     fn drop_stream(&mut self, at: usize) -> Option<QueuedStanza> {
-        let largest = self.window.requeue_unacked(self.streams.remove(at).id);
+        let stream_id = self.streams.remove(at).id;
+        let largest = self.window.requeue_unacked(stream_id);
         self.disconnected_at = clock::monotonic_now();
-        if largest.is_some() {
+        let had_unacked_stanzas = largest.is_some();
+        if had_unacked_stanzas {
             self.back_off();
         }
         largest
@@ -355,15 +417,18 @@ impl QueueTask {
         }
     }
 
+    /// Counts a failure, and sets the time of the next attempt to connect.
     fn back_off(&mut self) {
         self.disconnected_at = clock::monotonic_now();
-        // Traffic causes many attempts in a short outage, and their number must not delay the next one.
+        // Traffic causes many attempts in a short outage, which would drive the delay up. So the delay is also limited
+        // to half of the outage's length.
         let outage = self.unreachable_since.map_or(RETRY_DELAY_MAX, |since| self.disconnected_at - since);
         let delay_max = (outage / 2).clamp(RETRY_DELAY_MAX_WITH_TRAFFIC, RETRY_DELAY_MAX);
         self.retry_at = self.disconnected_at + backoff::delay(TICK_INTERVAL, delay_max, self.consecutive_failures);
         self.consecutive_failures += 1;
     }
 
+    /// Schedules the next attempt, and bounces the stanzas that cannot wait for it.
     fn handle_dial_failure(&mut self, steps: ConnectionLog, is_permanent: bool) {
         let cause = steps.text.lines().last().unwrap_or_default();
         if self.consecutive_failures == 0 {
@@ -378,25 +443,33 @@ impl QueueTask {
             self.bounce_queued_before = clock::now().0 + 1;
             self.bounce_backlogs(&Condition::RemoteServerNotFound.into());
         } else if self.is_unreachable() {
-            self.bounce(&unreachable_error(), |item| item.queued_stanza.position == 0);
+            self.bounce(&unreachable_error(), |item| !item.is_stored());
             self.bounce_backlogs(&unreachable_error());
         }
     }
 
+    /// Removes the matching stanzas from the window and from the journal, and returns them.
     fn remove_matching(&mut self, is_removed: impl FnMut(&WindowEntry) -> bool) -> Vec<QueuedStanza> {
         let removed = self.window.remove_matching(is_removed);
-        let stored = || removed.stanzas.iter().filter(|it| it.position > 0);
-        stored().for_each(|it| self.journal.usage.remove(&it.stanza));
-        self.journal.delete_messages(removed.stored_id_ranges, stored().count());
+        let mut stored_count = 0;
+        for queued in &removed.stanzas {
+            if queued.position != UNSTORED_POSITION {
+                self.journal.usage.remove(&queued.stanza);
+                stored_count += 1;
+            }
+        }
+        self.journal.delete_messages(removed.stored_id_ranges, stored_count);
         removed.stanzas
     }
 
+    /// Bounces the matching stanzas among those that are ready to be sent.
     fn bounce(&mut self, error: &StanzaError, mut is_bounced: impl FnMut(&WindowEntry) -> bool) {
         let stanzas = self.remove_matching(|item| item.state == State::Ready && is_bounced(item));
         for queued in stanzas {
-            match queued.position {
-                0 => self.bounce_stanza(&queued.stanza, error),
-                _ => self.send_bounce(&queued.stanza, error),
+            if queued.position == UNSTORED_POSITION {
+                self.bounce_stanza(&queued.stanza, error);
+            } else {
+                self.send_bounce(&queued.stanza, error);
             }
         }
     }
@@ -428,7 +501,8 @@ impl QueueTask {
         if now >= self.ticked_at + TICK_INTERVAL {
             self.ticked_at = now;
             self.expire_stanzas();
-            self.is_stalled = self.window.release_overdue(now) || (self.is_stalled && self.window.has_unsent());
+            let had_overdue_senders = self.window.release_overdue(now);
+            self.is_stalled = had_overdue_senders || (self.is_stalled && self.window.has_unsent());
         }
         for stanza in std::mem::take(&mut self.to_store) {
             self.enqueue(RoutedStanza::untracked(stanza)).await;
@@ -437,18 +511,26 @@ impl QueueTask {
             tracing::debug!(queue = %self.queue_jid, %error, "cannot read a peer's backlog; retrying");
         }
         self.save_positions(now).await;
+        self.answer_polls(now);
+        self.dial(now);
+    }
+
+    /// Answers each pending poll for which there is a batch, or which has waited long enough.
+    fn answer_polls(&mut self, now: Instant) {
         // Rendezvous hashing keeps a sender's stanzas going to the same instance of a component while other instances
         // connect and disconnect.
         let ids: Vec<_> = self.streams.iter().map(|stream| stream.id).collect();
-        let chosen = |queued: &QueuedStanza| {
+        let chosen_stream = |queued: &QueuedStanza| {
             let sender = queued.stanza.from.as_ref().map_or("", |from| from.bare_str());
             ids.iter().copied().max_by_key(|id| digest128(&[&id.to_be_bytes(), sender.as_bytes()]))
         };
         for stream in self.streams.iter_mut().filter(|stream| stream.pending_poll.is_some()) {
-            let stanzas = self.window.take_batch(stream.id, stream.last_sent_batch + 1, |it| {
-                ids.len() == 1 || chosen(it) == Some(stream.id)
-            });
-            stream.last_sent_batch += u64::from(!stanzas.is_empty());
+            let stream_id = stream.id;
+            let is_for_stream = |queued: &QueuedStanza| ids.len() == 1 || chosen_stream(queued) == Some(stream_id);
+            let stanzas = self.window.take_batch(stream_id, stream.last_sent_batch + 1, is_for_stream);
+            if !stanzas.is_empty() {
+                stream.last_sent_batch += 1;
+            }
             let awaits_ack = stream.last_acked_batch < stream.last_sent_batch;
             let poll_timeout = if awaits_ack { TICK_INTERVAL / 2 } else { POLL_TIMEOUT };
             let is_due = now >= stream.polled_at + poll_timeout;
@@ -463,67 +545,98 @@ impl QueueTask {
                 });
             }
         }
-        self.dial(now);
     }
 
     /// Bounces the stanzas whose peer is absent or does not exist, and those that have waited too long for a stream.
     fn expire_stanzas(&mut self) {
-        let now = clock::now().0;
-        let timeout = self.router().engine().settings().peers.queue_timeout.as_millis() as u64;
-        let (error, refused_until) = match self.bounce_queued_before {
-            _ if self.is_absent_component() => (component_absent_error(), u64::MAX),
-            until if self.window.oldest_queued_at().is_some_and(|oldest| oldest.0 < until) => {
-                (Condition::RemoteServerNotFound.into(), until)
-            }
-            _ => (unreachable_error(), 0),
-        };
+        let now_ms = clock::now().0;
+        let stored_timeout_ms = self.router().engine().settings().peers.queue_timeout.as_millis() as u64;
+        let (error, refused_before_ms) = self.current_refusal();
         if self.is_absent_component() {
             self.bounce_backlogs(&error);
         }
         let has_stream = !self.streams.is_empty();
         let mut remaining = BOUNCES_PER_TICK_MAX;
         self.bounce(&error, |item| {
-            let timeout = if item.queued_stanza.position > 0 { timeout } else { UNSTORED_STANZA_TIMEOUT_MS };
-            let is_late = remaining > 0
-                && (item.queued_at.0 < refused_until || (!has_stream && item.queued_at.0 + timeout < now));
-            remaining -= usize::from(is_late);
-            is_late
+            if remaining == 0 {
+                return false;
+            }
+            let queued_at_ms = item.queued_at.0;
+            let timeout_ms = if item.is_stored() { stored_timeout_ms } else { UNSTORED_STANZA_TIMEOUT_MS };
+            let is_expired = queued_at_ms < refused_before_ms || (!has_stream && queued_at_ms + timeout_ms < now_ms);
+            if is_expired {
+                remaining -= 1;
+            }
+            is_expired
         });
+    }
+
+    /// The error for the stanzas that bounce now, and a time in milliseconds. The stanzas that were queued before that
+    /// time bounce without waiting for their timeout.
+    fn current_refusal(&self) -> (StanzaError, u64) {
+        const ALL_STANZAS: u64 = u64::MAX;
+        const NO_STANZAS: u64 = 0;
+        if self.is_absent_component() {
+            return (component_absent_error(), ALL_STANZAS);
+        }
+        if self.window.oldest_queued_at().is_some_and(|oldest| oldest.0 < self.bounce_queued_before) {
+            return (Condition::RemoteServerNotFound.into(), self.bounce_queued_before);
+        }
+        (unreachable_error(), NO_STANZAS)
     }
 
     /// Asks a random manager to connect to the peer, if a stream is needed and an attempt is due.
     fn dial(&mut self, now: Instant) {
-        // A manager that has gone says nothing about the peer, so another one is asked at once.
-        self.pending_dial.take_if(|(manager, ..)| manager.is_closed());
-        if self.pending_dial.take_if(|(_, since, _)| now > *since + STREAM_TIMEOUT).is_some() {
-            self.back_off();
-        }
-        let is_needed = self.wants_dial
-            || self.window.oldest_queued_at().is_some_and(|oldest| oldest.0 >= self.bounce_queued_before);
-        if !is_needed
-            || self.is_component()
-            || !self.streams.is_empty()
-            || self.pending_dial.is_some()
-            || now < self.retry_at
-            || self.awaits_inherited_stream()
-        {
+        self.abandon_lost_dial(now);
+        if !self.should_dial(now) {
             return;
         }
         let mut managers = self.router().managers.links();
         managers.retain(|manager| manager.protocol_version >= levels::PEER_CALLS && !manager.is_closed());
-        // Count the connection attempt against the quota of any one sender with queued stanzas. If none has quota left,
-        // the next tick retries.
-        let senders = self.journal.usage.senders().chain(self.window.unstored_usage.senders()).cloned().map(Some);
-        let mut quota_keys = self.wants_dial.then_some(None).into_iter().chain(senders).peekable();
-        let permit = match quota_keys.peek() {
-            Some(_) => quota_keys.find_map(|quota_key| self.router().peer_dial_permits.try_take(quota_key, 1)),
-            None => self.router().peer_dial_permits.try_take(None, 1),
-        };
+        let permit = self.take_dial_permit();
         let random_index = (random_u128() % managers.len().max(1) as u128) as usize;
-        if let Some((manager, permit)) = managers.get(random_index).zip(permit) {
-            manager.send(ToManager::Dial(self.queue_jid.clone()));
-            self.pending_dial = Some((manager.clone(), now, permit));
+        // Without a manager or a permit, the next tick retries.
+        let Some(manager) = managers.get(random_index) else { return };
+        let Some(permit) = permit else { return };
+        manager.send(ToManager::Dial(self.queue_jid.clone()));
+        self.pending_dial = Some(PendingDial { manager: manager.clone(), started_at: now, _permit: permit });
+    }
+
+    /// Gives up the pending attempt to connect if its manager has gone, or if it has timed out.
+    fn abandon_lost_dial(&mut self, now: Instant) {
+        let Some(dial) = &self.pending_dial else { return };
+        if dial.manager.is_closed() {
+            // A manager that has gone says nothing about the peer, so another one is asked at once.
+            self.pending_dial = None;
+        } else if now > dial.started_at + STREAM_TIMEOUT {
+            self.pending_dial = None;
+            self.back_off();
         }
+    }
+
+    /// Whether a stream is needed, and an attempt to connect is due. Components connect to this server themselves.
+    fn should_dial(&self, now: Instant) -> bool {
+        let has_stanzas_to_send =
+            self.window.oldest_queued_at().is_some_and(|oldest| oldest.0 >= self.bounce_queued_before);
+        let needs_stream = (self.wants_dial || has_stanzas_to_send) && !self.is_component() && self.streams.is_empty();
+        let is_due = self.pending_dial.is_none() && now >= self.retry_at;
+        needs_stream && is_due && !self.awaits_inherited_stream()
+    }
+
+    /// Counts an attempt to connect against the quota of any one sender with queued stanzas. An attempt that an
+    /// administrator has requested, or that has no sender, counts against nobody. `None` if no quota is left.
+    fn take_dial_permit(&self) -> Option<Permit<String>> {
+        let permits = &self.router().peer_dial_permits;
+        if self.wants_dial
+            && let Some(permit) = permits.try_take(None, 1)
+        {
+            return Some(permit);
+        }
+        let mut senders = self.journal.usage.senders().chain(self.window.unstored_usage.senders()).peekable();
+        if !self.wants_dial && senders.peek().is_none() {
+            return permits.try_take(None, 1);
+        }
+        senders.find_map(|sender| permits.try_take(Some(sender.clone()), 1))
     }
 
     fn status(&self) -> PeerStatus {

@@ -24,6 +24,7 @@ impl QueueSize {
     }
 }
 
+/// The size of a queue, and of each sender's share of it.
 #[derive(Debug, Default)]
 pub(super) struct QueueUsage {
     pub(super) total: QueueSize,

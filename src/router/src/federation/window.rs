@@ -18,21 +18,23 @@ const STORED_STANZAS_MAX: usize = 4_096;
 const STORED_BYTES_MAX: usize = 2 << 20;
 /// Limits for stanzas that are not stored. Further stanzas are refused (P7).
 const UNSTORED_SIZE_MAX: QueueSize = QueueSize { stanza_count: 32_768, bytes: 16 << 20 };
-/// The bytes of unstored stanzas from which the peer is behind.
+/// The peer is behind once its unstored stanzas have this many bytes.
 const WINDOW_BYTES: usize = 2 << 20;
 /// The size at which a batch ends. A peer acknowledges whole batches, so a slow one needs small ones to show its
 /// progress.
 const BATCH_BYTES: usize = 48 << 10;
+/// The position of a stanza that is not in the journal.
+pub(super) const UNSTORED_POSITION: u64 = 0;
 
+/// How far a stanza in the window has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
     /// The message is being written to the store. Later stanzas are not sent until it is durable.
     Writing,
+    /// The stanza waits for a stream's next batch.
     Ready,
-    Sent {
-        stream_id: u64,
-        batch_number: u64,
-    },
+    /// The stanza went out in a batch that the peer has not acked yet.
+    Sent { stream_id: u64, batch_number: u64 },
 }
 
 pub(super) struct WindowEntry {
@@ -48,6 +50,15 @@ impl WindowEntry {
         Self { queued_stanza, queued_at, state, sender: None }
     }
 
+    /// Whether the journal has the stanza, or is writing it.
+    pub(super) fn is_stored(&self) -> bool {
+        self.queued_stanza.position != UNSTORED_POSITION
+    }
+
+    fn was_sent_on(&self, stream: u64) -> bool {
+        matches!(self.state, State::Sent { stream_id, .. } if stream_id == stream)
+    }
+
     fn release_sender(&mut self) {
         if let Some((guard, _)) = self.sender.take() {
             guard.mark_done();
@@ -60,6 +71,16 @@ impl WindowEntry {
 pub(super) struct RemovedStanzas {
     pub(super) stanzas: Vec<QueuedStanza>,
     pub(super) stored_id_ranges: Vec<(StoredId, StoredId)>,
+}
+
+impl RemovedStanzas {
+    /// Adds a stored message's id to the last range, or starts a new range with it.
+    fn add_stored_id(&mut self, id: StoredId, extends_last_range: bool) {
+        match self.stored_id_ranges.last_mut() {
+            Some((_, end)) if extends_last_range => *end = id,
+            _ => self.stored_id_ranges.push((id, id)),
+        }
+    }
 }
 
 /// The stanzas in memory, oldest first. A stanza's `position` is its id in the journal, or 0 if it is not stored.
@@ -92,7 +113,7 @@ impl SendWindow {
         (stanza_count as usize, bytes as usize)
     }
 
-    /// Whether the peer is behind. `send_window` is the number of stanzas from which it is.
+    /// Whether the peer is behind: its unstored stanzas have reached the number `send_window`, or `WINDOW_BYTES`.
     pub(super) fn is_beyond(&self, send_window: usize) -> bool {
         let (count, bytes) = self.unstored();
         count >= send_window || bytes >= WINDOW_BYTES
@@ -113,19 +134,22 @@ impl SendWindow {
 
     /// Releases the senders of the stanzas that a stream's manager has.
     pub(super) fn release_received(&mut self, stream: u64) {
-        let sent =
-            self.items.iter_mut().filter(|it| matches!(it.state, State::Sent { stream_id, .. } if stream_id == stream));
-        sent.for_each(WindowEntry::release_sender);
+        for entry in &mut self.items {
+            if entry.was_sent_on(stream) {
+                entry.release_sender();
+            }
+        }
     }
 
     /// Releases the senders that have waited long enough. Returns whether there were any.
     pub(super) fn release_overdue(&mut self, now: Instant) -> bool {
-        let overdue =
-            self.items.iter_mut().filter(|it| it.sender.as_ref().is_some_and(|(_, deadline)| now >= *deadline));
         let mut has_released = false;
-        for entry in overdue {
-            entry.release_sender();
-            has_released = true;
+        for entry in &mut self.items {
+            let is_overdue = entry.sender.as_ref().is_some_and(|(_, deadline)| now >= *deadline);
+            if is_overdue {
+                entry.release_sender();
+                has_released = true;
+            }
         }
         has_released
     }
@@ -137,13 +161,13 @@ impl SendWindow {
     /// Empties the window, and returns the stanzas that no manager, store or sender has.
     pub(super) fn take_unsent(&mut self) -> Vec<Arc<Envelope>> {
         let unsent = std::mem::take(self).items.into_iter().filter(|it| it.state == State::Ready);
-        let only_here = unsent.filter(|it| it.queued_stanza.position == 0 && it.sender.is_none());
+        let only_here = unsent.filter(|it| !it.is_stored() && it.sender.is_none());
         only_here.map(|it| it.queued_stanza.stanza).collect()
     }
 
     pub(super) fn push(&mut self, item: WindowEntry) {
         self.size_bytes += item.queued_stanza.stanza.estimated_size();
-        if item.queued_stanza.position == 0 {
+        if !item.is_stored() {
             self.unstored_usage.add(&item.queued_stanza.stanza);
         }
         self.items.push_back(item);
@@ -151,9 +175,11 @@ impl SendWindow {
 
     /// Marks the messages up to this position as durable.
     pub(super) fn mark_written(&mut self, position: u64) {
-        let written =
-            self.items.iter_mut().filter(|it| it.state == State::Writing && it.queued_stanza.position <= position);
-        written.for_each(|item| item.state = State::Ready);
+        for entry in &mut self.items {
+            if entry.state == State::Writing && entry.queued_stanza.position <= position {
+                entry.state = State::Ready;
+            }
+        }
     }
 
     /// Returns the next batch of ready stanzas that match `is_for_stream`, and marks them as sent on `stream`.
@@ -165,7 +191,8 @@ impl SendWindow {
     ) -> Vec<QueuedStanza> {
         let mut taken = Vec::new();
         let mut bytes = 0;
-        // A sender's stanzas wait while another instance of a component may fail to take its earlier ones.
+        // A component may have several streams. While a sender has unacked stanzas on another stream, its later stanzas
+        // wait, because that stream may fail and the earlier ones would then arrive out of order.
         let mut senders_elsewhere = BTreeSet::new();
         for item in self.items.iter_mut().take_while(|it| it.state != State::Writing) {
             let sender = || item.queued_stanza.stanza.sender_bare_jid();
@@ -192,42 +219,44 @@ impl SendWindow {
 
     /// Marks a stream's unacknowledged stanzas as ready to be sent again. Returns the largest of them.
     pub(super) fn requeue_unacked(&mut self, stream: u64) -> Option<QueuedStanza> {
-        let unacked = self
-            .items
-            .iter_mut()
-            .filter(|it| matches!(it.state, State::Sent { stream_id: holder, .. } if holder == stream));
-        let released = unacked.map(|item| {
-            item.state = State::Ready;
-            &item.queued_stanza
-        });
-        released.max_by_key(|queued| queued.stanza.estimated_size()).cloned()
+        let mut largest: Option<&QueuedStanza> = None;
+        for entry in &mut self.items {
+            if !entry.was_sent_on(stream) {
+                continue;
+            }
+            entry.state = State::Ready;
+            let size = entry.queued_stanza.stanza.estimated_size();
+            if largest.is_none_or(|queued| size >= queued.stanza.estimated_size()) {
+                largest = Some(&entry.queued_stanza);
+            }
+        }
+        largest.cloned()
     }
 
     /// Removes the matching stanzas and releases their senders. Consecutive stored messages form one range of ids.
     pub(super) fn remove_matching(&mut self, mut is_removed: impl FnMut(&WindowEntry) -> bool) -> RemovedStanzas {
         let mut removed = RemovedStanzas::default();
-        let mut is_in_range = false;
+        let mut was_previous_stored_removed = false;
         self.items.retain_mut(|item| {
-            let should_remove = is_removed(item);
-            let position = StoredId(item.queued_stanza.position);
-            if position.0 > 0 {
-                match removed.stored_id_ranges.last_mut() {
-                    Some((_, end)) if should_remove && is_in_range => *end = position,
-                    _ if should_remove => removed.stored_id_ranges.push((position, position)),
-                    _ => {}
+            if !is_removed(item) {
+                if item.is_stored() {
+                    was_previous_stored_removed = false;
                 }
-                is_in_range = should_remove;
+                return true;
             }
-            if should_remove {
-                item.release_sender();
-                self.size_bytes -= item.queued_stanza.stanza.estimated_size();
-                if position.0 == 0 {
-                    self.unstored_usage.remove(&item.queued_stanza.stanza);
-                }
-                removed.stanzas.push(item.queued_stanza.clone());
+            if item.is_stored() {
+                removed.add_stored_id(StoredId(item.queued_stanza.position), was_previous_stored_removed);
+                was_previous_stored_removed = true;
             }
-            !should_remove
+            item.release_sender();
+            self.size_bytes -= item.queued_stanza.stanza.estimated_size();
+            if !item.is_stored() {
+                self.unstored_usage.remove(&item.queued_stanza.stanza);
+            }
+            removed.stanzas.push(item.queued_stanza.clone());
+            false
         });
+        // An empty window frees its buffer.
         if self.items.is_empty() {
             self.items = VecDeque::new();
         }
