@@ -68,7 +68,8 @@ impl Inspection {
             self.usage.count_message(shard, session, stanza);
         }
         if self.stanza_tracer.is_active() {
-            self.stanza_tracer.record(session, true, stanza);
+            let is_from_client = true;
+            self.stanza_tracer.record(session, is_from_client, stanza);
         }
     }
 }

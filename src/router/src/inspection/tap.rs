@@ -40,6 +40,7 @@ struct Trace {
 /// Records the structure of the stanzas of traced accounts, for a limited time.
 #[derive(Debug, Default)]
 pub struct StanzaTracer {
+    /// Whether any trace may be running. Callers check this before they take the lock to record a stanza.
     is_active: AtomicBool,
     traces: Mutex<BTreeMap<String, Trace>>,
 }
@@ -71,6 +72,7 @@ impl StanzaTracer {
         self.is_active.load(Ordering::Relaxed)
     }
 
+    /// Records a stanza if its account is traced. Also clears `is_active` once all traces have ended.
     pub(crate) fn record(&self, session: &FullJid, is_from_client: bool, stanza: &Envelope) {
         let mut traces = self.traces.lock();
         let now = clock::monotonic_now();
@@ -88,16 +90,22 @@ impl StanzaTracer {
     }
 }
 
-fn to_redacted_xml(stanza: &Envelope) -> String {
-    fn copy_structure(element: &Element, budget: &mut usize) -> Element {
-        let mut copy = Element::new(element.namespace(), element.name());
-        for child in element.children() {
-            let Some(remaining) = budget.checked_sub(1) else { break };
-            *budget = remaining;
-            copy.push(copy_structure(child, budget));
+/// Copies an element without attributes, and with an ellipsis for its text. Each copied descendant takes one from
+/// `budget`, and the rest is left out.
+fn copy_structure(element: &Element, budget: &mut usize) -> Element {
+    let mut copy = Element::new(element.namespace(), element.name());
+    for child in element.children() {
+        if *budget == 0 {
+            break;
         }
-        if element.text().trim().is_empty() { copy } else { copy.with_text("…") }
+        *budget -= 1;
+        copy.push(copy_structure(child, budget));
     }
+    if element.text().trim().is_empty() { copy } else { copy.with_text("…") }
+}
+
+/// A stanza's structure with its routing attributes. Empty if the stanza cannot be parsed.
+fn to_redacted_xml(stanza: &Envelope) -> String {
     let Ok(element) = stanza.to_element() else { return String::new() };
     let mut element_budget = ELEMENTS_PER_STANZA_MAX;
     let mut copy = copy_structure(&element, &mut element_budget);

@@ -34,11 +34,17 @@ fn increment_count(map: &mut HashMap<Box<str>, u64>, key: &str) {
 }
 
 impl UsageCounters {
+    /// The counts that a shard's traffic is added to.
+    fn stripe(&self, shard: ShardId) -> &Mutex<UsageCounts> {
+        &self.0[shard.0 as usize % LOCK_STRIPES]
+    }
+
+    /// Counts a message with a body, unless an earlier leader may have processed it.
     pub(super) fn count_message(&self, shard: ShardId, sender: &FullJid, stanza: &Envelope) {
         if !stanza.flags.has(Flags::BODY) || stanza.flags.has(Flags::MAYBE_APPLIED) {
             return;
         }
-        let mut counts = self.0[shard.0 as usize % LOCK_STRIPES].lock();
+        let mut counts = self.stripe(shard).lock();
         increment_count(&mut counts.messages_by_domain, sender.domain());
         if let (StanzaType::Message(MessageType::Groupchat), Some(room)) = (stanza.kind, &stanza.to) {
             increment_count(&mut counts.messages_by_room, room.bare_str());
@@ -46,7 +52,7 @@ impl UsageCounters {
     }
 
     pub(crate) fn count_login(&self, shard: ShardId, account: &BareJid) {
-        increment_count(&mut self.0[shard.0 as usize % LOCK_STRIPES].lock().logins, account.as_str());
+        increment_count(&mut self.stripe(shard).lock().logins, account.as_str());
     }
 
     /// Returns and resets the counts since the last call, as one `UsageCounts` per lock stripe.
