@@ -30,6 +30,7 @@ use crate::time_slice::TimeSlice;
 
 const FRAMES_PER_READ: usize = 256;
 
+/// Serves one link of a connection manager until it closes. `peer` is the name in the manager's certificate.
 pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<String>) {
     let Some(ToRouter::Hello { manager, version, slot }) = link.receiver.recv().await else {
         tracing::warn!(?peer, "closing a connection manager's link that did not begin with a hello frame");
@@ -57,7 +58,8 @@ pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<Strin
         let wants_receipts = !router.config.is_single_node();
         let mut handle = ManagerHandle::new(manager, link.sender, wants_receipts)
             .with_version_and_counter(version, router.metrics.new_copy_counter());
-        if slot.size > 0 {
+        let is_pooled = slot.size > 0;
+        if is_pooled {
             handle.slot = PoolSlot { size: slot.size.clamp(pool_size(), POOL_SIZE_MAX), ..slot };
         }
         AttachedLink::new(&router, Arc::new(handle))
@@ -79,12 +81,13 @@ struct AttachedLink<'a> {
 }
 
 impl<'a> AttachedLink<'a> {
+    /// Sends the welcome frame, and registers the link.
     fn new(router: &'a Arc<Router>, handle: Arc<ManagerHandle>) -> Self {
         let routes = || (router.layout_generation(), router.routers(), router.leaders());
         let before = routes();
         handle.send(welcome_frame(router, &handle));
         router.managers.attach(handle.clone(), clock::monotonic_now());
-        // Only attached links are told of changes, and another thread may have made one since the welcome.
+        // Another thread may have changed the routes after the welcome, and has told only the links that were attached.
         if before != routes() {
             handle.send(welcome_frame(router, &handle));
         }
@@ -101,29 +104,36 @@ impl<'a> AttachedLink<'a> {
         };
         self.router.active_shard_leaders().iter().map(in_shard).sum()
     }
-}
 
-impl Drop for AttachedLink<'_> {
-    fn drop(&mut self) {
+    /// Closes and unregisters the link. Each stanza in flight returns to its session's outbox, or is routed again.
+    fn detach_and_recover_in_flight(&self) {
         let in_flight = self.handle.mark_closed();
         self.router.managers.detach(&self.handle, clock::monotonic_now());
-        let mut leaders = self.router.all_shard_leaders();
-        // Returns the in-flight stanzas' guards to their outboxes, and keeps the leaders that have taken them.
-        leaders.retain(|leader| {
-            self.handle.slot.covers(leader.shard) && leader.delivery.on_link_lost(&self.handle, &in_flight)
-        });
-        leaders.iter().for_each(|leader| leader.state.group.hasten());
+        let mut affected_leaders = Vec::new();
+        for leader in self.router.all_shard_leaders() {
+            if !self.handle.slot.covers(leader.shard) {
+                continue;
+            }
+            let has_taken_guards = leader.delivery.on_link_lost(&self.handle, &in_flight);
+            if has_taken_guards {
+                affected_leaders.push(leader);
+            }
+        }
+        for leader in &affected_leaders {
+            leader.state.group.hasten();
+        }
         for lost in in_flight {
-            if leaders.iter().any(|leader| leader.delivery.was_sent_in_this_term(&lost)) {
+            let is_back_in_outbox = affected_leaders.iter().any(|leader| leader.delivery.was_sent_in_this_term(&lost));
+            if is_back_in_outbox {
                 lost.guard.mark_done()
             } else {
                 self.router.requeue_unconfirmed(lost.shard, lost.stanza, lost.guard)
             }
         }
-        // A pool's links end together.
-        if self.handle.slot.index > 0 {
-            return;
-        }
+    }
+
+    /// Logs that the manager has gone, as a warning if it leaves sessions behind.
+    fn log_detachment(&self) {
         let manager = &self.handle.name;
         let sessions = self.session_count();
         // A manager that shuts down cleanly has already ended its sessions.
@@ -137,14 +147,24 @@ impl Drop for AttachedLink<'_> {
     }
 }
 
+impl Drop for AttachedLink<'_> {
+    fn drop(&mut self) {
+        self.detach_and_recover_in_flight();
+        // A pool's links end together, so only the first one logs.
+        if self.handle.slot.index == 0 {
+            self.log_detachment();
+        }
+    }
+}
+
+/// Writes the queued frames, and the next stanzas of lagging sessions, as the link has room for them.
 async fn write_frames(router: &Arc<Router>, handle: &Arc<ManagerHandle>) {
     while let Some((permit, next)) = handle.next_to_send().await {
         match next {
             NextToSend::Frame(frame) => permit.send(frame),
             NextToSend::Session(session) => {
-                let sent = router
-                    .shard_leader_in_any_phase(session.shard)
-                    .and_then(|leader| leader.delivery.send_next(session.number, handle, permit));
+                let Some(leader) = router.shard_leader_in_any_phase(session.shard) else { continue };
+                let sent = leader.delivery.send_next(session.number, handle, permit);
                 if let Some(guard) = sent {
                     guard.mark_done();
                     handle.mark_lagging(session);
@@ -154,10 +174,15 @@ async fn write_frames(router: &Arc<Router>, handle: &Arc<ManagerHandle>) {
     }
 }
 
+/// Handles the manager's frames in batches, until the link closes.
 async fn read_frames(router: &Arc<Router>, handle: &Arc<ManagerHandle>, receiver: &mut mpsc::Receiver<ToRouter>) {
     let mut frames = Vec::with_capacity(FRAMES_PER_READ);
     let mut slice = TimeSlice::default();
-    while slice.track(pin!(receiver.recv_many(&mut frames, FRAMES_PER_READ))).await > 0 {
+    loop {
+        let frame_count = slice.track(pin!(receiver.recv_many(&mut frames, FRAMES_PER_READ))).await;
+        if frame_count == 0 {
+            return;
+        }
         handle.begin_batch();
         for frame in frames.drain(..) {
             handle_frame(router, handle, frame);
@@ -167,6 +192,7 @@ async fn read_frames(router: &Arc<Router>, handle: &Arc<ManagerHandle>, receiver
     }
 }
 
+/// Passes a frame to the leader of its shard, or to the part of the router that it is for.
 fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRouter) {
     match frame {
         ToRouter::Inbound { session, epoch, sequence, event } => {
@@ -205,25 +231,25 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
         ToRouter::Resume {
             request,
             account,
-            session_number: session,
+            session_number,
             secret_digest,
             handled_count,
             stream,
-            login_description: login,
+            login_description,
             credential_generation,
         } => {
             if let Some(leader) = leader_or_redirect(router, handle, request, &account) {
                 let manager = handle.clone();
-                let attempt = leader.failover.next_resume_attempt();
+                let attempt_number = leader.failover.next_resume_attempt();
                 let resume = ResumeRequest {
-                    attempt_number: attempt,
+                    attempt_number,
                     manager,
                     request,
-                    session_number: session,
+                    session_number,
                     secret_digest,
                     handled_count,
                     stream,
-                    login_data: login,
+                    login_data: login_description,
                     credential_generation,
                 };
                 leader.failover.resume_when_drained(account, resume);
@@ -237,19 +263,11 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
         ToRouter::State { session, epoch, state, is_repeated, is_unresponsive } => {
             let Some(leader) = router.shard_leader_in_any_phase(session.shard) else { return };
             let key = SessionKey { number: session.number, epoch: epoch.0 };
-            if leader.delivery.set_client_state(session.number, epoch, state, is_repeated) {
+            let must_refresh_presence = leader.delivery.set_client_state(session.number, epoch, state, is_repeated);
+            if must_refresh_presence {
                 leader.failover.refresh_presence(key);
             }
-            leader.delivery.set_unresponsive(key, is_unresponsive);
-            if is_unresponsive
-                && state == ClientState::Active
-                && let Some(account) = leader.state.account_of(key)
-            {
-                leader.submit_or_refuse(&account, AccountEvent::Unresponsive(key));
-            }
-            let activity =
-                if state == ClientState::Active && !is_unresponsive { Activity::Active } else { Activity::Inactive };
-            leader.failover.report_activity(key, activity);
+            update_activity(&leader, key, state, is_unresponsive);
         }
         ToRouter::Detached { session, epoch } => handle_detached(router, session, epoch),
         ToRouter::Register { request, account, stanza } => {
@@ -262,19 +280,19 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
             session,
             epoch,
             jid,
-            last_received: received,
-            last_delivered: delivered,
-            last_accepted: accepted,
-            last_sent: sent,
+            last_received,
+            last_delivered,
+            last_accepted,
+            last_sent,
             received_messages,
             high_water_marks,
             ..
         } => {
             let progress = SessionProgress {
-                outbound_received_up_to: received,
-                outbound_delivered_up_to: delivered,
-                inbound_accepted_up_to: accepted,
-                inbound_sent_up_to: sent,
+                outbound_received_up_to: last_received,
+                outbound_delivered_up_to: last_delivered,
+                inbound_accepted_up_to: last_accepted,
+                inbound_sent_up_to: last_sent,
                 received_messages,
                 high_water_marks,
             };
@@ -294,10 +312,7 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
             }
         }
         ToRouter::Relay(report @ Relay { peer_incarnation: Relay::ROUTER_PEER, kind: RelayKind::Request, .. }) => {
-            let response =
-                router.inspection.handler().map(|it| it.handle_manager_report(&handle.name.name, &report.payload));
-            let payload = response.unwrap_or_default();
-            handle.send(ToManager::Relay(Relay { kind: RelayKind::Response, payload, ..report }));
+            answer_report(router, handle, report);
         }
         ToRouter::Relay(relay @ Relay { peer_incarnation: Relay::PAGES_PEER, .. }) => serve_page(router, handle, relay),
         ToRouter::Relay(relay) => router.managers.relay(handle, relay),
@@ -322,6 +337,29 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
     }
 }
 
+/// Records whether a client responds and whether it counts as active. The account is told of an active client that
+/// does not respond.
+fn update_activity(leader: &Arc<ShardLeader>, key: SessionKey, state: ClientState, is_unresponsive: bool) {
+    leader.delivery.set_unresponsive(key, is_unresponsive);
+    let claims_to_be_active = state == ClientState::Active;
+    if is_unresponsive
+        && claims_to_be_active
+        && let Some(account) = leader.state.account_of(key)
+    {
+        leader.submit_or_refuse(&account, AccountEvent::Unresponsive(key));
+    }
+    let activity = if claims_to_be_active && !is_unresponsive { Activity::Active } else { Activity::Inactive };
+    leader.failover.report_activity(key, activity);
+}
+
+/// Answers a manager's periodic report. Without a handler, the answer is empty.
+fn answer_report(router: &Router, handle: &ManagerHandle, report: Relay) {
+    let handler = router.inspection.handler();
+    let response = handler.map(|handler| handler.handle_manager_report(&handle.name.name, &report.payload));
+    let payload = response.unwrap_or_default();
+    handle.send(ToManager::Relay(Relay { kind: RelayKind::Response, payload, ..report }));
+}
+
 /// Answers a request for the account pages in a task. The handler limits the requests in progress. A probe needs no
 /// answer.
 fn serve_page(router: &Router, handle: &Arc<ManagerHandle>, request: Relay) {
@@ -340,8 +378,8 @@ fn serve_page(router: &Router, handle: &Arc<ManagerHandle>, request: Relay) {
     });
 }
 
-/// Returns the leader of the account's shard if it is on this router. Otherwise, redirects the manager. So does a
-/// draining shard, and the manager repeats the request until the new shards have started.
+/// Returns the leader of the account's shard if it is on this router. Otherwise, redirects the manager. The manager
+/// is also redirected while a resharding drains the shard, and repeats the request until the new shards have started.
 fn leader_or_redirect(
     router: &Arc<Router>,
     handle: &ManagerHandle,
@@ -368,6 +406,7 @@ fn handle_inbound(
     let Some(leader) = router.shard_leader_in_any_phase(session.shard) else { return };
     let key = SessionKey { number: session.number, epoch: epoch.0 };
     let Some(sender) = leader.state.session(key) else {
+        // The session is gone already, so its end needs no work and is acked.
         if let InboundEvent::Ended(_) = event {
             handle.queue_accepted_ack(session, epoch, sequence, 0);
         }
@@ -404,6 +443,8 @@ fn handle_detached(router: &Router, session: SessionId, epoch: Epoch) {
     }
 }
 
+/// Handles a manager's announcement of a session to the leader of `term`, and tells the manager whether the session
+/// continues.
 fn handle_announce(
     router: &Arc<Router>,
     handle: &Arc<ManagerHandle>,
@@ -432,7 +473,8 @@ fn handle_announce(
         };
         return leader.submit_or_refuse(jid, AccountEvent::LostSessionAnnounced { session, manager: handle.clone() });
     }
-    if leader.failover.drop_from_manager(key, handle) {
+    let was_dropped = leader.failover.drop_from_manager(key, handle);
+    if was_dropped {
         return;
     }
     match leader.delivery.on_session_announced(key, handle.clone(), progress) {
@@ -446,9 +488,11 @@ fn handle_announce(
     }
 }
 
+/// The frame that tells a manager the layout, the routers and the leaders.
 fn welcome_frame(router: &Router, link: &ManagerHandle) -> ToManager {
     // Read before the number of shards, so that an old number never has the new generation.
     let generation = match router.layout_generation() {
+        // The cluster has never been resharded.
         0 => router.meta_group().map_or(0, |meta| meta.read(|machine| machine.0.bootstrap_generation())),
         resharded => resharded,
     };
@@ -463,6 +507,7 @@ fn welcome_frame(router: &Router, link: &ManagerHandle) -> ToManager {
     }
 }
 
+/// Tells all managers of the current routers, by repeating the welcome frame.
 pub fn send_router_list(router: &Router) {
     for link in router.managers.links() {
         link.send(welcome_frame(router, &link));

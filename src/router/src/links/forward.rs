@@ -29,10 +29,11 @@ const TICK_INTERVAL: Duration = Duration::from_millis(250);
 /// How many ticks a new link spends at most in [`wait_for_known_leadership`].
 const LEADERSHIP_WAIT_TICKS: u32 = 4;
 
-/// The size of the recipients' addresses from which a frame takes no further part. It keeps a frame within a gRPC
-/// message.
+/// Once the addresses of a frame's recipients have this many bytes, no further broadcast part joins the frame. That
+/// keeps the frame within a gRPC message.
 const FRAME_RECIPIENT_BYTES_MAX: usize = 4 << 20;
 
+/// What a link's task reports to the forwarding task.
 enum Event {
     LinkUp(NodeId, mpsc::Sender<ToOwner>),
     LinkDown(NodeId),
@@ -52,10 +53,13 @@ struct Forwarder {
     last_progress_at: HashMap<ShardId, Instant>,
 }
 
+/// Another router, and the link to it.
 #[derive(Default)]
 struct Peer {
+    /// `None` while the link is down.
     sender: Option<mpsc::Sender<ToOwner>>,
     is_connecting: bool,
+    /// Whether the feature level allows one frame to carry the parts of a broadcast for several shards.
     takes_broadcast_parts: bool,
     broadcast_copies: BroadcastCopyCounter,
     last_frame_number: u64,
@@ -73,19 +77,21 @@ struct OpenFrame {
 }
 
 impl Peer {
-    /// Adds an item to the open frame, or begins another frame. Returns `false` if the link is full.
+    /// Adds an item to the open frame, or begins another frame. Either way the item gets the next frame number.
+    /// Returns `false`, without adding the item, if the link is full.
     fn add(&mut self, router: &Router, item: &QueuedForward, shard: ShardId, starts_retransmission: bool) -> bool {
         let (ingress, stanza, recipients, term) = match &item.forward {
             ForwardItem::Single(routed) => (routed.ingress, &routed.stanza, Vec::new(), Term(0)),
-            ForwardItem::Broadcast(it) => (None, &it.stanza, it.recipients.to_vec(), it.term),
+            ForwardItem::Broadcast(part) => (None, &part.stanza, part.recipients.to_vec(), part.term),
         };
         let recipient_bytes = recipients.iter().map(|it| it.as_str().len()).sum();
         // Parts of one broadcast have the same push number. They share a frame if their flags and keys agree too.
         if let Some(open) = &mut self.open_frame
             && let ToOwner::Stanza { stanza: first, further_parts, .. } = &mut open.frame
             && item.push_number > 0
-            && (open.push_number, first.flags, first.dedup_key())
-                == (item.push_number, stanza.flags, stanza.dedup_key())
+            && open.push_number == item.push_number
+            && first.flags == stanza.flags
+            && first.dedup_key() == stanza.dedup_key()
             && open.recipient_bytes < FRAME_RECIPIENT_BYTES_MAX
             && self.takes_broadcast_parts
         {
@@ -93,7 +99,8 @@ impl Peer {
             further_parts.push(BroadcastPart { shard, starts_retransmission, recipients });
         } else {
             self.send_open_frame();
-            if self.sender.as_ref().is_none_or(|sender| sender.capacity() == 0) {
+            let has_room = self.sender.as_ref().is_some_and(|sender| sender.capacity() > 0);
+            if !has_room {
                 return false;
             }
             router.metrics.stanzas_forwarded.inc();
@@ -117,13 +124,14 @@ impl Peer {
     }
 
     fn send_open_frame(&mut self) {
-        if let Some((open, sender)) = self.open_frame.take().zip(self.sender.as_ref()) {
-            // The link had room, and has no other sender. If it has closed, `Event::LinkDown` requeues the items.
-            let _ = sender.try_send(open.frame);
-        }
+        let Some(open) = self.open_frame.take() else { return };
+        let Some(sender) = &self.sender else { return };
+        // The link had room, and has no other sender. If it has closed, `Event::LinkDown` requeues the items.
+        let _ = sender.try_send(open.frame);
     }
 }
 
+/// Forwards the stanzas of the shards that `slot` covers, until the router stops.
 pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>, slot: PoolSlot) {
     let (sender, mut events) = mpsc::channel(4 * BATCH_SIZE);
     let mut task = Forwarder {
@@ -148,8 +156,11 @@ pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>, slot: PoolSlot) {
     }
 }
 
+/// The result of an attempt to send a lane's first item.
 enum SendOutcome {
+    /// The item has left the lane, so the next one can follow.
     Dispatched,
+    /// The lane cannot advance now.
     Blocked,
 }
 
@@ -166,20 +177,25 @@ impl Forwarder {
         shards.append(&mut self.waiting_for_link);
         shards.sort_unstable();
         shards.dedup();
-        // A lane's first item as a key for a min-heap. `None` if the lane is empty or the item was pushed later.
+        // A lane's first item as a key for a min-heap. `None` if the lane is empty or the item was pushed after this
+        // flush began.
         let head = |lanes: &Lanes, shard| {
             let number = lanes.with_lane(shard, |lane| lane.peek().map(|it| it.push_number))?;
             (number <= last_push_number).then_some(Reverse((number, shard)))
         };
         let mut heads = BinaryHeap::from_iter(shards.into_iter().filter_map(|shard| head(&self.lanes, shard)));
         while let Some(Reverse((_, shard))) = heads.pop() {
-            if let SendOutcome::Dispatched = self.send_next(shard) {
-                heads.extend(head(&self.lanes, shard));
+            let outcome = self.send_next(shard);
+            if let SendOutcome::Dispatched = outcome
+                && let Some(next_head) = head(&self.lanes, shard)
+            {
+                heads.push(next_head);
             }
         }
         self.peers.values_mut().for_each(Peer::send_open_frame);
     }
 
+    /// Sends a lane's first item to the shard's leader, on this router or on another one.
     fn send_next(&mut self, shard: ShardId) -> SendOutcome {
         if let Some(local_leader) = self.router.active_shard_leader(shard) {
             return self.submit_next(&local_leader);
@@ -189,13 +205,12 @@ impl Forwarder {
     }
 
     fn submit_next(&mut self, local_leader: &Arc<ShardLeader>) -> SendOutcome {
-        let is_taken = self
-            .lanes
-            .take_next_for_local_leader(&**local_leader)
-            .is_some_and(|forward| local_leader.accept_forward(forward));
+        let Some(forward) = self.lanes.take_next_for_local_leader(&**local_leader) else { return SendOutcome::Blocked };
+        let is_taken = local_leader.accept_forward(forward);
         if is_taken { SendOutcome::Dispatched } else { SendOutcome::Blocked }
     }
 
+    /// Sends a lane's first item on the link to `node`. Starts to connect if that link is down.
     fn forward_next(&mut self, shard: ShardId, node: NodeId) -> SendOutcome {
         let peer = self.peers.entry(node).or_default();
         if peer.sender.is_none() {
@@ -207,7 +222,9 @@ impl Forwarder {
         let destination = Destination { node: Some(node), term: self.router.leader(shard).term };
         self.lanes.with_lane(shard, |lane| {
             let Some(item) = lane.peek_next_for(destination) else { return SendOutcome::Blocked };
-            if !peer.add(&self.router, item, shard, lane.needs_restart_flag(node)) {
+            let starts_retransmission = lane.needs_restart_flag(node);
+            let was_added = peer.add(&self.router, item, shard, starts_retransmission);
+            if !was_added {
                 self.waiting_for_link.push(shard);
                 return SendOutcome::Blocked;
             }
@@ -223,15 +240,14 @@ impl Forwarder {
     fn leader(&self, shard: ShardId) -> Option<NodeId> {
         let own = self.router.node_id();
         if let Some(known) = self.router.leader(shard).node {
-            return Some(known).filter(|node| *node != own);
+            return if known == own { None } else { Some(known) };
         }
-        if self.router.shard_group(shard).is_some() {
+        let has_local_replica = self.router.shard_group(shard).is_some();
+        if has_local_replica {
             return None;
         }
-        let voters = self
-            .router
-            .meta_group()?
-            .read(|machine| machine.0.placement(shard).map_or(Vec::new(), |it| it.voters.clone()));
+        let meta = self.router.meta_group()?;
+        let voters = meta.read(|machine| machine.0.placement(shard).map_or(Vec::new(), |it| it.voters.clone()));
         let is_linked = |node: &NodeId| self.peers.get(node).is_some_and(|peer| peer.sender.is_some());
         voters.iter().copied().find(is_linked).or_else(|| voters.iter().copied().find(|node| *node != own))
     }
@@ -244,30 +260,35 @@ impl Forwarder {
                 peer.broadcast_copies = self.router.metrics.new_copy_counter();
                 self.wake_all();
             }
-            Event::LinkDown(node) => {
-                if let Some(peer) = self.peers.get_mut(&node) {
-                    peer.sender = None;
-                    peer.is_connecting = false;
-                    peer.in_flight.clear();
-                }
-                for shard in self.shards() {
-                    self.lanes.with_lane(shard, |lane| {
-                        lane.in_flight_to(node).for_each(QueuedForward::mark_link_lost);
-                        lane.on_link_lost(node);
-                    });
-                }
-                // Without a local replica, another voter must be asked for the leader.
-                self.router.forget_leader(node);
-            }
+            Event::LinkDown(node) => self.handle_link_down(node),
             Event::Replies(node, answers) => {
                 self.peers.entry(node).or_default().last_reply_at = Some(clock::monotonic_now());
-                answers.into_iter().for_each(|answer| self.handle_reply(node, answer));
+                for answer in answers {
+                    self.handle_reply(node, answer);
+                }
                 // The link may have capacity again. Waking one shard causes a flush, which tries all waiting shards.
                 if let Some(shard) = self.waiting_for_link.first() {
                     self.lanes.wake_shard(*shard);
                 }
             }
         }
+    }
+
+    /// Requeues the items that were in flight on a lost link.
+    fn handle_link_down(&mut self, node: NodeId) {
+        if let Some(peer) = self.peers.get_mut(&node) {
+            peer.sender = None;
+            peer.is_connecting = false;
+            peer.in_flight.clear();
+        }
+        for shard in self.shards() {
+            self.lanes.with_lane(shard, |lane| {
+                lane.in_flight_to(node).for_each(QueuedForward::mark_link_lost);
+                lane.on_link_lost(node);
+            });
+        }
+        // Without a local replica, another voter must be asked for the leader.
+        self.router.forget_leader(node);
     }
 
     fn handle_reply(&mut self, node: NodeId, answer: FromOwner) {
@@ -319,18 +340,24 @@ impl Forwarder {
             }
         }
         self.wake_all();
-        self.lanes.take_deferred_probes().into_iter().for_each(|(from, to)| self.router.send_presence_probe(from, to));
+        for (from, to) in self.lanes.take_deferred_probes() {
+            self.router.send_presence_probe(from, to);
+        }
     }
 
+    /// Bounces a lane's expired items, unless the shard has made progress within the stanza timeout.
     fn expire_queued_forwards(&mut self, shard: ShardId, now: Instant) {
-        // A router that is merely busy gets its stanzas late. Its backlog also outlasts a short loss of the leader.
+        // A lane may wait for a full link whose router still answers. That router is merely busy, so its replies count
+        // as the lane's progress. The recorded time also protects the lane during a short loss of the leader.
         let last_reply_at = self.router.leader(shard).node.and_then(|node| self.peers.get(&node)?.last_reply_at);
         if self.waiting_for_link.contains(&shard)
             && let Some(replied_at) = last_reply_at
         {
             self.last_progress_at.insert(shard, replied_at);
         }
-        if self.last_progress_at.get(&shard).is_some_and(|&at| now < at + queued::STANZA_TIMEOUT) {
+        let has_recent_progress =
+            self.last_progress_at.get(&shard).is_some_and(|&at| now < at + queued::STANZA_TIMEOUT);
+        if has_recent_progress {
             return;
         }
         let is_resolved = self.router.resolve_in_doubt(shard, now);
@@ -341,13 +368,20 @@ impl Forwarder {
         let timeout_error = StanzaError::new(Condition::ResourceConstraint)
             .with_text("The responsible server node does not respond. Try again later.");
         let expired = self.lanes.with_lane(shard, |lane| queued::take_expired(lane, now));
-        expired.into_iter().for_each(|pending| pending.forward.fail(&self.router, &timeout_error));
+        for pending in expired {
+            pending.forward.fail(&self.router, &timeout_error);
+        }
     }
 
     fn wake_all(&mut self) {
-        self.shards().filter(|shard| !self.lanes.is_idle(*shard)).for_each(|shard| self.lanes.wake_shard(shard));
+        for shard in self.shards() {
+            if !self.lanes.is_idle(shard) {
+                self.lanes.wake_shard(shard);
+            }
+        }
     }
 
+    /// Starts the task of a link to `node`, unless one is running. That task ends with `Event::LinkDown`.
     fn connect(&mut self, node: NodeId) {
         let peer = self.peers.entry(node).or_default();
         if peer.is_connecting {
@@ -359,20 +393,7 @@ impl Forwarder {
         let events = self.events.clone();
         self.router.spawn(async move {
             match router.dialers.forward.forward(&info).await {
-                Ok(mut link) => {
-                    wait_for_known_leadership(&router).await;
-                    let layout = router.layout_generation();
-                    let hello = ToOwner::Hello { node: router.node_id(), version: PROTOCOL_VERSION, layout };
-                    if link.sender.send(hello).await.is_ok()
-                        && events.send(Event::LinkUp(node, link.sender)).await.is_ok()
-                    {
-                        tokio::select! {
-                            biased;
-                            () = router.wait_for_other_layout(layout) => {}
-                            () = read_replies(node, &mut link.receiver, &events) => {}
-                        }
-                    }
-                }
+                Ok(mut link) => run_link(&router, node, link.sender, &mut link.receiver, &events).await,
                 Err(error) => {
                     tracing::warn!(%error, router = %info.name, "cannot connect to another router; retrying");
                     tokio::time::sleep(TICK_INTERVAL).await;
@@ -381,6 +402,27 @@ impl Forwarder {
             // Sending fails only when the router stops, because the forwarding task runs until then.
             let _ = events.send(Event::LinkDown(node)).await;
         });
+    }
+}
+
+/// Greets the other router and hands `sender` to the forwarding task. Then reads replies until the link ends or this
+/// router applies a resharding.
+async fn run_link(
+    router: &Router,
+    node: NodeId,
+    sender: mpsc::Sender<ToOwner>,
+    receiver: &mut mpsc::Receiver<FromOwner>,
+    events: &mpsc::Sender<Event>,
+) {
+    wait_for_known_leadership(router).await;
+    let layout = router.layout_generation();
+    let hello = ToOwner::Hello { node: router.node_id(), version: PROTOCOL_VERSION, layout };
+    let Ok(()) = sender.send(hello).await else { return };
+    let Ok(()) = events.send(Event::LinkUp(node, sender)).await else { return };
+    tokio::select! {
+        biased;
+        () = router.wait_for_other_layout(layout) => {}
+        () = read_replies(node, receiver, events) => {}
     }
 }
 
