@@ -16,25 +16,30 @@ use crate::clock;
 /// How long an announcement stays valid. A router repeats its announcement until `meta` has committed the address.
 const ANNOUNCEMENT_TTL: Duration = Duration::from_secs(15);
 
+struct Announcement {
+    address: Arc<str>,
+    expires_at: Instant,
+}
+
 /// The latest announcement of each router.
 #[derive(Default)]
-pub struct AnnouncedAddresses(Mutex<BTreeMap<NodeId, (Arc<str>, Instant)>>);
+pub struct AnnouncedAddresses(Mutex<BTreeMap<NodeId, Announcement>>);
 
 impl AnnouncedAddresses {
     /// Records that `node` is now at `address`.
     pub fn record(&self, node: NodeId, address: &str) {
         let mut announced = self.0.lock();
         let now = clock::monotonic_now();
-        announced.retain(|_, (_, expires)| *expires > now);
-        announced.insert(node, (address.into(), now + ANNOUNCEMENT_TTL));
+        announced.retain(|_, announcement| announcement.expires_at > now);
+        announced.insert(node, Announcement { address: address.into(), expires_at: now + ANNOUNCEMENT_TTL });
     }
 
     /// `router` with its announced address, if there is a current one.
     pub fn with_announced_address(&self, mut router: RouterInfo) -> RouterInfo {
-        if let Some((address, expires)) = self.0.lock().get(&router.node)
-            && *expires > clock::monotonic_now()
+        if let Some(announcement) = self.0.lock().get(&router.node)
+            && announcement.expires_at > clock::monotonic_now()
         {
-            router.address = address.clone();
+            router.address = announcement.address.clone();
         }
         router
     }
@@ -43,6 +48,6 @@ impl AnnouncedAddresses {
     pub fn forget_committed(&self, routers: &[RouterInfo]) {
         let is_committed =
             |node: NodeId, address: &str| routers.iter().any(|it| it.node == node && *it.address == *address);
-        self.0.lock().retain(|node, (address, _)| !is_committed(*node, address));
+        self.0.lock().retain(|node, announcement| !is_committed(*node, &announcement.address));
     }
 }

@@ -106,6 +106,11 @@ const KIND_REMOVE: u32 = 10;
 const KIND_RESET_SHARDS: u32 = 11;
 const KIND_LAYOUT: u32 = 12;
 
+// The values of `RouterEntryMessage::status`.
+const STATUS_STAYING: u32 = 0;
+const STATUS_LEAVING: u32 = 1;
+const STATUS_REPLACED: u32 = 2;
+
 // The first byte of an encoded outcome.
 const OUTCOME_DONE: u8 = 0;
 const OUTCOME_ADMITTED: u8 = 1;
@@ -147,7 +152,9 @@ impl MetaCommand {
                 ..of_kind(KIND_RECOVER)
             },
             MetaCommand::ResetShards { generation, nodes } => {
-                MetaMessage { generation: *generation, ..of_shard(KIND_RESET_SHARDS, &ShardId(0), nodes) }
+                // The command is for all shards, so the decoder ignores this field.
+                let unused_shard = ShardId(0);
+                MetaMessage { generation: *generation, ..of_shard(KIND_RESET_SHARDS, &unused_shard, nodes) }
             }
             MetaCommand::Remove(node) => MetaMessage { node: Some(node.0), ..of_kind(KIND_REMOVE) },
             MetaCommand::Layout(command) => {
@@ -214,15 +221,15 @@ impl MetaOutcome {
     /// # Errors
     /// Fails if the bytes are truncated or hold an unknown outcome.
     pub fn decode(bytes: &[u8]) -> Result<Self, MetaCodecError> {
-        let (kind, number) = bytes.split_first().ok_or(MetaCodecError("an empty outcome".into()))?;
-        let node = || number.try_into().map(|bytes| NodeId(u64::from_be_bytes(bytes)));
-        Ok(match (*kind, node()) {
+        let (kind, number_bytes) = bytes.split_first().ok_or(MetaCodecError("an empty outcome".into()))?;
+        let number = <[u8; 8]>::try_from(number_bytes).map(u64::from_be_bytes);
+        Ok(match (*kind, number) {
             (OUTCOME_DONE, _) => MetaOutcome::Done,
-            (OUTCOME_ADMITTED, Ok(node)) => MetaOutcome::Admitted(node),
-            (OUTCOME_NAME_TAKEN, Ok(node)) => MetaOutcome::NameTaken(node),
+            (OUTCOME_ADMITTED, Ok(node)) => MetaOutcome::Admitted(NodeId(node)),
+            (OUTCOME_NAME_TAKEN, Ok(node)) => MetaOutcome::NameTaken(NodeId(node)),
             (OUTCOME_REFUSED, _) => MetaOutcome::Refused,
             (OUTCOME_CLUSTER_FULL, _) => MetaOutcome::ClusterFull,
-            (OUTCOME_VERSION_TOO_OLD, Ok(NodeId(level))) => MetaOutcome::VersionTooOld(level as u32),
+            (OUTCOME_VERSION_TOO_OLD, Ok(level)) => MetaOutcome::VersionTooOld(level as u32),
             (kind, _) => return Err(MetaCodecError(format!("outcome {kind}"))),
         })
     }
@@ -315,9 +322,9 @@ impl From<&RouterEntry> for RouterEntryMessage {
             disk_id: entry.disk_id,
             zone: entry.zone.to_string(),
             status: match entry.status {
-                MemberStatus::Staying => 0,
-                MemberStatus::Leaving => 1,
-                MemberStatus::Replaced => 2,
+                MemberStatus::Staying => STATUS_STAYING,
+                MemberStatus::Leaving => STATUS_LEAVING,
+                MemberStatus::Replaced => STATUS_REPLACED,
             },
             protocol_version: entry.protocol_version,
         }
@@ -332,8 +339,8 @@ impl From<RouterEntryMessage> for RouterEntry {
             address: Arc::from(message.address),
         };
         let status = match message.status {
-            0 => MemberStatus::Staying,
-            1 => MemberStatus::Leaving,
+            STATUS_STAYING => MemberStatus::Staying,
+            STATUS_LEAVING => MemberStatus::Leaving,
             _ => MemberStatus::Replaced,
         };
         Self {

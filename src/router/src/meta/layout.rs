@@ -84,10 +84,12 @@ impl MetaState {
         self.layout.resharding.as_ref().map(|resharding| resharding.phase)
     }
 
+    /// Applies a step of resharding, or refuses it if it does not fit the current phase.
     pub(super) fn change_layout(&mut self, command: LayoutCommand) -> MetaOutcome {
         let newest_generation = self.newest_generation();
         let Some(resharding) = &mut self.layout.resharding else { return self.begin_resharding(command) };
         match (resharding.phase, command) {
+            // A repeated request for the change in progress succeeds.
             (_, LayoutCommand::Begin(count)) if count == resharding.shard_count => {}
             (Phase::Draining, LayoutCommand::ClearRecords) => resharding.records.clear(),
             (Phase::Draining, LayoutCommand::AddRecords(records)) => resharding.records.extend(records),
@@ -110,10 +112,14 @@ impl MetaState {
     fn begin_resharding(&mut self, command: LayoutCommand) -> MetaOutcome {
         let shard_count = match command {
             LayoutCommand::Begin(count) => count,
-            LayoutCommand::Configure(count) => match self.layout.configured_count.replace(count) {
-                Some(previous) if previous != count => count,
-                _ => return MetaOutcome::Done,
-            },
+            LayoutCommand::Configure(count) => {
+                let previous_count = self.layout.configured_count.replace(count);
+                let has_changed = previous_count.is_some_and(|previous| previous != count);
+                if !has_changed {
+                    return MetaOutcome::Done;
+                }
+                count
+            }
             _ => return MetaOutcome::Refused,
         };
         if shard_count != self.shard_count() {
@@ -122,6 +128,7 @@ impl MetaState {
         MetaOutcome::Done
     }
 
+    /// Retires all shards' groups, and places one new shard with a new group on each list of `voters`.
     fn replace_shards(&mut self, generation: u64, voters: Vec<Vec<NodeId>>) {
         // In a state from an earlier release the field is 0, and the method derives the value from the placements.
         // Those are about to be replaced, so save the value now.

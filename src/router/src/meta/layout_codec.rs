@@ -30,7 +30,8 @@ struct ReshardingMessage {
     records: Vec<Bytes>,
 }
 
-/// The tags are those of fields in `MetaMessage`.
+/// The tags are those of fields in `MetaMessage`. A protobuf `oneof` needs a value in each variant, so the commands
+/// without one carry a `bool` that is ignored.
 #[derive(Clone, PartialEq, Oneof)]
 pub(super) enum LayoutCommandMessage {
     #[prost(uint32, tag = "14")]

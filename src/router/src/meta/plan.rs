@@ -106,12 +106,13 @@ pub fn count_unconverged_shards(view: &ClusterView) -> u32 {
 pub fn initial_voters(members: Vec<Member>, count: u32) -> Vec<Vec<NodeId>> {
     let view = ClusterView { members, shards: Vec::new() };
     let mut planner = Planner::new(&view);
-    let place = |shard| {
+    let mut voters_by_shard = Vec::new();
+    for shard in (0..count).map(ShardId) {
         let voters = planner.repaired_voters(shard, &[]);
         planner.add_move(shard, &ShardReplicas::default(), voters.clone());
-        voters
-    };
-    (0..count).map(ShardId).map(place).collect()
+        voters_by_shard.push(voters);
+    }
+    voters_by_shard
 }
 
 /// Chooses the voters of `meta`: five routers, three if there are four, or all if there are fewer. Reachable current
@@ -119,10 +120,12 @@ pub fn initial_voters(members: Vec<Member>, count: u32) -> Vec<Vec<NodeId>> {
 pub fn meta_voters(members: &[Member], voters: &[NodeId]) -> Vec<NodeId> {
     const VOTERS_MAX: usize = 5;
     let staying = || members.iter().filter(|member| !member.is_leaving);
-    let count = match staying().count() {
-        // Rounds an even count down to an odd one.
-        count if count > REPLICAS_PER_SHARD => (count - (count + 1) % 2).min(VOTERS_MAX),
-        count => count.max(1),
+    let staying_count = staying().count();
+    let count = if staying_count > REPLICAS_PER_SHARD {
+        let odd_count = if staying_count % 2 == 1 { staying_count } else { staying_count - 1 };
+        odd_count.min(VOTERS_MAX)
+    } else {
+        staying_count.max(1)
     };
     let mut chosen: Vec<&Member> = Vec::new();
     while chosen.len() < count {
@@ -144,6 +147,7 @@ fn share_zone(one: &Member, other: &Member) -> bool {
     !one.zone.is_empty() && one.zone == other.zone
 }
 
+/// The state of one planning run.
 struct Planner<'a> {
     view: &'a ClusterView,
     members: BTreeMap<NodeId, &'a Member>,
@@ -196,18 +200,24 @@ impl<'a> Planner<'a> {
         let limit = STEPS_PER_ROUTER_MIN.max(share / SHARDS_PER_STEP);
         let are_free = routers.iter().all(|node| self.step_counts.get(node).is_none_or(|count| *count < limit));
         if are_free {
-            routers.iter().for_each(|node| *self.step_counts.entry(*node).or_default() += 1);
+            for node in routers {
+                *self.step_counts.entry(*node).or_default() += 1;
+            }
         }
         are_free
     }
 
     /// Adds a move, unless it is a new one and must wait for a busy router.
     fn try_add_move(&mut self, shard: ShardId, from: &ShardReplicas, target_voters: Vec<NodeId>) {
-        if !from.target_voters.is_empty() || self.try_reserve(&from.routers_in_move(&target_voters)) {
-            self.add_move(shard, from, target_voters);
-        } else {
-            self.is_blocked = true;
+        let is_new_move = from.target_voters.is_empty();
+        if is_new_move {
+            let is_reserved = self.try_reserve(&from.routers_in_move(&target_voters));
+            if !is_reserved {
+                self.is_blocked = true;
+                return;
+            }
         }
+        self.add_move(shard, from, target_voters);
     }
 
     fn add_move(&mut self, shard: ShardId, from: &ShardReplicas, target_voters: Vec<NodeId>) {
@@ -216,7 +226,9 @@ impl<'a> Planner<'a> {
                 *load -= 1;
             }
         }
-        target_voters.iter().for_each(|node| *self.replica_counts.entry(*node).or_default() += 1);
+        for node in &target_voters {
+            *self.replica_counts.entry(*node).or_default() += 1;
+        }
         self.steps.push(Step::Move { shard, target_voters });
     }
 
@@ -248,7 +260,7 @@ impl<'a> Planner<'a> {
         {
             to.push(node);
         }
-        // A leaving router remains a voter until a replacement is available.
+        // A leaving router remains a voter until a replacement is available. Reachable ones are kept first.
         let mut leaving: Vec<_> = voters.iter().copied().filter(|node| !self.is_staying(*node)).collect();
         leaving.sort_by_key(|node| !self.is_reachable(*node));
         to.extend(leaving.into_iter().take(size.saturating_sub(to.len())));
@@ -274,12 +286,9 @@ impl<'a> Planner<'a> {
 
     /// How many routers in `other_voters` share the zone of `node`.
     fn count_in_same_zone(&self, node: NodeId, other_voters: &[NodeId]) -> usize {
-        let own = self.members.get(&node);
-        let is_in_same_zone = |other: &&NodeId| {
-            let other = self.members.get(*other);
-            own.zip(other).is_some_and(|(own, other)| own.node != other.node && share_zone(own, other))
-        };
-        other_voters.iter().filter(is_in_same_zone).count()
+        let Some(own) = self.members.get(&node) else { return 0 };
+        let others = other_voters.iter().filter_map(|voter| self.members.get(voter));
+        others.filter(|other| own.node != other.node && share_zone(own, other)).count()
     }
 
     /// Swaps one voter for another where that puts a shard in more zones or balances the routers' loads.
@@ -290,18 +299,22 @@ impl<'a> Planner<'a> {
                 return;
             }
             let Some(least_load) = least_load else { return };
-            let planned: BTreeSet<_> = self.steps.iter().map(Step::shard).collect();
-            let idle = self.shards().filter(|(shard, replicas)| {
-                self.may_improve(replicas, least_load)
-                    && replicas.target_voters.is_empty()
-                    && !planned.contains(shard)
-                    && self.has_quorum(&replicas.voters)
-            });
-            let best =
-                idle.flat_map(|(shard, replicas)| self.voter_swaps(shard, replicas)).max_by_key(|(gain, ..)| *gain);
-            let Some((_, shard, to)) = best else { return };
-            self.try_add_move(shard, &self.view.shards[shard.0 as usize], to);
+            let Some(swap) = self.best_swap(least_load) else { return };
+            self.try_add_move(swap.shard, &self.view.shards[swap.shard.0 as usize], swap.target_voters);
         }
+    }
+
+    /// The swap with the highest gain among the shards that have a quorum, and no running or planned step.
+    /// `least_load` is the lowest number of replicas on any router that could get one.
+    fn best_swap(&self, least_load: usize) -> Option<Swap> {
+        let planned: BTreeSet<_> = self.steps.iter().map(Step::shard).collect();
+        let idle = self.shards().filter(|(shard, replicas)| {
+            self.may_improve(replicas, least_load)
+                && replicas.target_voters.is_empty()
+                && !planned.contains(shard)
+                && self.has_quorum(&replicas.voters)
+        });
+        idle.flat_map(|(shard, replicas)| self.voter_swaps(shard, replicas)).max_by_key(|swap| swap.gain)
     }
 
     /// Whether a swap might help. This cheap check skips the search among all routers for a well-placed shard.
@@ -312,31 +325,29 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// The voter swaps that improve the placement, each with its gain.
-    fn voter_swaps(
-        &self,
-        shard: ShardId,
-        replicas: &ShardReplicas,
-    ) -> impl Iterator<Item = (SwapGain, ShardId, Vec<NodeId>)> {
-        let reachable =
-            replicas.voters.iter().copied().filter(|node| self.is_reachable(*node) && self.is_staying(*node));
-        let pairs = reachable
-            .flat_map(|old_voter| self.candidates(&replicas.voters).map(move |new_voter| (old_voter, new_voter)));
-        pairs.filter_map(move |(old_voter, new_voter)| {
+    /// The voter swaps that improve a shard's placement.
+    fn voter_swaps(&self, shard: ShardId, replicas: &ShardReplicas) -> Vec<Swap> {
+        let mut swaps = Vec::new();
+        for &old_voter in &replicas.voters {
+            if !self.is_reachable(old_voter) || !self.is_staying(old_voter) {
+                continue;
+            }
             let rest: Vec<_> = replicas.voters.iter().copied().filter(|node| *node != old_voter).collect();
-            let zones =
-                self.count_in_same_zone(old_voter, &rest) as isize - self.count_in_same_zone(new_voter, &rest) as isize;
-            let load = self.replica_counts[&old_voter] as isize - self.replica_counts[&new_voter] as isize;
-            // Swapping at a load difference of one would only reverse the imbalance.
-            let is_better = zones > 0 || (zones == 0 && load > 1);
-            let gain = (
-                zones,
-                load,
-                replicas.leader != Some(old_voter),
-                rendezvous_score(shard, &self.members[&new_voter].name),
-            );
-            is_better.then(|| (gain, shard, rest.into_iter().chain([new_voter]).collect()))
-        })
+            for new_voter in self.candidates(&replicas.voters) {
+                let gain = SwapGain {
+                    zones: self.count_in_same_zone(old_voter, &rest) as isize
+                        - self.count_in_same_zone(new_voter, &rest) as isize,
+                    load: self.replica_counts[&old_voter] as isize - self.replica_counts[&new_voter] as isize,
+                    keeps_leader: replicas.leader != Some(old_voter),
+                    tie_breaker: rendezvous_score(shard, &self.members[&new_voter].name),
+                };
+                if gain.is_improvement() {
+                    let target_voters = rest.iter().copied().chain([new_voter]).collect();
+                    swaps.push(Swap { shard, target_voters, gain });
+                }
+            }
+        }
+        swaps
     }
 
     /// Transfers leaderships from the routers that lead the most shards to those that lead the fewest, through
@@ -351,11 +362,13 @@ impl<'a> Planner<'a> {
         }
         while let Some(chain) = self.handover_chain(&leaders) {
             let routers: Vec<_> = chain.iter().flat_map(|(shard, to)| [leaders[shard.0 as usize], *to]).collect();
-            if !self.try_reserve(&routers) {
+            let is_reserved = self.try_reserve(&routers);
+            if !is_reserved {
                 return;
             }
             for (shard, to) in chain {
                 leaders[shard.0 as usize] = to;
+                // An earlier chain may have handed this shard over. Only the last handover counts.
                 self.steps.retain(|step| step.shard() != shard);
                 if self.view.shards[shard.0 as usize].leader != Some(to) {
                     self.steps.push(Step::HandOver { shard, to });
@@ -367,11 +380,14 @@ impl<'a> Planner<'a> {
     /// The shortest chain of handovers from a router that leads the most shards to one that leads at least two fewer.
     /// The last handover goes to the router that leads the fewest, so that it need not pass the leadership on later.
     fn handover_chain(&self, leaders: &[NodeId]) -> Option<Vec<(ShardId, NodeId)>> {
-        let mut leadership_counts: BTreeMap<_, _> = self.candidates(&[]).map(|node| (node, 0)).collect();
-        leaders.iter().for_each(|node| *leadership_counts.entry(*node).or_default() += 1);
+        let mut leadership_counts: BTreeMap<NodeId, usize> = self.candidates(&[]).map(|node| (node, 0)).collect();
+        for node in leaders {
+            *leadership_counts.entry(*node).or_default() += 1;
+        }
         let most = leadership_counts.values().copied().max()?;
-        // For each router that the search has reached: the shard and the previous router on its path.
-        let mut reached: BTreeMap<NodeId, Option<(ShardId, NodeId)>> =
+        // A breadth-first search from the routers that lead the most shards. Each edge leads from a shard's leader to
+        // another of its voters.
+        let mut reached: ReachedRouters =
             leadership_counts.iter().filter(|(_, count)| **count == most).map(|(node, _)| (*node, None)).collect();
         let mut queue: VecDeque<_> = reached.keys().copied().collect();
         while let Some(from) = queue.pop_front() {
@@ -387,21 +403,55 @@ impl<'a> Planner<'a> {
                 }
             }
             let least_loaded = queue.iter().copied().min_by_key(|node| leadership_counts[node]);
-            if let Some(mut at) = least_loaded.filter(|node| leadership_counts[node] + 2 <= most) {
-                let mut chain = Vec::new();
-                while let Some(Some((shard, before))) = reached.get(&at) {
-                    chain.push((*shard, at));
-                    at = *before;
-                }
-                return Some(chain);
+            if let Some(end) = least_loaded
+                && leadership_counts[&end] + 2 <= most
+            {
+                return Some(handovers_to(end, &reached));
             }
         }
         None
     }
 }
 
-/// The gain of a voter swap, in order of priority: zones, load, whether the leader stays, and a hash as tie-breaker.
-type SwapGain = (isize, isize, bool, u64);
+/// A move that replaces one of a shard's voters.
+struct Swap {
+    shard: ShardId,
+    target_voters: Vec<NodeId>,
+    gain: SwapGain,
+}
+
+/// The gain of a voter swap. Gains are compared field by field, in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct SwapGain {
+    /// How many fewer voters share a zone with the new voter than with the old one.
+    zones: isize,
+    /// How many more replicas the old voter holds than the new one.
+    load: isize,
+    keeps_leader: bool,
+    tie_breaker: u64,
+}
+
+impl SwapGain {
+    fn is_improvement(self) -> bool {
+        // Swapping at a load difference of one would only reverse the imbalance.
+        self.zones > 0 || (self.zones == 0 && self.load > 1)
+    }
+}
+
+/// For each router that a search for handovers has reached: the shard and the previous router on its path. `None` for a
+/// router at which the search began.
+type ReachedRouters = BTreeMap<NodeId, Option<(ShardId, NodeId)>>;
+
+/// The handovers on the search's path to `end`, last one first. Each is a shard and its new leader.
+fn handovers_to(end: NodeId, reached: &ReachedRouters) -> Vec<(ShardId, NodeId)> {
+    let mut chain = Vec::new();
+    let mut at = end;
+    while let Some(Some((shard, before))) = reached.get(&at) {
+        chain.push((*shard, at));
+        at = *before;
+    }
+    chain
+}
 
 impl ShardReplicas {
     /// The routers that do the work of a move: the leader, which sends the state, and the new voters. Any voter stands

@@ -163,7 +163,7 @@ const EARLIER_GROUPS_MAX: usize = 8;
 pub const BOOTSTRAP_NODE: NodeId = NodeId(1);
 
 impl MetaState {
-    /// Applies the command of the entry at `index`.
+    /// Applies the command of the entry at `index`, and raises the feature level to the oldest router's version.
     pub fn apply(&mut self, index: u64, command: MetaCommand) -> MetaOutcome {
         let outcome = self.apply_command(index, command);
         let oldest = self
@@ -224,6 +224,8 @@ impl MetaState {
         self.routers.insert(BOOTSTRAP_NODE, bootstrap_node);
     }
 
+    /// Gives a shard a new group whose only voter is `recovering_node`, and records the earlier groups in which that
+    /// router may find the shard's state.
     fn recover_shard(&mut self, shard: ShardId, generation: u64, recovering_node: NodeId) -> MetaOutcome {
         let group = GroupId(self.last_group_id + 1);
         let outcome = self.update_placement(shard, |placement| {
@@ -238,7 +240,8 @@ impl MetaState {
             if has_replica {
                 earlier_groups.push(placement.group);
             }
-            earlier_groups.drain(..earlier_groups.len().saturating_sub(EARLIER_GROUPS_MAX));
+            let surplus = earlier_groups.len().saturating_sub(EARLIER_GROUPS_MAX);
+            earlier_groups.drain(..surplus);
             *placement =
                 Placement { earlier_groups, ..Placement::with_single_voter(group, generation, recovering_node) };
         });
@@ -265,6 +268,8 @@ impl MetaState {
         MetaOutcome::Done
     }
 
+    /// Admits a router, or updates the entry of a known one. A new router's id is the log `index`, or higher if that id
+    /// is not above all earlier ones.
     fn admit(&mut self, index: u64, mut entry: RouterEntry, replaces_node: Option<NodeId>) -> MetaOutcome {
         if self.cluster.is_none() {
             return MetaOutcome::Refused;
@@ -290,9 +295,7 @@ impl MetaState {
             Some(known) => return MetaOutcome::NameTaken(known.info.node),
             None => false,
         };
-        if !is_replacement
-            && self.desired_router_count.is_some_and(|size| self.non_leaving_routers().count() >= size as usize)
-        {
+        if !is_replacement && self.is_full() {
             return MetaOutcome::ClusterFull;
         }
         self.last_node_id = index.max(self.last_node_id + 1);
@@ -302,17 +305,22 @@ impl MetaState {
         MetaOutcome::Admitted(node)
     }
 
+    /// Whether the cluster has as many routers as its size limit allows.
+    fn is_full(&self) -> bool {
+        self.desired_router_count.is_some_and(|size| self.non_leaving_routers().count() >= size as usize)
+    }
+
+    /// Marks a router as leaving. Refuses an unknown router, and the last one that stays.
     fn leave(&mut self, node: NodeId) -> MetaOutcome {
         let is_last = self.non_leaving_routers().all(|entry| entry.info.node == node);
-        match self.routers.get_mut(&node) {
-            Some(entry) if !is_last => {
-                if entry.status == MemberStatus::Staying {
-                    entry.status = MemberStatus::Leaving;
-                }
-                MetaOutcome::Done
-            }
-            _ => MetaOutcome::Refused,
+        if is_last {
+            return MetaOutcome::Refused;
         }
+        let Some(entry) = self.routers.get_mut(&node) else { return MetaOutcome::Refused };
+        if entry.status == MemberStatus::Staying {
+            entry.status = MemberStatus::Leaving;
+        }
+        MetaOutcome::Done
     }
 
     fn remove_router(&mut self, node: NodeId) -> MetaOutcome {
@@ -342,6 +350,7 @@ impl MetaState {
     /// generation until a quorum recovery or a resharding gives it a new Raft group.
     pub fn bootstrap_generation(&self) -> u64 {
         match self.bootstrap_generation {
+            // A release without this field has written the state.
             0 => self.placement.iter().map(|placement| placement.generation).min().unwrap_or(0),
             bootstrap_generation => bootstrap_generation,
         }
@@ -456,8 +465,8 @@ impl Placement {
 
 /// The StatefulSet ordinal at the end of a name, or 0 if there is none.
 fn statefulset_ordinal(name: &str) -> u64 {
-    let digits = name.len() - name.trim_end_matches(|letter: char| letter.is_ascii_digit()).len();
-    name[name.len() - digits..].parse().unwrap_or(0)
+    let prefix = name.trim_end_matches(|letter: char| letter.is_ascii_digit());
+    name[prefix.len()..].parse().unwrap_or(0)
 }
 
 #[cfg(test)]
