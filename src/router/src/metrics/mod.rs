@@ -61,11 +61,13 @@ pub struct BroadcastCopyCounter {
 impl BroadcastCopyCounter {
     /// Counts a stanza that is sent over the link, if it is a new broadcast message.
     pub fn count_sent(&self, stanza: &Arc<Envelope>) {
+        // Only a stanza without a recipient can be a broadcast.
+        if stanza.to.is_some() {
+            return;
+        }
         let fingerprint = Arc::as_ptr(stanza) as u64 ^ stanza.stored_id();
-        if stanza.to.is_none()
-            && self.last_fingerprint.swap(fingerprint, Ordering::Relaxed) != fingerprint
-            && is_broadcast_message(stanza)
-        {
+        let previous_fingerprint = self.last_fingerprint.swap(fingerprint, Ordering::Relaxed);
+        if previous_fingerprint != fingerprint && is_broadcast_message(stanza) {
             self.count.inc();
         }
     }
@@ -73,9 +75,8 @@ impl BroadcastCopyCounter {
 
 /// Whether this is a live groupchat message. Presence and the history sent to joining occupants do not count.
 fn is_broadcast_message(stanza: &Envelope) -> bool {
-    stanza.kind == StanzaType::Message(MessageType::Groupchat)
-        && stanza.stored_id() > 0
-        && !stanza.flags.has(Flags::SESSION_COPY)
+    let is_stored = stanza.stored_id() > 0;
+    stanza.kind == StanzaType::Message(MessageType::Groupchat) && is_stored && !stanza.flags.has(Flags::SESSION_COPY)
 }
 
 /// Histograms of the number of recipients per broadcast stanza.
@@ -170,6 +171,7 @@ impl RouterMetrics {
         registry.register("vesta_module_events", help, self.module_events.clone());
         raft::RAFT_METRICS.register_fields(registry.sub_registry_with_prefix("vesta_raft"));
         cache::CACHE_METRICS.register_fields(registry.sub_registry_with_prefix("vesta_router_cache"));
+        // Each state's series exists before the first sample.
         self.health_gauges.set_members(0, 0, 0);
         self.health_gauges.register_fields(registry);
         self.peers.register_fields(registry);

@@ -34,17 +34,18 @@ impl PeerMetrics {
     }
 
     /// Updates the gauges from each queue's state, its number of stored messages, and the time its oldest stanza was
-    /// queued.
+    /// queued. `limit` is the most messages that one queue may store.
     pub(crate) fn update_gauges(&self, queues: &[(&str, u64, Option<Timestamp>)], limit: usize) {
         for state in PEER_STATE_LABELS {
-            self.queues
-                .get_or_create(&StateLabel { state })
-                .set(queues.iter().filter(|(queue_state, ..)| *queue_state == state).count() as i64);
+            let count = queues.iter().filter(|(queue_state, ..)| *queue_state == state).count();
+            self.queues.get_or_create(&StateLabel { state }).set(count as i64);
         }
-        self.unacked_messages.set(queues.iter().map(|(_, messages, _)| messages).sum::<u64>() as i64);
-        let oldest = queues.iter().filter_map(|(.., oldest)| *oldest).min();
-        self.oldest_stanza_age.set(oldest.map_or(0, |since| clock::now().0.saturating_sub(since.0) / 1000) as i64);
-        super::queues::PEER_QUEUE
-            .report_level(queues.iter().map(|(_, messages, _)| QueueLevel::new(*messages as usize, limit)).collect());
+        let message_count: u64 = queues.iter().map(|(_, messages, _)| messages).sum();
+        self.unacked_messages.set(message_count as i64);
+        let oldest_queued_at = queues.iter().filter_map(|(.., oldest)| *oldest).min();
+        let oldest_age_ms = oldest_queued_at.map_or(0, |since| clock::now().0.saturating_sub(since.0));
+        self.oldest_stanza_age.set((oldest_age_ms / 1000) as i64);
+        let levels = queues.iter().map(|(_, messages, _)| QueueLevel::new(*messages as usize, limit));
+        super::queues::PEER_QUEUE.report_level(levels.collect());
     }
 }
