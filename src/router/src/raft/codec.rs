@@ -62,7 +62,9 @@ pub(crate) fn encode_vote(vote: &Vote) -> Vec<u8> {
 /// Decodes a record written by [`encode_vote`].
 pub(crate) fn decode_vote(record: &[u8]) -> Result<Vote, DecodeError> {
     decode_record(record, |body| {
-        let mut vote = Vote::new(take_u64(body)?, take_u64(body)?);
+        let term = take_u64(body)?;
+        let voted_for = take_u64(body)?;
+        let mut vote = Vote::new(term, voted_for);
         vote.committed = take_bool(body)?;
         Ok(vote)
     })
@@ -180,6 +182,7 @@ pub(crate) fn checksum(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3))
 }
 
+/// Builds a record: the version, the bytes that `body` writes, and the checksum.
 fn encode_record(body: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let mut record = vec![FORMAT_VERSION];
     body(&mut record);
@@ -188,6 +191,7 @@ fn encode_record(body: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     record
 }
 
+/// Verifies a record's checksum and version, and decodes the rest with `body`, which must consume all of it.
 fn decode_record<T>(record: &[u8], body: impl FnOnce(&mut &[u8]) -> Result<T, DecodeError>) -> Result<T, DecodeError> {
     let (covered, sum) = record.split_last_chunk::<8>().ok_or(DecodeError::Length)?;
     if checksum(covered) != u64::from_le_bytes(*sum) {
@@ -272,7 +276,9 @@ fn take_text(body: &mut &[u8]) -> Result<Arc<str>, DecodeError> {
 }
 
 fn take_log_id(body: &mut &[u8]) -> Result<LogId, DecodeError> {
-    Ok(log_id(take_u64(body)?, take_u64(body)?))
+    let term = take_u64(body)?;
+    let index = take_u64(body)?;
+    Ok(log_id(term, index))
 }
 
 fn take_optional_log_id(body: &mut &[u8]) -> Result<Option<LogId>, DecodeError> {
@@ -293,6 +299,7 @@ fn take_membership(body: &mut &[u8]) -> Result<Membership, DecodeError> {
         let node = take_u64(body)?;
         members.insert(node, Member { name: take_text(body)?, address: take_text(body)? });
     }
+    // `Membership::new` refuses a membership without voters.
     if sets.is_empty() && members.is_empty() {
         return Ok(Membership::default());
     }

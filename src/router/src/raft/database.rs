@@ -75,16 +75,25 @@ pub(crate) struct StoredGroup {
     pub(crate) snapshot: Option<Snapshot>,
 }
 
+// The byte that follows the group in a key of the log keyspace.
+const TAG_VOTE: u8 = 0;
+const TAG_COMMITTED: u8 = 1;
+const TAG_PURGED: u8 = 2;
+const TAG_ENTRY: u8 = 3;
+
 impl RecordId {
     /// The key of this record of `group`. Numbers are big-endian, so that key order equals log order.
     pub(crate) fn key(&self, group: GroupId) -> RecordKey {
         let of_group = |rest: &[u8]| [&group.0.to_be_bytes(), rest].concat();
         match self {
             RecordId::Identity(name) => (KeyspaceId::Node, [b"identity/", name.as_bytes()].concat()),
-            RecordId::Vote => (KeyspaceId::Log, of_group(&[0])),
-            RecordId::Committed => (KeyspaceId::Log, of_group(&[1])),
-            RecordId::Purged => (KeyspaceId::Log, of_group(&[2])),
-            RecordId::Entry(index) => (KeyspaceId::Log, of_group(&[&[3], &index.to_be_bytes()[..]].concat())),
+            RecordId::Vote => (KeyspaceId::Log, of_group(&[TAG_VOTE])),
+            RecordId::Committed => (KeyspaceId::Log, of_group(&[TAG_COMMITTED])),
+            RecordId::Purged => (KeyspaceId::Log, of_group(&[TAG_PURGED])),
+            RecordId::Entry(index) => {
+                let tag_and_index = [&[TAG_ENTRY], &index.to_be_bytes()[..]].concat();
+                (KeyspaceId::Log, of_group(&tag_and_index))
+            }
             RecordId::Snapshot => (KeyspaceId::Snapshots, of_group(&[])),
         }
     }
@@ -95,15 +104,16 @@ impl Database {
     /// durable and verified.
     pub(crate) fn open(directory: &Path) -> Result<(Self, IntegrityMark), ReadError> {
         let durable = marks::last_durable_batch(directory)?;
-        let db = fjall::Database::builder(directory.join(marks::DATABASE_DIRECTORY))
+        let builder = fjall::Database::builder(directory.join(marks::DATABASE_DIRECTORY))
             // No compression, because start-up searches the raw journal for integrity marks.
             .journal_compression(CompressionType::None)
             .max_journaling_size(JOURNAL_BYTES_MAX)
             .cache_size(CACHE_BYTES)
             .worker_threads(1);
         // Recovering a damaged journal may fail an assertion in fjall.
-        let opened = std::panic::catch_unwind(AssertUnwindSafe(|| db.open()));
-        let db = opened.map_err(|_| ReadError::RecoveryPanicked)??;
+        let opened = std::panic::catch_unwind(AssertUnwindSafe(|| builder.open()));
+        let open_result = opened.map_err(|_| ReadError::RecoveryPanicked)?;
+        let db = open_result?;
         let keyspace = |name| db.keyspace(name, || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES));
         let node_keyspace = keyspace("node")?;
         let log_keyspace = keyspace("log")?;

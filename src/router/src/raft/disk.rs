@@ -97,7 +97,13 @@ impl Disk {
             drop(database);
             thread.map(JoinHandle::join)
         });
-        if matches!(ended.await, Err(_) | Ok(Some(Err(_)))) {
+        let is_clean = match ended.await {
+            Ok(Some(join_result)) => join_result.is_ok(),
+            // An earlier call has joined the thread.
+            Ok(None) => true,
+            Err(_) => false,
+        };
+        if !is_clean {
             error!("the Raft log's writer thread did not stop cleanly; report this bug");
         }
     }
@@ -243,34 +249,36 @@ struct Writer {
 }
 
 impl Writer {
+    /// Writes batches until it is told to stop or a write fails.
     fn run(mut self, mut queue: mpsc::Receiver<WriterCommand>, on_failure: &FailureHandler) {
         let mut load = LoadDetector::new(BUSY_WRITES_PER_SECOND, Instant::now());
         loop {
             queues::RAFT_DISK_QUEUE.report_level(QueueLevel::new(queue.len(), QUEUE_CAPACITY));
             let first = queue.blocking_recv();
-            if load.is_busy(Instant::now()) && queue.len() < GROUP_COMMIT_WRITES {
+            let should_await_more = load.is_busy(Instant::now()) && queue.len() < GROUP_COMMIT_WRITES;
+            if should_await_more {
                 std::thread::sleep(GROUP_COMMIT_DELAY);
             }
-            let (writes, stop) = collect_batch(first, &mut queue);
+            let Batch { writes, is_last } = collect_batch(first, &mut queue);
             // Only the writes that share a batch with another one count as load.
             load.add(writes.len().saturating_sub(1), Instant::now());
-            if let Err(error) = self.write(&writes, stop) {
+            if let Err(error) = self.write(&writes, is_last) {
                 error!(%error, "cannot write the Raft log; check the disk's free space and health");
                 on_failure(&format!("the Raft log can't be written: {error}"));
                 writes.into_iter().for_each(|write| write.waiter.fail(&error));
                 return;
             }
             writes.into_iter().for_each(|write| write.waiter.succeed());
-            if stop {
+            if is_last {
                 return;
             }
         }
     }
 
-    /// Writes one batch, and syncs if any of its writes has a waiter.
-    fn write(&mut self, writes: &[Write], stop: bool) -> Result<(), fjall::Error> {
+    /// Writes one batch, and syncs if it is the last one or any of its writes has a waiter.
+    fn write(&mut self, writes: &[Write], is_last: bool) -> Result<(), fjall::Error> {
         let changes = merge_changes(writes);
-        let sync = stop || writes.iter().any(|write| !matches!(write.waiter, Waiter::None));
+        let sync = is_last || writes.iter().any(|write| !matches!(write.waiter, Waiter::None));
         self.integrity_mark.batch_number += 1;
         self.integrity_mark.digest ^= self.database.digest_delta(&changes)?;
         let started = Instant::now();
@@ -283,8 +291,15 @@ impl Writer {
     }
 }
 
-/// Takes a write and those queued behind it. The second value is `true` if the writer must stop.
-fn collect_batch(mut next: Option<WriterCommand>, queue: &mut mpsc::Receiver<WriterCommand>) -> (Vec<Write>, bool) {
+/// The writes that reach the database together.
+struct Batch {
+    writes: Vec<Write>,
+    /// Whether the writer must stop after this batch.
+    is_last: bool,
+}
+
+/// Takes the command `next` and the writes that are queued behind it. `next` is `None` if the queue has closed.
+fn collect_batch(mut next: Option<WriterCommand>, queue: &mut mpsc::Receiver<WriterCommand>) -> Batch {
     let mut writes = Vec::new();
     let mut bytes = 0;
     loop {
@@ -293,15 +308,15 @@ fn collect_batch(mut next: Option<WriterCommand>, queue: &mut mpsc::Receiver<Wri
                 bytes += write.changes.iter().map(Change::size).sum::<usize>();
                 writes.push(write);
             }
-            Some(WriterCommand::Stop) | None => return (writes, true),
+            Some(WriterCommand::Stop) | None => return Batch { writes, is_last: true },
         }
         if writes.len() >= QUEUE_CAPACITY || bytes >= WRITE_BATCH_BYTES_MAX {
-            return (writes, false);
+            return Batch { writes, is_last: false };
         }
         match queue.try_recv() {
             Ok(command) => next = Some(command),
-            Err(mpsc::error::TryRecvError::Empty) => return (writes, false),
-            Err(mpsc::error::TryRecvError::Disconnected) => return (writes, true),
+            Err(mpsc::error::TryRecvError::Empty) => return Batch { writes, is_last: false },
+            Err(mpsc::error::TryRecvError::Disconnected) => return Batch { writes, is_last: true },
         }
     }
 }
@@ -327,6 +342,7 @@ impl Waiter {
         }
     }
 
+    /// Reports a failed write. A waiting task learns of it because its channel is dropped.
     fn fail(self, error: &impl std::fmt::Display) {
         if let Waiter::Flushed(flushed) = self {
             flushed.io_completed(Err(io::Error::other(error.to_string())));

@@ -110,13 +110,15 @@ impl<M: Machine> Clone for Group<M> {
 }
 
 impl<M: Machine> Group<M> {
+    /// Starts openraft on the stored state, and the tasks that observe leadership, batch proposals and run the timers.
     pub(crate) async fn start(start: StartParams<M>) -> Result<Self, StartError> {
         let StartParams { id, node, settings, replica, state_machine, log, dialer, on_failure, pacer } = start;
+        let (shortest_election_timeout, _) = settings.election_timeout;
         let network = Network {
             group: id,
             node: node.0,
             dialer: dialer.clone(),
-            append_timeout: settings.election_timeout.0,
+            append_timeout: shortest_election_timeout,
             acknowledged: Arc::default(),
         };
         let raft = Raft::new(node.0, settings.to_openraft()?, network, log.clone(), state_machine)
@@ -141,12 +143,7 @@ impl<M: Machine> Group<M> {
         let (proposals, queue) = mpsc::channel(proposals::QUEUE_CAPACITY);
         let proposer = proposals::run(raft.clone(), queue, pacer.clone(), settings.proposal_timeout);
         tasks.spawn(stop.clone().run_until_cancelled_owned(proposer));
-        let last_contact = LastLeaderContact::default();
-        if followed_leader(&raft.metrics().borrow_watched().vote).is_some_and(|leader| leader != node.0) {
-            // This node followed a leader before its restart, so count the start as contact with that leader. openraft
-            // forgets the acks that it sent before a restart, but the leader's lease relies on them.
-            last_contact.record();
-        }
+        let last_contact = initial_leader_contact(&raft, node);
         let timers = timers::run(id, raft.clone(), last_contact.clone(), transfer_term.clone(), settings.clone());
         tasks.spawn(stop.clone().run_until_cancelled_owned(timers));
         tasks.close();
@@ -214,7 +211,7 @@ impl<M: Machine> Group<M> {
     pub fn hasten(&self) {
         let (reply, _) = oneshot::channel();
         let marker = Proposal { command: None, due_at: Instant::now(), is_retried: false, reply };
-        // A full queue fills its entries without waiting.
+        // If the queue is full, the marker is not needed, because a full entry is proposed without waiting.
         let _ = self.inner.proposals.try_send(marker);
     }
 
@@ -222,7 +219,8 @@ impl<M: Machine> Group<M> {
     pub async fn flush(&self) -> Result<(), ProposeError> {
         let is_retried = true;
         let reply = self.enqueue(None, Instant::now(), is_retried).await;
-        reply.await.map(drop)
+        reply.await?;
+        Ok(())
     }
 
     /// Whether this node's commit rate is high enough to make deferring a command worthwhile.
@@ -333,11 +331,25 @@ impl<M: Machine> Group<M> {
     }
 }
 
+/// The last contact with a leader that a starting replica assumes. If the node followed a leader before its restart,
+/// the start counts as contact: openraft forgets the acks that it sent before, but the leader's lease relies on them.
+fn initial_leader_contact<M: Machine>(raft: &Raft<Types, StateMachine<M>>, node: NodeId) -> LastLeaderContact {
+    let last_contact = LastLeaderContact::default();
+    let was_follower = followed_leader(&raft.metrics().borrow_watched().vote).is_some_and(|leader| leader != node.0);
+    if was_follower {
+        last_contact.record();
+    }
+    last_contact
+}
+
 /// Starts an election at once if this node is the only voter, because no other node could lead.
 async fn elect_if_alone<M: Machine>(raft: &Raft<Types, StateMachine<M>>, node: NodeId) {
-    if raft.voter_ids().eq([node.0])
-        && let Err(error) = raft.trigger().elect(false).await
-    {
+    let is_only_voter = raft.voter_ids().eq([node.0]);
+    if !is_only_voter {
+        return;
+    }
+    let pre_vote = false;
+    if let Err(error) = raft.trigger().elect(pre_vote).await {
         warn!(%error, "cannot start an election in a single-voter group; waiting for the election timeout");
     }
 }
@@ -387,14 +399,10 @@ impl<M: Machine> RaftAcceptor for Group<M> {
     async fn append(&self, request: AppendRequest) -> Result<AppendReply, RaftRefusal> {
         let committed = request.leader_commit;
         let request = convert::append_from_wire(request).map_err(to_stopped_refusal)?;
-        let reply = self
-            .inner
-            .raft
-            .append_entries(request)
-            .await
-            .map(convert::append_reply_to_wire)
-            .map_err(to_stopped_refusal)?;
-        if !matches!(reply, AppendReply::HigherVote(_)) {
+        let reply = self.inner.raft.append_entries(request).await.map_err(to_stopped_refusal)?;
+        let reply = convert::append_reply_to_wire(reply);
+        let is_from_current_leader = !matches!(reply, AppendReply::HigherVote(_));
+        if is_from_current_leader {
             self.inner.last_contact.record();
             if let Some(committed) = committed {
                 self.inner.catch_up_index.get_or_init(|| committed.index);
@@ -431,7 +439,8 @@ impl<M: Machine> RaftAcceptor for Group<M> {
 
     async fn transfer_leadership(&self, request: LeadershipTransferRequest) -> Result<(), RaftRefusal> {
         let request = convert::transfer_from_wire(request);
-        if let Err(error) = self.inner.raft.handle_transfer_leader(request).await.map_err(to_stopped_refusal)? {
+        let outcome = self.inner.raft.handle_transfer_leader(request).await.map_err(to_stopped_refusal)?;
+        if let Err(error) = outcome {
             warn!(group = self.inner.id.0, %error, "cannot accept a leadership transfer; an election will follow");
         }
         Ok(())
@@ -443,7 +452,8 @@ impl<M: Machine> RaftAcceptor for Group<M> {
         if !self.follows(leader) {
             return;
         }
-        let transfer = TransferLeaderRequest::new(self.metrics().vote, leader.0, None);
+        let last_log_id = None;
+        let transfer = TransferLeaderRequest::new(self.metrics().vote, leader.0, last_log_id);
         match self.inner.raft.handle_transfer_leader(transfer).await {
             Ok(_) => self.inner.last_contact.record_leader_exit(),
             Err(error) => warn!(group = self.inner.id.0, %error, "refused a request to a stopped Raft replica"),

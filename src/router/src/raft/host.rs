@@ -154,13 +154,15 @@ impl RaftHost {
         machine: M,
         dialer: Arc<dyn RaftDialer>,
     ) -> Result<Group<M>, OpenError> {
-        if !self.try_reserve_group(group) {
+        let is_reserved = self.try_reserve_group(group);
+        if !is_reserved {
             return Err(OpenError::AlreadyOpen(group));
         }
         let opened = self.start_replica(group, node, machine, dialer).await;
-        match &opened {
-            Ok(replica) => drop(self.inner.replicas.write().insert(group, Some(Arc::new(replica.clone())))),
-            Err(_) => drop(self.inner.replicas.write().remove(&group)),
+        if let Ok(replica) = &opened {
+            self.inner.replicas.write().insert(group, Some(Arc::new(replica.clone())));
+        } else {
+            self.inner.replicas.write().remove(&group);
         }
         opened
     }
@@ -214,7 +216,9 @@ impl RaftHost {
 
     /// Stops a group's replica, if there is one. Its stored data is kept, and it may be opened again.
     pub async fn close_group(&self, group: GroupId) {
-        let Some(replica) = self.inner.replicas.write().get_mut(&group).and_then(Option::take) else { return };
+        // The group's entry stays reserved until the replica has stopped, so that it cannot be opened meanwhile.
+        let replica = self.inner.replicas.write().get_mut(&group).and_then(Option::take);
+        let Some(replica) = replica else { return };
         replica.stop().await;
         if let Err(error) = self.inner.storage.sync().await {
             error!(group = group.0, %error, "cannot flush the last writes of a closed Raft group; check the disk");
@@ -239,8 +243,8 @@ impl RaftHost {
     /// reads.
     pub fn read_closed_replica_state(&self, group: GroupId) -> Result<Option<SurvivingState>, OpenError> {
         let Some((_, stored)) = self.inner.storage.open(group)? else { return Ok(None) };
-        let last = stored.snapshot.as_ref().and_then(|snapshot| snapshot.meta.last_log_id);
-        let first = last.map_or(0, |last| last.index() + 1);
+        let last_in_snapshot = stored.snapshot.as_ref().and_then(|snapshot| snapshot.meta.last_log_id);
+        let first = last_in_snapshot.map_or(0, |last| last.index() + 1);
         let after_snapshot = stored.entries.into_iter().filter(|(index, _)| *index >= first).map(|(_, entry)| entry);
         let commands = commands_of(after_snapshot);
         Ok(Some(SurvivingState { snapshot: stored.snapshot.map(|snapshot| snapshot.snapshot), commands }))

@@ -62,10 +62,11 @@ impl LeadershipObserver {
         let metrics = self.metrics.borrow_watched();
         let term = metrics.current_term;
         let leader = metrics.current_leader.map(NodeId);
-        let elected = metrics.running_state.is_ok() && metrics.state == ServerState::Leader;
-        let applied = metrics.last_applied.is_some_and(|last| last.committed_leader_id().term == term);
+        let is_elected = metrics.running_state.is_ok() && metrics.state == ServerState::Leader;
+        let has_applied_own_entry = metrics.last_applied.is_some_and(|last| last.committed_leader_id().term == term);
         let remaining = remaining_lease(&metrics, self.lease);
-        let is_leader = elected && applied && remaining.is_some() && !self.transfer_term.is_in_progress(term);
+        let is_leader =
+            is_elected && has_applied_own_entry && remaining.is_some() && !self.transfer_term.is_in_progress(term);
         let remaining = if is_leader { remaining } else { None };
         (Leadership { term: Term(term), leader, is_leader }, remaining)
     }
@@ -78,8 +79,8 @@ impl LeadershipObserver {
         on_failure: impl FnOnce(&str),
     ) {
         loop {
-            let (now, remaining) = self.current_leadership();
-            leadership.send_if_modified(|known| std::mem::replace(known, now) != now);
+            let (current, remaining) = self.current_leadership();
+            leadership.send_if_modified(|known| std::mem::replace(known, current) != current);
             let fatal = self.metrics.borrow_watched().running_state.clone().err();
             if let Some(error) = fatal {
                 if error != Fatal::Stopped {
@@ -99,13 +100,15 @@ impl LeadershipObserver {
 
 /// The time until the lease expires, or `None` if it has expired. The lease of a group's only voter never expires.
 fn remaining_lease(metrics: &Metrics, lease: Duration) -> Option<Duration> {
-    let alone = metrics.membership_config.voter_ids().all(|voter| voter == metrics.id);
-    if alone {
+    let is_only_voter = metrics.membership_config.voter_ids().all(|voter| voter == metrics.id);
+    if is_only_voter {
         return Some(Duration::MAX);
     }
-    lease.checked_sub(metrics.last_quorum_acked?.elapsed()).filter(|remaining| !remaining.is_zero())
+    let since_quorum_acked = metrics.last_quorum_acked?.elapsed();
+    if since_quorum_acked < lease { Some(lease - since_quorum_acked) } else { None }
 }
 
+/// Waits for ever if there is no lease, or if the lease never expires.
 async fn wait_for_lease_expiry(remaining: Option<Duration>) {
     match remaining {
         Some(remaining) if remaining < Duration::MAX => tokio::time::sleep(remaining).await,

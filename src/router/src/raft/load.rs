@@ -40,7 +40,9 @@ impl LoadDetector {
     fn advance_window(&mut self, now: Instant) {
         let elapsed = now.saturating_duration_since(self.window_start);
         if elapsed >= MEASUREMENT_WINDOW {
-            self.was_busy = elapsed < 2 * MEASUREMENT_WINDOW && self.events_in_window >= self.threshold;
+            // If a whole further window has passed without any call, the count is not that of the last window.
+            let is_count_recent = elapsed < 2 * MEASUREMENT_WINDOW;
+            self.was_busy = is_count_recent && self.events_in_window >= self.threshold;
             self.window_start = now;
             self.events_in_window = 0;
         }

@@ -40,9 +40,29 @@ struct Log {
 impl Log {
     /// The changes that delete up to `count` purged entries from the disk, and leave no gap there.
     fn take_deletions(&mut self, count: usize) -> Vec<Change> {
-        let deleted = Vec::from_iter(self.undeleted.drain(..count.min(self.undeleted.len())));
-        let marker = deleted.last().map(Change::set_last_purged);
-        marker.into_iter().chain(deleted.iter().map(|id| Change::remove(id.index()))).collect()
+        let count = count.min(self.undeleted.len());
+        let deleted: Vec<LogId> = self.undeleted.drain(..count).collect();
+        let Some(last_deleted) = deleted.last() else { return Vec::new() };
+        let mut changes = vec![Change::set_last_purged(last_deleted)];
+        changes.extend(deleted.iter().map(|id| Change::remove(id.index())));
+        changes
+    }
+
+    /// Removes the entries up to and including `upto` from memory. Returns the changes for the disk.
+    fn purge(&mut self, upto: LogId) -> Vec<Change> {
+        self.last_purged = Some(upto);
+        let kept = self.entries.split_off(&(upto.index() + 1));
+        let removed = std::mem::replace(&mut self.entries, kept);
+        self.undeleted.extend(removed.into_values().map(|entry| entry.log_id));
+        let had_last_purged_entry = self.undeleted.back() == Some(&upto);
+        if had_last_purged_entry {
+            return self.take_deletions(DELETIONS_PER_PURGE);
+        }
+        // A snapshot from the leader has replaced the log, so the next entry will not follow the stored ones. They are
+        // all deleted at once, because the log on disk must have no gap.
+        let mut changes = vec![Change::set_last_purged(&upto)];
+        changes.extend(self.undeleted.drain(..).map(|id| Change::remove(id.index())));
+        changes
     }
 }
 
@@ -174,17 +194,7 @@ impl RaftLogStorage<Types> for LogStore {
             if log.last_purged >= Some(upto) {
                 return Ok(());
             }
-            log.last_purged = Some(upto);
-            let kept = log.entries.split_off(&(upto.index() + 1));
-            let removed = std::mem::replace(&mut log.entries, kept);
-            log.undeleted.extend(removed.into_values().map(|entry| entry.log_id));
-            if log.undeleted.back() == Some(&upto) {
-                log.take_deletions(DELETIONS_PER_PURGE)
-            } else {
-                // A snapshot from the leader has replaced the log, so the next entry will not follow the stored ones.
-                let deletions = log.undeleted.drain(..).map(|id| Change::remove(id.index()));
-                [Change::set_last_purged(&upto)].into_iter().chain(deletions).collect()
-            }
+            log.purge(upto)
         };
         self.write_without_sync(changes).await
     }

@@ -91,6 +91,7 @@ impl<M: Machine> Replica<M> {
         self.state.read().previous_term
     }
 
+    /// Applies a log entry, and returns one reply for each of its commands.
     fn apply(&self, entry: Entry) -> Result<Vec<Bytes>, codec::DecodeError> {
         let mut state = self.state.write();
         let last_term = state.last_applied.map(|last| last.committed_leader_id().term);
@@ -150,7 +151,11 @@ impl<M: Machine> State<M> {
 
     fn apply_batch(&mut self, index: u64, batch: &CommandBatch) -> Result<Vec<Bytes>, codec::DecodeError> {
         let commands = codec::decode_batch(batch)?;
-        Ok(commands.iter().map(|command| self.machine.apply(index, command)).collect())
+        let mut replies = Vec::with_capacity(commands.len());
+        for command in &commands {
+            replies.push(self.machine.apply(index, command));
+        }
+        Ok(replies)
     }
 }
 
@@ -158,6 +163,7 @@ impl<M: Machine> State<M> {
 pub(crate) struct StateMachine<M> {
     replica: Arc<Replica<M>>,
     snapshots: SnapshotStore,
+    /// How much more the log may grow before a snapshot is due.
     log_bytes_until_snapshot: usize,
 }
 
@@ -201,7 +207,8 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
     /// After a refusal, openraft asks again when [`super::RaftSettings::entries_between_snapshots`] more entries are
     /// committed.
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
-        if force || self.log_bytes_until_snapshot == 0 { Some(self.get_snapshot_builder().await) } else { None }
+        let is_due = self.log_bytes_until_snapshot == 0;
+        if force || is_due { Some(self.get_snapshot_builder().await) } else { None }
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
@@ -260,6 +267,7 @@ impl SnapshotStore {
     /// openraft builds and installs snapshots concurrently, so an older one can arrive after a newer one whose entries
     /// are purged.
     async fn save(&self, snapshot: Snapshot) -> Result<(), io::Error> {
+        // The outer `Some` makes any snapshot compare as newer than no snapshot.
         let position = Some(snapshot.meta.last_log_id);
         if let Some(disk) = &self.disk {
             let change = Change::set_snapshot(&snapshot).map_err(io::Error::other)?;
@@ -267,7 +275,9 @@ impl SnapshotStore {
             // Compared and queued under one lock, so that the disk gets snapshots in ascending order.
             let durable = {
                 let mut last_queued_log_id = self.last_queued_log_id.lock();
-                let changes = if position > *last_queued_log_id { vec![change] } else { Vec::new() };
+                let is_newest = position > *last_queued_log_id;
+                // An older snapshot writes nothing, but still waits until the newer one is durable.
+                let changes = if is_newest { vec![change] } else { Vec::new() };
                 *last_queued_log_id = position.max(*last_queued_log_id);
                 reservation.write_durably(changes)
             };

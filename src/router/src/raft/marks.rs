@@ -55,13 +55,12 @@ pub(crate) fn encode(mark: IntegrityMark) -> Vec<u8> {
 /// Decodes a mark written by [`encode`]. Returns `None` if the bytes are not a valid mark.
 pub(crate) fn decode(bytes: &[u8]) -> Option<IntegrityMark> {
     let bytes = bytes.strip_prefix(MAGIC)?.get(..ENCODED_MARK_BYTES - MAGIC.len())?;
-    let (numbers, _) = bytes.as_chunks::<8>();
-    let [batch_number, last_durable_batch, digest, _] =
-        numbers.iter().map(|number| u64::from_le_bytes(*number)).collect::<Vec<_>>()[..]
-    else {
-        return None;
+    let ([batch_number, last_durable_batch, digest, _checksum], _) = bytes.as_chunks::<8>() else { return None };
+    let mark = IntegrityMark {
+        batch_number: u64::from_le_bytes(*batch_number),
+        last_durable_batch: u64::from_le_bytes(*last_durable_batch),
+        digest: u64::from_le_bytes(*digest),
     };
-    let mark = IntegrityMark { batch_number, last_durable_batch, digest };
     // Encoding the mark again verifies its checksum.
     encode(mark).ends_with(bytes).then_some(mark)
 }
@@ -82,6 +81,7 @@ pub(crate) fn last_durable_batch(directory: &Path) -> io::Result<u64> {
     Ok(durable)
 }
 
+/// Searches a journal file's raw bytes for marks. Returns the highest batch that any of them reports as durable, or 0.
 fn highest_durable_batch(journal: &[u8]) -> u64 {
     let candidates = trim_preallocated(journal).windows(ENCODED_MARK_BYTES).filter(|window| window.starts_with(MAGIC));
     candidates.filter_map(decode).map(|mark| mark.last_durable_batch).max().unwrap_or(0)

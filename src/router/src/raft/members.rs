@@ -78,23 +78,38 @@ impl<M: Machine> Group<M> {
             wanted.insert(own.0);
         }
         self.add_learners(voters.iter().chain(learners)).await?;
+        self.replace_voters(&wanted).await?;
+        wanted.extend(learners.iter().map(|router| router.node.0));
+        self.remove_other_members(&wanted).await?;
+        // A leader that must leave is still a voter here, so the caller has to repeat the call.
+        if stays_voter { Ok(()) } else { Err(MembershipChangeError::OutcomeUnknown) }
+    }
+
+    /// Waits until the incoming voters have nearly caught up, and then makes `wanted` the group's voters.
+    async fn replace_voters(&self, wanted: &BTreeSet<u64>) -> Result<(), MembershipChangeError> {
         // Wait only for incoming voters. An unreachable current voter would block the change.
         let voting = self.status().voters;
         let incoming: Vec<_> = wanted.iter().copied().map(NodeId).filter(|node| !voting.contains(node)).collect();
         let have_caught_up = |metrics: &Metrics| incoming.iter().all(|node| is_nearly_caught_up(metrics, *node));
         self.wait_until(CATCH_UP_TIMEOUT, have_caught_up).await?;
-        if self.membership().voters != [wanted.iter().copied().map(NodeId).collect::<Vec<_>>()] {
+        // During joint consensus there are two sets of voters, so an interrupted change does not count as complete.
+        let wanted_voters: Vec<_> = wanted.iter().copied().map(NodeId).collect();
+        let is_complete = self.membership().voters == [wanted_voters];
+        if !is_complete {
             self.change_membership(ChangeMembers::ReplaceAllVoters(wanted.clone())).await?;
         }
-        wanted.extend(learners.iter().map(|router| router.node.0));
+        Ok(())
+    }
+
+    /// Removes the members that are not in `kept`.
+    async fn remove_other_members(&self, kept: &BTreeSet<u64>) -> Result<(), MembershipChangeError> {
         let members = self.membership().members;
         let obsolete_members: BTreeSet<_> =
-            members.iter().map(|it| it.node.0).filter(|node| !wanted.contains(node)).collect();
+            members.iter().map(|it| it.node.0).filter(|node| !kept.contains(node)).collect();
         if !obsolete_members.is_empty() {
             self.change_membership(ChangeMembers::RemoveNodes(obsolete_members)).await?;
         }
-        // A leader that must leave is still a voter here, so the caller has to repeat the call.
-        if stays_voter { Ok(()) } else { Err(MembershipChangeError::OutcomeUnknown) }
+        Ok(())
     }
 
     /// Adds the missing members as learners, without waiting for them to catch up.
@@ -110,7 +125,8 @@ impl<M: Machine> Group<M> {
         &self,
         change: ChangeMembers<u64, super::types::Member>,
     ) -> Result<(), MembershipChangeError> {
-        let changed = self.inner.raft.change_membership(change, false);
+        let retain_removed_voters = false;
+        let changed = self.inner.raft.change_membership(change, retain_removed_voters);
         match tokio::time::timeout(self.inner.settings.proposal_timeout, changed).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward)))) => {
@@ -168,8 +184,9 @@ impl<M: Machine> Group<M> {
         let refused = |error: Fatal<Types>| MembershipChangeError::Refused(error.to_string());
         let started = clock::monotonic_now();
         self.inner.raft.trigger().heartbeat().await.map_err(refused)?;
-        let has_answered =
-            |metrics: &Metrics| time_since_reply(metrics, to).is_some_and(|it| it < clock::monotonic_now() - started);
+        let has_answered = |metrics: &Metrics| {
+            time_since_reply(metrics, to).is_some_and(|silence| silence < clock::monotonic_now() - started)
+        };
         self.wait_until(time_limit, |metrics| has_answered(metrics) && is_nearly_caught_up(metrics, to)).await?;
         info!(group = self.inner.id.0, %to, "transferring Raft leadership");
         self.inner.transfer_term.begin(metrics.current_term);
@@ -178,6 +195,7 @@ impl<M: Machine> Group<M> {
         self.wait_until(time_limit, |metrics| metrics.current_leader == Some(to.0)).await
     }
 
+    /// Waits until openraft's metrics meet `condition`. After `time_limit`, the outcome is unknown.
     async fn wait_until(
         &self,
         time_limit: Duration,
@@ -189,14 +207,17 @@ impl<M: Machine> Group<M> {
 }
 
 fn time_since_reply(metrics: &Metrics, node: NodeId) -> Option<Duration> {
-    Some(metrics.heartbeat.as_ref()?.get(&node.0)?.as_ref()?.elapsed())
+    let replies_by_node = metrics.heartbeat.as_ref()?;
+    let last_reply_at = replies_by_node.get(&node.0)?.as_ref()?;
+    Some(last_reply_at.elapsed())
 }
 
 /// Whether a member's log is within one message of the leader's. The rest arrives during the election.
 fn is_nearly_caught_up(metrics: &Metrics, node: NodeId) -> bool {
-    let matched = metrics.replication.as_ref().and_then(|members| members.get(&node.0)).copied().flatten();
-    let last = metrics.last_log_index.unwrap_or(0);
-    metrics.replication.is_none() || matched.is_some_and(|matched| matched.index() + SUCCESSOR_LAG_MAX >= last)
+    // Only a leader has replication metrics. A node that no longer leads has nothing to wait for.
+    let Some(replication) = &metrics.replication else { return true };
+    let Some(Some(matched)) = replication.get(&node.0) else { return false };
+    matched.index() + SUCCESSOR_LAG_MAX >= metrics.last_log_index.unwrap_or(0)
 }
 
 /// How many entries a successor may lag when the transfer starts.

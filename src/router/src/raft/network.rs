@@ -81,6 +81,19 @@ impl Connection {
         TargetReplica { group: self.group, node: self.target.node }
     }
 
+    /// Whether the member has acknowledged the entry at `index` to this node as the leader of `term`.
+    fn has_acknowledged(&self, term: u64, index: u64) -> bool {
+        let known = self.acknowledged.lock().get(&self.target.node).copied();
+        known.is_some_and(|(known_term, known_index)| known_term == term && index <= known_index)
+    }
+
+    /// Records that the member has the entries up to `index` in `term`, unless a later acknowledgement is known.
+    fn record_acknowledgement(&self, term: u64, index: u64) {
+        let mut all = self.acknowledged.lock();
+        let known = all.entry(self.target.node).or_default();
+        *known = (term, index).max(*known);
+    }
+
     async fn call_with_timeout<T>(
         &self,
         timeout: Duration,
@@ -120,16 +133,12 @@ impl RaftNetworkV2<Types> for Connection {
         let term = request.vote.term;
         let last = request.entries.last().map(|it| it.id).or(request.prev_log_id);
         // A follower that lacks an entry which it has acknowledged learns from this flag that it was rolled back.
-        let known = self.acknowledged.lock().get(&self.target.node).copied();
-        request.is_prev_acknowledged = known
-            .zip(request.prev_log_id)
-            .is_some_and(|((known_term, known_index), previous)| known_term == term && previous.index <= known_index);
+        request.is_prev_acknowledged =
+            request.prev_log_id.is_some_and(|previous| self.has_acknowledged(term, previous.index));
         let call = self.dialer.append(&self.target, request);
         let reply = self.call_with_timeout(timeout, RPCTypes::AppendEntries, call).await?;
         if let (AppendReply::Success, Some(last)) = (&reply, last) {
-            let mut all = self.acknowledged.lock();
-            let known = all.entry(self.target.node).or_default();
-            *known = (term, last.index).max(*known);
+            self.record_acknowledgement(term, last.index);
         }
         Ok(convert::append_reply_from_wire(reply))
     }
@@ -148,7 +157,8 @@ impl RaftNetworkV2<Types> for Connection {
     }
 
     async fn vote(&mut self, request: VoteRequest<Types>, option: RPCOption) -> Result<VoteResponse<Types>, CallError> {
-        self.request_vote(request, false, &option).await
+        let pre_vote = false;
+        self.request_vote(request, pre_vote, &option).await
     }
 
     async fn pre_vote(
@@ -156,7 +166,8 @@ impl RaftNetworkV2<Types> for Connection {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, CallError> {
-        self.request_vote(request, true, &option).await
+        let pre_vote = true;
+        self.request_vote(request, pre_vote, &option).await
     }
 
     async fn full_snapshot(
@@ -192,13 +203,14 @@ impl RaftNetworkV2<Types> for Connection {
 struct FollowerStream {
     /// Whether the follower is notified of commits immediately.
     sends_commits_at_once: bool,
-    /// The follower's last entry. `None` before the first call.
+    /// The follower's last entry after the previous request. The outer `None` means that there was no request yet, and
+    /// the inner one that the log is empty.
     last_sent: Option<Option<LogId>>,
 }
 
 impl FollowerStream {
-    /// Whether a request carries more than a new commit index. A skipped request gets no answer either, because an
-    /// answer would imply that the follower is alive.
+    /// Records a request, and returns whether it carries more than a new commit index. A skipped request gets no answer
+    /// either, because an answer would imply that the follower is alive.
     fn should_send(&mut self, request: &AppendEntriesRequest<Types>) -> bool {
         let last = request.entries.last().map(RaftEntry::log_id).or(request.prev_log_id);
         let has_update = self.sends_commits_at_once || !request.entries.is_empty() || self.last_sent != Some(last);

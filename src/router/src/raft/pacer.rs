@@ -29,7 +29,8 @@ pub(crate) fn common_deadline(delay: Duration) -> Instant {
 /// The wall clock's position within `interval` after `delay`. Routers with synchronized clocks tick together, so a
 /// follower syncs several leaders' entries at once.
 fn phase_after(delay: Duration, interval: Duration) -> Duration {
-    Duration::from_millis((crate::clock::now().0 + delay.as_millis() as u64) % interval.as_millis() as u64)
+    let wall_clock_ms = crate::clock::now().0 + delay.as_millis() as u64;
+    Duration::from_millis(wall_clock_ms % interval.as_millis() as u64)
 }
 
 /// Measures the node's proposal load, and aligns proposals to common ticks while it is busy. Clones share the state.
@@ -63,8 +64,8 @@ impl Pacer {
     /// Counts an entry as in flight until the guard is dropped.
     pub(crate) fn start_entry(&self) -> InFlightGuard<'_> {
         let mut state = self.state.lock();
-        let overlaps = state.entries_in_flight > 0;
-        state.load.add(overlaps.into(), Instant::now());
+        let overlapping_entries = usize::from(state.entries_in_flight > 0);
+        state.load.add(overlapping_entries, Instant::now());
         state.entries_in_flight += 1;
         InFlightGuard(self)
     }

@@ -58,31 +58,49 @@ pub(crate) async fn run<M: Machine>(
     while let Some(first) = queue.recv().await {
         let mut entry = ProposalBatch::new(first, M::COMMANDS_PER_ENTRY);
         entry.wait_until_due(&mut queue).await;
+        entry.drop_abandoned();
         while entry.has_commands() {
-            let _in_flight = pacer.start_entry();
-            if entry.has_capacity() {
-                pacer.wait_for_tick().await;
-            }
-            entry.fill_from_queue(&mut queue);
-            let commands = Vec::from_iter(entry.proposals.iter().filter_map(|it| it.command.clone()));
-            let started = Instant::now();
-            let outcome = tokio::time::timeout(timeout, raft.client_write(codec::encode_batch(&commands))).await;
-            match outcome.map_or(Err(ProposeError::OutcomeUnknown), |it| it.map_err(to_propose_error)) {
-                Ok(response) => {
-                    RAFT_METRICS.commit_duration.observe(started.elapsed());
-                    entry.succeed(response.data);
-                }
-                Err(error) => {
-                    RAFT_METRICS.proposals_failed.inc();
-                    entry.fail(error);
-                    if entry.has_commands() {
-                        tokio::time::sleep(RETRY_DELAY).await;
-                    }
-                }
-            }
+            propose_entry(&raft, &mut entry, &mut queue, &pacer, timeout).await;
+            entry.drop_abandoned();
         }
         // Answers the remaining proposals, which have no command.
         entry.succeed(Vec::new());
+    }
+}
+
+/// Makes one attempt to commit `entry`, together with the queued proposals that fit into it. Afterwards the entry holds
+/// only the proposals that must be retried.
+async fn propose_entry<M: Machine>(
+    raft: &Raft<Types, StateMachine<M>>,
+    entry: &mut ProposalBatch,
+    queue: &mut mpsc::Receiver<Proposal>,
+    pacer: &Pacer,
+    timeout: Duration,
+) {
+    let _in_flight = pacer.start_entry();
+    if entry.has_capacity() {
+        pacer.wait_for_tick().await;
+    }
+    entry.fill_from_queue(queue);
+    let commands = Vec::from_iter(entry.proposals.iter().filter_map(|it| it.command.clone()));
+    let started = Instant::now();
+    let outcome = match tokio::time::timeout(timeout, raft.client_write(codec::encode_batch(&commands))).await {
+        Ok(written) => written.map_err(to_propose_error),
+        Err(_) => Err(ProposeError::OutcomeUnknown),
+    };
+    match outcome {
+        Ok(response) => {
+            RAFT_METRICS.commit_duration.observe(started.elapsed());
+            entry.succeed(response.data);
+        }
+        Err(error) => {
+            RAFT_METRICS.proposals_failed.inc();
+            entry.fail(error);
+            entry.drop_abandoned();
+            if entry.has_commands() {
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
+        }
     }
 }
 
@@ -111,12 +129,16 @@ impl ProposalBatch {
         self.proposals.len() < self.commands_max && self.size_bytes < ENTRY_BYTES_MAX
     }
 
-    /// Drops the retried commands that nobody waits for, and returns whether any command remains.
-    fn has_commands(&mut self) -> bool {
+    /// Drops the retried commands that nobody waits for.
+    fn drop_abandoned(&mut self) {
         self.proposals.retain(|it| !it.is_abandoned());
+    }
+
+    fn has_commands(&self) -> bool {
         self.proposals.iter().any(|it| it.command.is_some())
     }
 
+    /// Adds arriving proposals, until one of the entry's proposals is due or the entry is full.
     async fn wait_until_due(&mut self, queue: &mut mpsc::Receiver<Proposal>) {
         while self.due_at > Instant::now()
             && self.has_capacity()
@@ -150,7 +172,11 @@ impl ProposalBatch {
     fn fail(&mut self, error: ProposeError) {
         self.size_bytes = 0;
         for proposal in std::mem::take(&mut self.proposals) {
-            if proposal.is_retried { self.add(proposal) } else { drop(proposal.reply.send(Err(error))) }
+            if proposal.is_retried {
+                self.add(proposal);
+            } else {
+                let _ = proposal.reply.send(Err(error));
+            }
         }
     }
 }

@@ -30,6 +30,9 @@ use super::settings::RaftSettings;
 use super::types::{Types, Vote};
 use crate::clock;
 
+/// The argument with which openraft begins an election with a pre-vote.
+const WITH_PRE_VOTE: bool = true;
+
 /// The time of a replica's last contact with its leader, if any.
 #[derive(Clone, Default)]
 pub(crate) struct LastLeaderContact(Arc<Inner>);
@@ -58,7 +61,8 @@ impl LastLeaderContact {
     }
 }
 
-/// Runs a replica's timers until it stops.
+/// Runs a replica's timers until it stops. Each round sleeps until the timer of the replica's role expires, and then
+/// sends a heartbeat, starts an election, or aborts a leadership transfer that has taken longer than a lease.
 pub(crate) async fn run<M: Machine>(
     group: GroupId,
     raft: Raft<Types, StateMachine<M>>,
@@ -96,7 +100,8 @@ pub(crate) async fn run<M: Machine>(
                     let server = server.borrow_watched();
                     server.membership_config.voter_ids().filter(|it| Some(*it) != server.current_leader).collect()
                 };
-                election_timer = ElectionTimer::staggered(election_rank(group, *raft.node_id(), &survivors), &settings);
+                let rank = election_rank(group, *raft.node_id(), &survivors);
+                election_timer = ElectionTimer::staggered(rank, &settings);
                 continue;
             }
             () = tokio::time::sleep(wait) => {}
@@ -112,11 +117,13 @@ pub(crate) async fn run<M: Machine>(
             raft.trigger().heartbeat().await
         } else if election_timer.remaining(&last_contact, settings.lease_duration()).is_zero() {
             election_timer = ElectionTimer::new(&settings);
-            raft.trigger().elect(true).await
+            raft.trigger().elect(WITH_PRE_VOTE).await
         } else {
+            // A leader has made contact during the sleep.
             continue;
         };
         if triggered.is_err() {
+            // The replica has stopped.
             return;
         }
     }
@@ -125,10 +132,11 @@ pub(crate) async fn run<M: Machine>(
 /// Stands for election again. openraft cannot cancel a transfer, and a leader starts no election. So the leader first
 /// steps down, by giving its vote in the next term to the id 0, which no node has.
 async fn abort_transfer<M: Machine>(raft: &Raft<Types, StateMachine<M>>, term: u64) -> Result<(), Fatal<Types>> {
+    const NO_NODE: u64 = 0;
     let last_log_id = raft.data_metrics().borrow_watched().last_log;
-    let request = VoteRequest { vote: Vote::new(term + 1, 0), last_log_id, leadership_transfer: true };
+    let request = VoteRequest { vote: Vote::new(term + 1, NO_NODE), last_log_id, leadership_transfer: true };
     raft.vote(request).await.map_err(|_| Fatal::Stopped)?;
-    raft.trigger().elect(true).await
+    raft.trigger().elect(WITH_PRE_VOTE).await
 }
 
 /// The election timeout of a replica that does not lead.
@@ -189,12 +197,14 @@ fn heartbeat_phase(group: GroupId, interval: Duration) -> Duration {
     interval * u32::from(burst.reverse_bits()) / 256
 }
 
+/// The time until the next multiple of `interval` on a clock that all groups share, shifted by the group's phase.
 fn time_until_next_heartbeat(group: GroupId, interval: Duration) -> Duration {
     static FIRST_HEARTBEAT_AT: LazyLock<Instant> = LazyLock::new(clock::monotonic_now);
-    let since = clock::monotonic_now().saturating_duration_since(*FIRST_HEARTBEAT_AT);
-    let since = (since + heartbeat_phase(group, interval)).as_nanos();
-    let interval = interval.as_nanos().max(1);
-    Duration::from_nanos(u64::try_from(interval - since % interval).unwrap_or(u64::MAX))
+    let elapsed = clock::monotonic_now().saturating_duration_since(*FIRST_HEARTBEAT_AT);
+    let shifted_nanos = (elapsed + heartbeat_phase(group, interval)).as_nanos();
+    let interval_nanos = interval.as_nanos().max(1);
+    let remaining_nanos = interval_nanos - shifted_nanos % interval_nanos;
+    Duration::from_nanos(u64::try_from(remaining_nanos).unwrap_or(u64::MAX))
 }
 
 #[cfg(test)]

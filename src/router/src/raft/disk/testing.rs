@@ -34,7 +34,9 @@ struct DiskContent {
     records: BTreeMap<(GroupId, RecordId), Vec<u8>>,
     /// Overrides [`SYNC_LATENCY`].
     sync_latency: Option<Duration>,
+    /// See [`DiskImage::forget_votes`].
     forgets_votes: bool,
+    /// See [`DiskImage::forget_logs`].
     forgets_logs: bool,
     /// `None` until [`DiskImage::take_activity`] is first called.
     activity: Option<DiskActivity>,
@@ -48,10 +50,15 @@ pub(crate) struct DiskActivity {
     pub(crate) entries: BTreeMap<(GroupId, u64), Vec<Bytes>>,
 }
 
+/// Each change in `writes`, with the group that it belongs to.
+fn changes_with_group(writes: &[Write]) -> impl Iterator<Item = (GroupId, &Change)> {
+    writes.iter().flat_map(|write| write.changes.iter().map(move |change| (write.group, change)))
+}
+
 impl DiskActivity {
     fn add_sync(&mut self, writes: &[Write]) {
         self.syncs += 1;
-        for (group, change) in writes.iter().flat_map(|write| write.changes.iter().map(|it| (write.group, it))) {
+        for (group, change) in changes_with_group(writes) {
             if let Change { record: RecordId::Entry(index), value: Some(stored) } = change
                 && let EntryPayload::Normal(batch) = codec::decode_entry(stored).expect("an entry decodes").payload
             {
@@ -99,16 +106,19 @@ impl DiskImage {
         SimulatedDisk { image: self.clone(), commands }
     }
 
+    /// Makes the writes durable, as one sync.
     fn write(&self, writes: &[Write]) {
         let mut content = self.0.lock();
         if let Some(activity) = &mut content.activity {
             activity.add_sync(writes);
         }
-        for (group, change) in writes.iter().flat_map(|write| write.changes.iter().map(|it| (write.group, it))) {
+        for (group, change) in changes_with_group(writes) {
             let Change { record, value } = change;
+            if *record == RecordId::Vote && content.forgets_votes {
+                continue;
+            }
             let key = (group, record.clone());
             match value {
-                _ if *record == RecordId::Vote && content.forgets_votes => {}
                 Some(value) => drop(content.records.insert(key, value.clone())),
                 None => drop(content.records.remove(&key)),
             }
@@ -138,7 +148,8 @@ async fn run_disk(image: DiskImage, mut queue: mpsc::Receiver<WriterCommand>, cr
                 WriterCommand::Stop => should_stop = true,
             }
         }
-        if !should_stop && unsynced.iter().all(|write| matches!(write.waiter, Waiter::None)) {
+        let has_waiter = unsynced.iter().any(|write| !matches!(write.waiter, Waiter::None));
+        if !should_stop && !has_waiter {
             continue;
         }
         let sync = image.0.lock().sync_latency.unwrap_or(SYNC_LATENCY);
@@ -171,9 +182,9 @@ impl SimulatedDisk {
 #[async_trait]
 impl Storage for SimulatedDisk {
     fn open(&self, group: GroupId) -> Result<Option<(GroupDisk, StoredGroup)>, OpenError> {
-        let entries = (group, RecordId::Entry(0))..=(group, RecordId::Entry(u64::MAX));
-        let entries = self.image.0.lock().records.range(entries).map(|(_, stored)| stored.clone()).collect::<Vec<_>>();
-        let entries = entries.iter().map(|stored| codec::decode_entry(stored).expect("a stored record decodes"));
+        let entry_keys = (group, RecordId::Entry(0))..=(group, RecordId::Entry(u64::MAX));
+        let encoded: Vec<_> = self.image.0.lock().records.range(entry_keys).map(|(_, stored)| stored.clone()).collect();
+        let entries = encoded.iter().map(|stored| codec::decode_entry(stored).expect("a stored record decodes"));
         let stored_group = StoredGroup {
             vote: self.image.read(group, RecordId::Vote, codec::decode_vote),
             last_committed: self.image.read(group, RecordId::Committed, codec::decode_log_id),
