@@ -133,6 +133,7 @@ impl AckGuard {
         Self::with_origin(FrameOrigin::Router { replies: replies.clone(), frame_number: number, shard }, trace)
     }
 
+    /// Creates the guard for a batch from another server or a component. `done` is signalled when its work is done.
     pub fn for_peer(leader: &Arc<impl FrameOwner + 'static>, done: tokio::sync::oneshot::Sender<()>) -> Self {
         Self::with_origin(
             FrameOrigin::Peer { leader: Arc::downgrade(leader) as _, done_sender: Some(done), bounce_slot: None },
@@ -140,6 +141,7 @@ impl AckGuard {
         )
     }
 
+    /// Like `for_peer`, for the message of an administrator's command. `slot` receives the message's bounce.
     pub fn for_command(
         leader: &Arc<impl FrameOwner + 'static>,
         done: tokio::sync::oneshot::Sender<()>,
@@ -195,11 +197,15 @@ impl AckGuard {
     /// Keeps `stanza` for the command that waits for this guard, and returns `true`, if it is the bounce of that
     /// command's message.
     pub fn capture_bounce(&self, stanza: &Envelope, to: &[Jid]) -> bool {
-        stanza.kind.is_error()
-            && self.bounce_slot().is_some_and(|BounceSlot { message, bounce }| {
-                let is_answer = stanza.id == message.id && stanza.from == message.to && to == message.from.as_slice();
-                is_answer && bounce.set(stanza.clone()).is_ok()
-            })
+        if !stanza.kind.is_error() {
+            return false;
+        }
+        let Some(BounceSlot { message, bounce }) = self.bounce_slot() else { return false };
+        let is_answer = stanza.id == message.id && stanza.from == message.to && to == message.from.as_slice();
+        if !is_answer {
+            return false;
+        }
+        bounce.set(stanza.clone()).is_ok()
     }
 
     pub fn has_captured_bounce(&self) -> bool {
@@ -235,7 +241,10 @@ impl AckGuard {
         match self.frame.as_mut().and_then(Arc::get_mut) {
             // Keep the list flat, because dropping thousands of nested guards would overflow the stack.
             Some(PendingFrame { origin: FrameOrigin::Joined(all), .. }) => all.push(other.clone()),
-            _ => *self = Self::with_origin(FrameOrigin::Joined(vec![std::mem::take(self), other.clone()]), Trace::NONE),
+            _ => {
+                let both = vec![std::mem::take(self), other.clone()];
+                *self = Self::with_origin(FrameOrigin::Joined(both), Trace::NONE);
+            }
         }
     }
 
@@ -302,7 +311,8 @@ impl AckGuard {
     pub fn session_ingress_id(&self) -> Option<IngressId> {
         match self.frame.as_deref()?.origin {
             FrameOrigin::Session { ref leader, ingress } => {
-                leader.upgrade().filter(|it| !it.has_ended()).map(|_| ingress)
+                let is_still_leading = leader.upgrade().is_some_and(|leader| !leader.has_ended());
+                is_still_leading.then_some(ingress)
             }
             FrameOrigin::Joined(ref all) => all.iter().find_map(AckGuard::session_ingress_id),
             FrameOrigin::Router { .. } | FrameOrigin::Lane(_) | FrameOrigin::Peer { .. } => None,
@@ -318,7 +328,10 @@ impl AckGuard {
             return false;
         };
         let is_own = ingress.session.number == session.number && ingress.epoch.0 == session.epoch;
-        is_own && response_slot.set(answer.clone()).is_ok()
+        if !is_own {
+            return false;
+        }
+        response_slot.set(answer.clone()).is_ok()
     }
 
     /// Marks this clone's work as done.
@@ -377,11 +390,11 @@ impl Drop for PendingFrame {
             FrameOrigin::Joined(_) => {}
             FrameOrigin::Router { replies, frame_number, .. } if done => replies.send_done(*frame_number),
             FrameOrigin::Router { replies, frame_number, shard } => replies.refuse(*frame_number, *shard),
-            // The manager may have stopped waiting.
-            FrameOrigin::Peer { done_sender: sender, .. } => {
-                if let Some(sender) = sender.take()
-                    && done
-                {
+            FrameOrigin::Peer { done_sender, .. } => {
+                // Dropping the sender without a signal tells the receiver that the work is not done.
+                let sender = done_sender.take();
+                if done && let Some(sender) = sender {
+                    // The receiver may have stopped waiting.
                     let _ = sender.send(());
                 }
             }

@@ -33,6 +33,7 @@ enum Entry {
     Stanza(Arc<Envelope>),
 }
 
+/// The stanzas and the ranges of stored messages that one recipient has yet to get from one source, oldest first.
 #[derive(Debug, Default)]
 pub struct Backlog {
     entries: VecDeque<Entry>,
@@ -115,6 +116,7 @@ impl Backlog {
         })
     }
 
+    /// Adds a range of stored messages. It extends the last entry if that is a range which it touches.
     pub fn push_range(&mut self, range: IdRange) {
         self.newest_id = Some(range.up_to);
         if let Some(Entry::Stored(last)) = self.entries.back_mut()
@@ -127,6 +129,7 @@ impl Backlog {
         self.push_entry(Entry::Stored(range));
     }
 
+    /// Adds a stanza, and drops superseded state if a compaction is due.
     pub fn push(&mut self, stanza: Arc<Envelope>) {
         self.hold(stanza);
         if self.len() <= EAGER_COMPACTION_ENTRIES_MAX || self.len() >= 2 * self.length_after_compaction {
@@ -134,6 +137,7 @@ impl Backlog {
         }
     }
 
+    /// Adds a stanza without compacting.
     fn hold(&mut self, stanza: Arc<Envelope>) {
         if stanza.stored_id() > 0 {
             self.newest_id = Some(StoredId(stanza.stored_id()));
@@ -169,7 +173,12 @@ impl Backlog {
             let Entry::Stanza(stanza) = entry else { continue };
             let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
             let kind = (is_presence, stanza.flags.has(Flags::MARKER));
-            superseded.push(is_state(stanza) && !seen.insert((&stanza.from, kind)));
+            if is_state(stanza) {
+                let is_newest_of_its_kind = seen.insert((&stanza.from, kind));
+                superseded.push(!is_newest_of_its_kind);
+            } else {
+                superseded.push(false);
+            }
         }
         if superseded.contains(&true) {
             self.replace(|stanza| if superseded.pop() == Some(true) { None } else { Some(stanza) });

@@ -77,6 +77,7 @@ impl RouterCore {
             AccountAction::SendIq { is_set, payload } => AdminCommand::Ask { is_set, payload },
             AccountAction::Trace { duration_seconds } => return self.trace_account(account, duration_seconds),
         };
+        // An IQ request may also go to a service or to a domain, which are not accounts.
         let is_served = self.engine().routes().is_host(account.domain())
             || (is_iq_request && self.engine().routes().is_local(account.domain()));
         if !is_served && !is_submission {
@@ -93,11 +94,20 @@ impl RouterCore {
                 format!("{account} has no localpart; write it as user@domain").into(),
             ));
         }
+        self.administer_on_local_leader(&account, command).await
+    }
+
+    /// Queues a command for its account at this node's leader of the account's shard, and waits for the outcome.
+    async fn administer_on_local_leader(
+        self: &Arc<Self>,
+        account: &BareJid,
+        command: AdminCommand,
+    ) -> Result<CommandOutcome, AdministrationError> {
         let shard = shard_of(account.as_str(), self.shard_count());
         let active_only = true;
         let leader = self.local_leader(shard, active_only).ok_or(AdministrationError::NoLeader)?;
         let (reply, outcome) = oneshot::channel();
-        leader.administer(&account, command, reply)?;
+        leader.administer(account, command, reply)?;
         match outcome.await {
             Ok(answer) => Ok(answer?.map_or(CommandOutcome::Done, CommandOutcome::Answered)),
             Err(_) => Err(unavailable_error(
@@ -123,7 +133,8 @@ impl RouterCore {
 pub(crate) fn to_administration_error(error: AdminError, explanation: Option<Notice>) -> AdministrationError {
     // Keeps the explanation only if the error's text ends with it, which shows that it belongs to this error.
     let explain = |text: &str| {
-        explanation.filter(|it| text.ends_with(it.english())).unwrap_or_default().reworded(|_| text.into())
+        let own_explanation = explanation.filter(|it| text.ends_with(it.english()));
+        own_explanation.unwrap_or_default().reworded(|_| text.into())
     };
     match &error {
         AdminError::Exists => AdministrationError::Exists,

@@ -125,7 +125,6 @@ impl RouterCore {
             shard_count: AtomicU32::new(0),
             layout_generation: watch::Sender::new(0),
             leaders: LeaderTable::default(),
-
             peer_dial_permits: Pool::new(DIAL_BUDGET),
             drain_permits: Semaphore::new(DRAIN_BATCHES_MAX),
         })
@@ -134,7 +133,9 @@ impl RouterCore {
     /// Waits until the stored cluster membership has been read from disk, then returns
     /// [`RouterCore::cluster_and_node_id`].
     pub(crate) async fn wait_for_stored_membership(&self) -> Option<(ClusterId, NodeId)> {
-        self.membership.subscribe().wait_for(Option::is_some).await.ok().and_then(|known| known.flatten())
+        let mut receiver = self.membership.subscribe();
+        let once_read = receiver.wait_for(Option::is_some).await.ok()?;
+        once_read.flatten()
     }
 
     /// The current engine.
@@ -167,8 +168,8 @@ impl RouterCore {
 
     /// Installs the `meta` group once the router has joined the cluster. Called once.
     pub fn set_meta_group(&self, meta: Group<MetaMachine>) {
-        let first = self.meta_group.set(meta).is_ok();
-        debug_assert!(first, "a router joins only one cluster, once");
+        let is_first = self.meta_group.set(meta).is_ok();
+        debug_assert!(is_first, "a router joins only one cluster, once");
     }
 
     /// The cluster's id and this node's Raft id, once the node has joined a cluster.
@@ -229,6 +230,7 @@ impl RouterCore {
         self.meta_group().map_or(0, |meta| meta.read(|machine| machine.0.feature_level()))
     }
 
+    /// Sends the verdict on a login attempt to the manager that has asked, and counts it.
     pub(crate) fn send_login_verdict(
         &self,
         manager: &ManagerHandle,

@@ -14,8 +14,8 @@ use parking_lot::Mutex;
 use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::HashMap;
 
-/// If no credit returns for this long, the entity may use as many again. So an unreachable recipient slows it, but
-/// cannot stop it.
+/// If no credit returns for this long, the entity may take a whole further allowance of credits. So an unreachable
+/// recipient slows it, but cannot stop it.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The credits that a shard's entities are using.
@@ -59,12 +59,14 @@ impl Credits {
 impl Drop for Credit {
     fn drop(&mut self) {
         let mut all = self.credits.0.lock();
-        match all.get_mut(&self.entity) {
-            Some(usage) if usage.taken > 1 => {
-                *usage = Usage { taken: usage.taken - 1, overdue: usage.overdue.saturating_sub(1), stalled_since: None }
-            }
+        let Some(usage) = all.get_mut(&self.entity) else { return };
+        if usage.taken > 1 {
+            usage.taken -= 1;
+            usage.overdue = usage.overdue.saturating_sub(1);
+            usage.stalled_since = None;
+        } else {
             // This was the entity's last credit in use.
-            _ => drop(all.remove(&self.entity)),
+            all.remove(&self.entity);
         }
     }
 }

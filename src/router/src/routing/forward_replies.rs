@@ -20,6 +20,7 @@ const CONGESTION_THRESHOLD: usize = QueueLimits::DEFAULT.pending_stanzas / 64;
 pub struct ForwardReplies {
     leader_of: Box<dyn Fn(ShardId) -> Leader + Send + Sync>,
     state: Mutex<ReplyQueue>,
+    /// Notified when there are replies to send.
     wake: Notify,
     /// Notified when the queued replies should wait no longer.
     flush: Notify,
@@ -29,6 +30,7 @@ pub struct ForwardReplies {
 struct ReplyQueue {
     /// The replies other than `Done`.
     queue: Vec<FromOwner>,
+    /// The request numbers of the finished frames that no `Done` reply has covered yet.
     done_numbers: Vec<u64>,
     /// Shards with a refused frame. Their later frames are refused too, until the sending router starts to retransmit.
     refused_shards: HashSet<ShardId>,
@@ -68,13 +70,15 @@ impl ForwardReplies {
         self.send(FromOwner::NotLeader { request_number, leader });
     }
 
+    /// Queues a reply, and has the current batch sent without further delay.
     pub fn send(&self, reply: FromOwner) {
         self.state.lock().queue.push(reply);
         self.flush.notify_one();
         self.wake.notify_one();
     }
 
-    /// Whether a frame for `shard` may be processed. `is_restart` marks the start of a retransmission.
+    /// Whether a frame for `shard` may be processed. `is_restart` marks the start of a retransmission, which ends the
+    /// refusal of that shard's frames.
     pub fn accepts_frame(&self, shard: ShardId, is_restart: bool) -> bool {
         let mut state = self.state.lock();
         if is_restart {
@@ -83,7 +87,10 @@ impl ForwardReplies {
         !state.refused_shards.contains(&shard)
     }
 
-    /// Waits for replies. Requests finish in any order, so `Done` waits here and not on the link, to cover long ranges.
+    /// Waits for replies, and returns them as one batch.
+    ///
+    /// Requests finish in any order. Their acks are therefore delayed here rather than on the link, so that one `Done`
+    /// reply can cover a long range of request numbers.
     pub async fn next_batch(&self, pacing: &mut Pacing) -> Vec<FromOwner> {
         self.wake.notified().await;
         if let Some(deadline) = pacing.deadline(Urgency::Ack, Instant::now()) {
@@ -96,8 +103,12 @@ impl ForwardReplies {
         drop(state);
         done.sort_unstable();
         let consecutive_runs = done.chunk_by(|one, next| next - one == 1);
-        let ranges = consecutive_runs.flat_map(|it| it.chunks(REQUESTS_PER_DONE_FRAME_MAX as usize));
-        replies.extend(ranges.map(|it| FromOwner::Done { request_numbers: it[0]..=it[it.len() - 1] }));
+        let ranges = consecutive_runs.flat_map(|run| run.chunks(REQUESTS_PER_DONE_FRAME_MAX as usize));
+        for range in ranges {
+            let first = range[0];
+            let last = range[range.len() - 1];
+            replies.push(FromOwner::Done { request_numbers: first..=last });
+        }
         replies
     }
 }

@@ -1,8 +1,8 @@
 //! Decides the outcome of a message that was in flight when the link to its recipient's router was lost.
 //!
-//! If the link stays down, the message must not bounce although it has arrived. The recipient's stored copy decides, so
-//! the sender's router looks for it in the database. A stored message is acknowledged. It stays queued, because its
-//! leader may have failed before delivering it.
+//! Such a message is *in doubt*. If the link stays down, the message must not bounce if it has in fact arrived. The
+//! sender's router therefore looks in the database for the recipient's stored copy. If there is one, the message counts
+//! as accepted. It still stays queued, because the recipient's leader may have failed before delivering it.
 
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -26,7 +26,8 @@ const RETRANSMISSION_TIMEOUT: Duration = Duration::from_secs(120);
 /// Belongs to no shard, so that the lookup fences no leader.
 const NO_FENCE: Fence = Fence { shard: u32::MAX, generation: 0, term: 0 };
 
-/// For each recipient, its messages and the slots for whether they are stored.
+/// For each recipient, the ingress ids of its messages in doubt. Each id has a slot, which the lookup fills with
+/// whether the message is stored.
 type Lookups = HashMap<BareJid, Vec<(IngressId, Arc<OnceLock<bool>>)>>;
 
 impl RouterCore {
@@ -34,7 +35,7 @@ impl RouterCore {
     pub(crate) fn resolve_in_doubt(self: &Arc<Self>, shard: ShardId, now: Instant) -> bool {
         let mut lookups = Lookups::default();
         let mut is_resolved = true;
-        let stored = self.lanes.with_lane(shard, |lane| {
+        let discarded = self.lanes.with_lane(shard, |lane| {
             if !lane.unsent().any(|it| it.is_overdue(now)) {
                 return Vec::new();
             }
@@ -42,13 +43,17 @@ impl RouterCore {
                 let ForwardItem::Single(RoutedStanza { stanza, ingress: Some(ingress), .. }) = &item.forward else {
                     continue;
                 };
+                // Request a lookup for each message in doubt that has had none.
                 if let (Doubt::Unchecked, Some(to)) = (&item.doubt, &stanza.to) {
                     let slot = Arc::new(OnceLock::new());
                     lookups.entry(to.to_bare()).or_default().push((*ingress, slot.clone()));
                     item.doubt = Doubt::IsStored(slot);
                 }
+                // Apply the lookup's result, if an earlier call has started the lookup and it has finished.
                 let Doubt::IsStored(slot) = &item.doubt else { continue };
-                is_resolved &= slot.get().is_some();
+                if slot.get().is_none() {
+                    is_resolved = false;
+                }
                 if slot.get() == Some(&true) {
                     item.is_accepted = true;
                     item.is_discarded = item.waiting_time(now) > RETRANSMISSION_TIMEOUT;
@@ -56,7 +61,9 @@ impl RouterCore {
             }
             lane.take_if(|it| it.is_discarded)
         });
-        stored.into_iter().for_each(|it| it.forward.mark_done());
+        for item in discarded {
+            item.forward.mark_done();
+        }
         if !lookups.is_empty() {
             self.spawn(self.clone().look_up(lookups));
         }
@@ -65,7 +72,10 @@ impl RouterCore {
 
     /// Fills each message's slot with whether its recipient's store has it. A failed lookup counts as not stored.
     async fn look_up(self: Arc<Self>, lookups: Lookups) {
-        let generation = self.meta_group().map_or(0, |meta| meta.read(|machine| machine.0.bootstrap_generation()));
+        let generation = match self.meta_group() {
+            Some(meta) => meta.read(|machine| machine.0.bootstrap_generation()),
+            None => 0,
+        };
         let since = StoredId::first_at_or_after(window_start(crate::clock::now()));
         let deadline = tokio::time::Instant::now() + LOOKUP_TIMEOUT;
         for (recipient, messages) in lookups {
@@ -81,7 +91,8 @@ impl RouterCore {
                 }
             };
             for (ingress, slot) in messages {
-                slot.get_or_init(|| stored.contains(&ingress_dedup_key(generation, ingress)));
+                let is_stored = stored.contains(&ingress_dedup_key(generation, ingress));
+                slot.get_or_init(|| is_stored);
             }
         }
     }

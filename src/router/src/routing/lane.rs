@@ -19,6 +19,8 @@ pub struct Destination {
     pub term: Term,
 }
 
+/// One shard's items. An item is first queued, then in flight, and then either complete or refused. A refused item is
+/// queued again.
 #[derive(Debug)]
 pub struct Lane<T> {
     /// Items that this router's leader gave back when its term ended. They are older than all other items.
@@ -29,6 +31,7 @@ pub struct Lane<T> {
     destination: Destination,
     /// Items that this router's leader is still processing, but that no longer block later items.
     non_blocking_in_flight: BTreeMap<u64, T>,
+    /// The refused items, by frame number. They return to `queued` once nothing is in flight.
     refused_items: BTreeMap<u64, T>,
     /// The routers that have refused an item. The next frame to each carries the restart flag, which marks the start of
     /// the retransmission.
@@ -68,7 +71,7 @@ impl<T> Lane<T> {
     }
 
     pub fn has_queued(&self) -> bool {
-        !(self.returned_by_leader.is_empty() && self.queued.is_empty())
+        !self.returned_by_leader.is_empty() || !self.queued.is_empty()
     }
 
     /// Whether a new item may be sent at once.
@@ -76,6 +79,8 @@ impl<T> Lane<T> {
         !self.has_queued() && self.in_flight_allows_sending_to(to)
     }
 
+    /// Whether an item sent to `to` now could not overtake an earlier one: either nothing is in flight, or the items in
+    /// flight went to the same leadership and it has refused none.
     fn in_flight_allows_sending_to(&self, to: Destination) -> bool {
         self.in_flight.is_empty() || (self.destination == to && self.refused_items.is_empty())
     }
@@ -103,9 +108,9 @@ impl<T> Lane<T> {
             return Vec::new();
         }
         let refused = std::mem::take(&mut self.refused_items).into_iter();
-        let (taken, kept): (Vec<_>, Vec<_>) = refused.partition(|(_, item)| predicate(item));
+        let (matching, kept): (Vec<_>, Vec<_>) = refused.partition(|(_, item)| predicate(item));
         self.refused_items = kept.into_iter().collect();
-        let mut taken: Vec<T> = taken.into_iter().map(|(_, item)| item).collect();
+        let mut taken: Vec<T> = matching.into_iter().map(|(_, item)| item).collect();
         for queue in [&mut self.returned_by_leader, &mut self.queued] {
             let (matching, kept): (VecDeque<_>, _) = std::mem::take(queue).into_iter().partition(&predicate);
             taken.extend(matching);
@@ -120,6 +125,8 @@ impl<T> Lane<T> {
         self.refused_by.contains(&to)
     }
 
+    /// Records that `item` is in flight to `to` in the frame with this number. That frame carries the restart flag if
+    /// one was needed, so the router's earlier refusal is forgotten.
     pub fn mark_sent(&mut self, to: Destination, number: u64, item: T) {
         debug_assert!(self.in_flight.is_empty() || self.destination == to, "items in flight to two leaderships");
         self.refused_by.retain(|it| Some(*it) != to.node);
@@ -131,6 +138,7 @@ impl<T> Lane<T> {
         self.in_flight.get_mut(&number).or_else(|| self.non_blocking_in_flight.get_mut(&number))
     }
 
+    /// The items in flight to router `node`. Empty if the items in flight went elsewhere.
     pub fn in_flight_to(&mut self, node: NodeId) -> impl Iterator<Item = &mut T> {
         let is_destination = self.destination.node == Some(node);
         let in_flight = is_destination.then(|| self.in_flight.values_mut());
@@ -159,8 +167,10 @@ impl<T> Lane<T> {
             self.returned_by_leader.push_back(item);
         } else if let Some(item) = self.in_flight.remove(&number) {
             self.refused_items.insert(number, item);
-            if let Some(at) = self.destination.node.filter(|at| !self.refused_by.contains(at)) {
-                self.refused_by.push(at);
+            if let Some(router) = self.destination.node
+                && !self.refused_by.contains(&router)
+            {
+                self.refused_by.push(router);
             }
         }
         self.requeue_refused_if_drained();
@@ -186,7 +196,7 @@ impl<T> Lane<T> {
 
     /// The items that [`Lane::pending_count`] counts.
     pub fn pending(&self) -> impl Iterator<Item = &T> {
-        let remote_in_flight = self.destination.node.map(|_| self.in_flight.values());
+        let remote_in_flight = if self.destination.node.is_some() { Some(self.in_flight.values()) } else { None };
         self.unsent().chain(remote_in_flight.into_iter().flatten())
     }
 

@@ -31,14 +31,17 @@ pub struct Lanes {
     lanes: RwLock<Vec<LaneSlot>>,
     /// The number of stanzas that are queued or in flight to other routers.
     pending_total: AtomicUsize,
+    /// Notified when `pending_total` falls to zero.
     drained_signal: Notify,
+    /// The number of frames given to local leaders so far, from which the next frame's number follows.
     local_frames_sent: AtomicU64,
     /// One for each link of a pool.
     forwarders: Vec<ForwarderQueue>,
-    /// Deferred presence probes.
+    /// The sender and recipient of each presence probe that waits for congestion to end.
     deferred_probes: Mutex<BTreeSet<(Jid, Jid)>>,
 }
 
+/// The work of one forwarding task, which serves one link of a pool.
 #[derive(Debug, Default)]
 struct ForwarderQueue {
     ready: Mutex<ReadyLanes>,
@@ -65,7 +68,7 @@ impl Lanes {
         Self { capacity, forwarders: (0..pool_size()).map(|_| ForwarderQueue::default()).collect(), ..Self::default() }
     }
 
-    /// Each slot needs a forwarding task.
+    /// The slots of a pool of links. Each slot needs a forwarding task.
     pub fn pool_slots(&self) -> impl Iterator<Item = PoolSlot> + use<> {
         let size = self.forwarders.len() as u32;
         (0..size).map(move |index| PoolSlot { index, size })
@@ -154,15 +157,20 @@ impl Lanes {
         std::iter::from_fn(|| deferred_probes.pop_first()).take(BATCH_SIZE).collect()
     }
 
-    /// Whether a lane refuses new work. Each lane keeps its share of the capacity, so that one slow shard does not
-    /// block the others. Accepted work does not use up that share, because a room's burst is in every lane and its
-    /// credits bound it.
+    /// Whether a lane refuses new work: the total capacity is used up, and so is the lane's own share of it. The share
+    /// keeps one slow shard from blocking the others.
+    ///
+    /// Items that are already accepted do not count towards the share. A room's burst of messages is in every lane at
+    /// once, and the room's credits already bound it.
     pub fn is_full(&self, shard: ShardId, shard_count: u32) -> bool {
         if self.pending_count() < self.capacity {
             return false;
         }
         let share = self.capacity.div_ceil(shard_count as usize);
-        self.with_lane(shard, |lane| lane.pending().filter(|item| !item.is_accepted).take(share).count() == share)
+        self.with_lane(shard, |lane| {
+            let unaccepted = lane.pending().filter(|item| !item.is_accepted);
+            unaccepted.take(share).count() == share
+        })
     }
 
     /// Queues a stanza, or the parts of one broadcast. Each forwarding task sees its parts all at once.
@@ -170,6 +178,7 @@ impl Lanes {
         let mut items = SmallVec::<[_; 1]>::from_iter(items);
         items.sort_by_key(|(shard, _)| self.forwarder_index(*shard));
         let mut items = items.into_iter().peekable();
+        // Each round queues all items of one forwarding task, and holds that task's lock throughout.
         while let Some(index) = items.peek().map(|(shard, _)| self.forwarder_index(*shard)) {
             let mut ready = self.forwarders[index].ready.lock();
             ready.last_push_number += 1;
@@ -205,6 +214,8 @@ impl Lanes {
         })
     }
 
+    /// Records the lane's next item as sent to the local leader, and returns a copy for that leader. Returns `None` if
+    /// the lane is empty, or if the items in flight must be answered first.
     pub fn take_next_for_local_leader(self: &Arc<Self>, leader: &dyn LocalLeader) -> Option<ForwardItem> {
         let (shard, _) = leader.shard_and_term();
         self.with_lane(shard, |lane| {
@@ -214,6 +225,7 @@ impl Lanes {
         })
     }
 
+    /// Keeps `pending` in the lane as in flight, and returns a copy whose ack guard reports the outcome to the lane.
     fn send_local(
         self: &Arc<Self>,
         leader: &dyn LocalLeader,
@@ -224,15 +236,14 @@ impl Lanes {
         let lanes = Arc::downgrade(self);
         let (shard, _) = leader.shard_and_term();
         let is_non_blocking = AtomicBool::new(false);
-        let guard = AckGuard::for_lane(
-            LaneTicket { lanes, shard, frame_number, is_non_blocking },
-            pending.forward.guard().trace(),
-        );
+        let ticket = LaneTicket { lanes, shard, frame_number, is_non_blocking };
+        let guard = AckGuard::for_lane(ticket, pending.forward.guard().trace());
         let forward = pending.copy_with_guard(guard);
         lane.mark_sent(local_destination(leader), frame_number, pending.mark_sent());
         forward
     }
 
+    /// Records that the shard's leader has refused the frame with this number, so that its item is retransmitted.
     pub fn mark_refused(&self, shard: ShardId, number: u64) {
         self.with_lane(shard, |lane| {
             if let Some(item) = lane.sent_item_mut(number) {
@@ -290,8 +301,12 @@ impl Lanes {
         self.pending_total.load(Ordering::Relaxed)
     }
 
+    /// Runs `update` under a lane's lock, and then wakes the forwarding task if the lane has queued items.
     fn update_and_wake<R>(&self, shard: ShardId, update: impl FnOnce(&mut Lane<QueuedForward>) -> R) -> R {
-        let (result, has_queued) = self.with_lane(shard, |lane| (update(lane), lane.has_queued()));
+        let (result, has_queued) = self.with_lane(shard, |lane| {
+            let result = update(lane);
+            (result, lane.has_queued())
+        });
         if has_queued {
             self.wake_shard(shard);
         }
@@ -350,13 +365,13 @@ impl LaneTicket {
     /// Stops the stanza from blocking its forwarding queue, because it now waits only for the stanzas that it has
     /// caused.
     pub fn mark_non_blocking(&self) {
-        if !self.is_non_blocking.swap(true, Ordering::Relaxed)
-            && let Some(lanes) = self.lanes.upgrade()
-        {
+        let was_non_blocking = self.is_non_blocking.swap(true, Ordering::Relaxed);
+        if !was_non_blocking && let Some(lanes) = self.lanes.upgrade() {
             lanes.mark_non_blocking(self.shard, self.frame_number);
         }
     }
 
+    /// Removes the stanza from its forwarding queue, and marks the ack guard that it was queued with as done.
     pub fn mark_done(&self) {
         if let Some(pending) = self.complete() {
             pending.forward.mark_done();
@@ -365,7 +380,8 @@ impl LaneTicket {
 
     /// Removes the stanza from its forwarding queue, and returns the ack guard that it was queued with.
     pub fn take_original_guard(&self) -> AckGuard {
-        self.complete().map(|mut pending| pending.forward.take_guard()).unwrap_or_default()
+        let Some(mut pending) = self.complete() else { return AckGuard::default() };
+        pending.forward.take_guard()
     }
 
     /// Requeues the stanza, which is retransmitted at the next tick or to the next leader.

@@ -59,18 +59,19 @@ pub(super) struct LeaderTable {
     change_count: watch::Sender<u64>,
 }
 
-/// The local leaderships. With `active_only`, suspended and ending leaderships are left out.
+/// This router's own leaderships.
 impl RouterCore {
+    /// This router's leadership of a shard. With `active_only`, a suspended or ending leadership is left out.
     pub(crate) fn local_leader(&self, shard: ShardId, active_only: bool) -> Option<Arc<dyn LocalLeader>> {
-        self.leaders
-            .slots
-            .read()
-            .get(shard.0 as usize)
-            .filter(|slot| slot.is_active || !active_only)?
-            .local_leader
-            .clone()
+        let slots = self.leaders.slots.read();
+        let slot = slots.get(shard.0 as usize)?;
+        if active_only && !slot.is_active {
+            return None;
+        }
+        slot.local_leader.clone()
     }
 
+    /// All of this router's leaderships. With `active_only`, suspended and ending leaderships are left out.
     pub(crate) fn local_leaders(&self, active_only: bool) -> Vec<Arc<dyn LocalLeader>> {
         self.leaders
             .slots
@@ -81,6 +82,7 @@ impl RouterCore {
             .collect()
     }
 
+    /// Records that this router's leadership of a shard has begun or, with `None`, that it has ended.
     pub(crate) fn set_local_leader(&self, shard: ShardId, local: Option<Arc<dyn LocalLeader>>) {
         self.with_slot(shard, |slot| {
             slot.is_active = local.is_some();
@@ -91,7 +93,8 @@ impl RouterCore {
 
     /// Sets whether a shard's leadership may act according to Raft. Returns whether the value changed.
     pub fn set_leader_active(&self, shard: ShardId, is_active: bool) -> bool {
-        let is_change = self.with_slot(shard, |slot| std::mem::replace(&mut slot.is_active, is_active) != is_active);
+        let was_active = self.with_slot(shard, |slot| std::mem::replace(&mut slot.is_active, is_active));
+        let is_change = was_active != is_active;
         if is_active && is_change {
             self.lanes.wake_shard(shard);
         }
@@ -103,8 +106,11 @@ impl RouterCore {
     /// # Errors
     /// [`AdministrationError::NoLeader`]: this router is not the shard's next leader, or not yet.
     pub(crate) fn accept_hand_over(&self, sessions: SessionHandOver) -> Result<CommandOutcome, AdministrationError> {
-        let is_accepted =
-            self.local_leader(sessions.shard, false).is_some_and(|leader| leader.accept_hand_over(sessions));
+        let active_only = false;
+        let Some(leader) = self.local_leader(sessions.shard, active_only) else {
+            return Err(AdministrationError::NoLeader);
+        };
+        let is_accepted = leader.accept_hand_over(sessions);
         if is_accepted { Ok(CommandOutcome::Done) } else { Err(AdministrationError::NoLeader) }
     }
 }
@@ -115,7 +121,10 @@ impl RouterCore {
     pub(crate) fn forget_leaderships_of(&self, node: NodeId, is_forgotten: impl Fn(ShardId) -> bool) {
         let mut is_update = false;
         for (slot, shard) in self.leaders.slots.write().iter_mut().zip(0..) {
-            is_update |= slot.leader_node.take_if(|leader| *leader == node && is_forgotten(ShardId(shard))).is_some();
+            if slot.leader_node == Some(node) && is_forgotten(ShardId(shard)) {
+                slot.leader_node = None;
+                is_update = true;
+            }
         }
         // Notify outside the lock, because listeners take it.
         if is_update {
@@ -143,16 +152,18 @@ impl RouterCore {
             return;
         }
         let changed = self.with_slot(leader.shard, |slot| {
-            let is_update = leader.term >= slot.term && is_update(slot);
-            if is_update {
+            let is_news = leader.term >= slot.term && is_update(slot);
+            if is_news {
                 slot.term = leader.term;
                 slot.leader_node = leader.node;
             }
-            is_update
+            is_news
         });
         if changed {
             let known = self.leader(leader.shard);
-            self.managers.links_for(leader.shard).iter().for_each(|link| link.send(ToManager::Leaders(vec![known])));
+            for link in &self.managers.links_for(leader.shard) {
+                link.send(ToManager::Leaders(vec![known]));
+            }
             self.lanes.wake_shard(leader.shard);
             self.leaders.change_count.send_modify(|count| *count += 1);
         }
@@ -166,8 +177,10 @@ impl RouterCore {
     /// The leader of a shard, as far as this node knows.
     pub fn leader(&self, shard: ShardId) -> Leader {
         let slots = self.leaders.slots.read();
-        let (node, term) = slots.get(shard.0 as usize).map_or((None, Term(0)), |slot| (slot.leader_node, slot.term));
-        Leader { shard, term, node }
+        match slots.get(shard.0 as usize) {
+            Some(slot) => Leader { shard, term: slot.term, node: slot.leader_node },
+            None => Leader { shard, term: Term(0), node: None },
+        }
     }
 
     /// Tells a manager to repeat its request at the shard's leader, which may be this router again.
@@ -187,10 +200,10 @@ impl RouterCore {
         if slots.len() <= at {
             slots.resize_with(at + 1, LeaderSlot::default);
         }
-        let count = |slot: &LeaderSlot| i64::from(slot.is_active && slot.local_leader.is_some());
-        let before = count(&slots[at]);
+        let active_leaders_in = |slot: &LeaderSlot| i64::from(slot.is_active && slot.local_leader.is_some());
+        let before = active_leaders_in(&slots[at]);
         let result = update(&mut slots[at]);
-        let change = count(&slots[at]) - before;
+        let change = active_leaders_in(&slots[at]) - before;
         let active_count = self.leaders.active_count.fetch_add(change, Ordering::Relaxed) + change;
         self.metrics.led_shards.set(active_count);
         result

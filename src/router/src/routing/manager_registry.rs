@@ -12,24 +12,29 @@ use vesta_xmpp::hash::HashMap;
 
 use super::managers::ManagerHandle;
 
+/// Selects the link for traffic that belongs to no shard. Any one shard would select one link of a manager's pool.
+const ANY_SHARD: ShardId = ShardId(0);
+
 /// The linked connection managers, and those lost recently.
 #[derive(Debug, Default)]
 pub struct ManagerRegistry {
     pub(super) by_name: Mutex<HashMap<ManagerName, KnownManager>>,
 }
 
+/// One process of a connection manager. A restarted manager has the same name and a new incarnation.
 #[derive(Debug)]
 pub(super) struct KnownManager {
     /// Whether a process with the same name has attached since this one.
     is_superseded: bool,
-    /// The manager's links, newest last. There is usually one pool. A manager that reaches this router under two names
-    /// drops one.
+    /// The manager's links, newest last. They usually form one pool. A manager that reaches this router under two names
+    /// has two pools until it drops one.
     links: SmallVec<[Arc<ManagerHandle>; 1]>,
     /// When the newest link was made, or when the last one was lost.
     links_changed_at: Instant,
 }
 
 impl KnownManager {
+    /// The newest link that carries the frames of `shard`.
     fn link_for(&self, shard: ShardId) -> Option<Arc<ManagerHandle>> {
         self.links.iter().rfind(|link| link.slot.covers(shard)).cloned()
     }
@@ -47,9 +52,9 @@ impl ManagerRegistry {
             }
         }
         let new = || KnownManager { is_superseded: false, links: SmallVec::new(), links_changed_at: now };
-        let known = known.entry(link.name.clone()).or_insert_with(new);
-        known.links.push(link);
-        known.links_changed_at = now;
+        let manager = known.entry(link.name.clone()).or_insert_with(new);
+        manager.links.push(link);
+        manager.links_changed_at = now;
     }
 
     pub fn detach(&self, link: &Arc<ManagerHandle>, now: Instant) {
@@ -75,13 +80,7 @@ impl ManagerRegistry {
     /// Relays a message to another manager. It is dropped if that manager's link is full, and the requester then times
     /// out.
     pub fn relay(&self, sender: &ManagerHandle, relay: Relay) {
-        let recipient = {
-            let known = self.by_name.lock();
-            known
-                .iter()
-                .find(|(name, _)| name.incarnation == relay.peer_incarnation)
-                .and_then(|(_, it)| it.link_for(ShardId(0)))
-        };
+        let recipient = self.link_to_relay_peer(&relay);
         let (link, relay) = match (&recipient, relay.kind) {
             (Some(recipient), RelayKind::Request | RelayKind::Response) => {
                 (&**recipient, Relay { peer_incarnation: sender.name.incarnation, ..relay })
@@ -98,13 +97,22 @@ impl ManagerRegistry {
         }
     }
 
+    /// A link to the manager that `relay` is addressed to, if that manager is linked.
+    fn link_to_relay_peer(&self, relay: &Relay) -> Option<Arc<ManagerHandle>> {
+        let managers = self.by_name.lock();
+        let (_, peer) = managers.iter().find(|(name, _)| name.incarnation == relay.peer_incarnation)?;
+        peer.link_for(ANY_SHARD)
+    }
+
+    /// Whether `link` is still its manager's newest link for its slot of the pool.
     pub fn is_newest_link(&self, link: &Arc<ManagerHandle>) -> bool {
-        self.link(&link.name, ShardId(link.slot.index)).is_some_and(|newest| Arc::ptr_eq(&newest, link))
+        let shard_in_slot = ShardId(link.slot.index);
+        self.link(&link.name, shard_in_slot).is_some_and(|newest| Arc::ptr_eq(&newest, link))
     }
 
     /// One link to each manager.
     pub fn links(&self) -> Vec<Arc<ManagerHandle>> {
-        self.links_for(ShardId(0))
+        self.links_for(ANY_SHARD)
     }
 
     pub fn links_for(&self, shard: ShardId) -> Vec<Arc<ManagerHandle>> {
@@ -116,9 +124,10 @@ impl ManagerRegistry {
         links.iter().map(|link| link.queue_level()).collect()
     }
 
+    /// The time since a linked manager's links last changed. `None` if the manager has no link.
     pub fn time_since_attach(&self, name: &ManagerName, now: Instant) -> Option<Duration> {
-        let known = self.by_name.lock();
-        let known = known.get(name).filter(|it| !it.links.is_empty())?;
+        let managers = self.by_name.lock();
+        let known = managers.get(name).filter(|it| !it.links.is_empty())?;
         Some(now.saturating_duration_since(known.links_changed_at))
     }
 

@@ -56,6 +56,7 @@ struct InFlightQueue {
     last_requested_receipt: u64,
     /// The number of the last receipt that the manager has sent.
     last_acked_receipt: u64,
+    /// The number of stanzas that the manager has refused on this link.
     refused_count: u64,
     /// Each stanza with its receipt number, oldest first.
     stanzas: VecDeque<(u64, InFlightStanza)>,
@@ -72,12 +73,28 @@ pub struct InFlightStanza {
     pub guard: AckGuard,
 }
 
+/// The work that waits for the link's writer.
 #[derive(Debug, Default)]
 struct SendQueue {
     control_frames: VecDeque<ToManager>,
-    /// For each session, the epoch, sequence and uncommitted count of its next `Accepted` frame.
-    pending_acks: HashMap<SessionId, (Epoch, Sequence, u32)>,
+    /// Each session's next `Accepted` frame. A newer ack replaces an older one.
+    pending_acks: HashMap<SessionId, PendingAck>,
     lagging_sessions: VecDeque<SessionId>,
+}
+
+/// The contents of an `Accepted` frame that has not been sent yet.
+#[derive(Clone, Copy, Debug)]
+struct PendingAck {
+    epoch: Epoch,
+    sequence: Sequence,
+    uncommitted_count: u32,
+}
+
+impl PendingAck {
+    fn into_frame(self, session: SessionId) -> ToManager {
+        let Self { epoch, sequence, uncommitted_count } = self;
+        ToManager::Accepted { session, epoch, sequence, uncommitted_count }
+    }
 }
 
 /// The next item for a link's writer to send.
@@ -161,7 +178,7 @@ impl ManagerHandle {
             let in_flight = in_flight.lock();
             (in_flight.last_requested_receipt, in_flight.last_acked_receipt, in_flight.refused_count)
         };
-        let (last, _, refused_before) = counters();
+        let (last_requested, _, refused_before) = counters();
         loop {
             let mut receipt_received = std::pin::pin!(self.receipt_received.notified());
             receipt_received.as_mut().enable();
@@ -169,7 +186,7 @@ impl ManagerHandle {
                 return false;
             }
             let (_, last_acked, refused) = counters();
-            if last_acked >= last {
+            if last_acked >= last_requested {
                 return refused == refused_before;
             }
             receipt_received.await;
@@ -180,8 +197,11 @@ impl ManagerHandle {
     pub fn join_guard_to_message(&self, shard: ShardId, message: MessageId, guard: &AckGuard) {
         let Some(in_flight) = &self.in_flight else { return };
         let mut in_flight = in_flight.lock();
-        let is_match = |it: &&mut InFlightStanza| it.shard == shard && message.matches(&it.stanza);
-        in_flight.stanzas.iter_mut().map(|(_, stanza)| stanza).filter(is_match).for_each(|it| it.guard.join(guard));
+        for (_, sent) in &mut in_flight.stanzas {
+            if sent.shard == shard && message.matches(&sent.stanza) {
+                sent.guard.join(guard);
+            }
+        }
     }
 
     /// Joins `guard` to a session's last stanza in flight, so that the guard also waits for that stanza's receipt.
@@ -195,11 +215,13 @@ impl ManagerHandle {
         }
     }
 
+    /// Calls `visit` with each of a session's stanzas that await a receipt, and with its sequence in that session.
     pub fn for_each_in_flight(&self, session: SessionId, mut visit: impl FnMut(Sequence, &InFlightStanza)) {
         let Some(in_flight) = &self.in_flight else { return };
         for (_, stanza) in in_flight.lock().stanzas.iter().filter(|(_, it)| it.shard == session.shard) {
-            let targets = stanza.targets.iter().filter(|target| target.session_number == session.number);
-            targets.for_each(|target| visit(target.sequence, stanza));
+            for target in stanza.targets.iter().filter(|target| target.session_number == session.number) {
+                visit(target.sequence, stanza);
+            }
         }
     }
 
@@ -228,6 +250,7 @@ impl ManagerHandle {
     pub fn try_deliver(&self, frame: ToManager, guard: &AckGuard) -> bool {
         let send_queue = self.send_queue.lock();
         if !send_queue.control_frames.is_empty() {
+            // The stanza must not overtake the queued control frames.
             return false;
         }
         let Ok(permit) = self.sender.try_reserve() else { return false };
@@ -251,6 +274,7 @@ impl ManagerHandle {
             }
             in_flight.last_requested_receipt += 1;
             *receipt_number = in_flight.last_requested_receipt;
+            // The stanza is kept until its receipt only if something waits for that receipt.
             if guard.is_awaited() {
                 let targets = targets.iter().cloned().collect();
                 let shard = *shard;
@@ -284,7 +308,7 @@ impl ManagerHandle {
 
     /// Queues an `Accepted` frame, which acks a session's inbound frames up to `sequence`.
     pub fn queue_accepted_ack(&self, session: SessionId, epoch: Epoch, sequence: Sequence, uncommitted_count: u32) {
-        self.send_queue.lock().pending_acks.insert(session, (epoch, sequence, uncommitted_count));
+        self.send_queue.lock().pending_acks.insert(session, PendingAck { epoch, sequence, uncommitted_count });
         // `end_batch` clears `in_batch` before it flushes. So either that flush sees the ack just queued, or this check
         // sees the flag cleared and wakes the writer.
         if !self.in_batch.load(Ordering::SeqCst) {
@@ -292,6 +316,7 @@ impl ManagerHandle {
         }
     }
 
+    /// Starts a batch of inbound frames, during which `Accepted` frames are only queued.
     pub fn begin_batch(&self) {
         self.in_batch.store(true, Ordering::SeqCst);
     }
@@ -305,13 +330,15 @@ impl ManagerHandle {
         }
         let SendQueue { pending_acks, .. } = &mut *send_queue;
         // Sends acks until the link is full, and keeps the rest for the link's writer.
-        let mut full = false;
-        pending_acks.retain(|&session, &mut (epoch, sequence, uncommitted_count)| {
-            full = full
-                || self.sender.try_send(ToManager::Accepted { session, epoch, sequence, uncommitted_count }).is_err();
-            full
+        let mut is_link_full = false;
+        pending_acks.retain(|&session, ack| {
+            if !is_link_full {
+                let result = self.sender.try_send(ack.into_frame(session));
+                is_link_full = result.is_err();
+            }
+            is_link_full
         });
-        if full {
+        if is_link_full {
             self.wake.notify_one();
         }
     }
@@ -349,15 +376,16 @@ impl ManagerHandle {
             && send_queue.lagging_sessions.is_empty()
     }
 
+    /// Takes the writer's next item: control frames go first, then acks, then the stanzas of lagging sessions.
     fn pop_next(&self) -> Option<NextToSend> {
         let mut send_queue = self.send_queue.lock();
         if let Some(frame) = send_queue.control_frames.pop_front() {
             return Some(NextToSend::Frame(frame));
         }
         if let Some(&session) = send_queue.pending_acks.keys().next()
-            && let Some((epoch, sequence, uncommitted_count)) = send_queue.pending_acks.remove(&session)
+            && let Some(ack) = send_queue.pending_acks.remove(&session)
         {
-            return Some(NextToSend::Frame(ToManager::Accepted { session, epoch, sequence, uncommitted_count }));
+            return Some(NextToSend::Frame(ack.into_frame(session)));
         }
         send_queue.lagging_sessions.pop_front().map(NextToSend::Session)
     }

@@ -14,10 +14,15 @@ pub fn ingress_dedup_key(
     IngressId { session, sequence, stanza_index, .. }: IngressId,
 ) -> DedupHash {
     // Session numbers restart with each cluster bootstrap. The ids of stanzas from other servers and components do not.
-    let generation = if session.shard == vesta_wire::peers::PEER_SHARD { 0 } else { bootstrap_generation };
+    let is_from_peer = session.shard == vesta_wire::peers::PEER_SHARD;
+    let generation = if is_from_peer { 0 } else { bootstrap_generation };
     DedupHash::ingress(generation, session.shard.0, session.number, sequence.0, stanza_index)
 }
 
+/// The stored id of a message that is in no message store.
+const NOT_STORED: u64 = 0;
+
+/// The id by which a message and its retransmissions are recognised as the same.
 #[derive(Clone, Copy, Debug)]
 pub enum MessageId {
     /// The message's id in the recipient's message store.
@@ -35,11 +40,12 @@ impl MessageId {
             return None;
         }
         match stanza.stored_id() {
-            0 => stanza.unstored_dedup_key().map(Self::Unstored),
+            NOT_STORED => stanza.unstored_dedup_key().map(Self::Unstored),
             entry => Some(Self::Stored(entry)),
         }
     }
 
+    /// Whether `stanza` is the message with this id.
     pub fn matches(self, stanza: &Envelope) -> bool {
         match self {
             Self::Stored(entry) => stanza.account_stored_id() == entry,
@@ -56,7 +62,8 @@ impl MessageId {
 pub fn with_duplicate_flag(mut stanza: Arc<Envelope>) -> Arc<Envelope> {
     // Only stored messages need the flag: the deduplication key of an unstored one is always checked, and so is a
     // feed's high-water mark.
-    if stanza.stored_id() > 0 && !stanza.flags.has(Flags::FEED) && !stanza.flags.has(Flags::MAYBE_DELIVERED) {
+    let needs_flag = stanza.stored_id() != NOT_STORED && !stanza.flags.has(Flags::FEED);
+    if needs_flag && !stanza.flags.has(Flags::MAYBE_DELIVERED) {
         Arc::make_mut(&mut stanza).flags.set(Flags::MAYBE_DELIVERED);
     }
     stanza

@@ -62,6 +62,7 @@ impl QueuedForward {
         self.time_waited + now.saturating_duration_since(self.queued_at)
     }
 
+    /// Whether the stanza has waited for `STANZA_TIMEOUT`, and its sender's leadership has been active for as long.
     pub fn is_overdue(&self, now: Instant) -> bool {
         self.waiting_time(now) >= STANZA_TIMEOUT && self.forward.guard().has_origin_been_active_for(STANZA_TIMEOUT, now)
     }
@@ -91,7 +92,7 @@ impl QueuedForward {
         self
     }
 
-    /// Records that the link was lost before the leader answered.
+    /// Records that the link was lost before the leader answered. A message that could still bounce is then in doubt.
     pub fn mark_link_lost(&mut self) {
         self.mark_requeued();
         let (stanza, _) = self.forward.stanza_and_recipients();
@@ -103,6 +104,7 @@ impl QueuedForward {
     /// Records that the stanza is queued again and may have been partly processed. Its timeout resumes.
     pub fn mark_requeued(&mut self) {
         match &mut self.forward {
+            // Of the broadcasts, only those to accounts get the flag.
             ForwardItem::Broadcast(broadcast) if !broadcast.stanza.flags.has(Flags::TO_ACCOUNTS) => {}
             ForwardItem::Single(RoutedStanza { stanza, .. }) | ForwardItem::Broadcast(Broadcast { stanza, .. }) => {
                 Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED);
@@ -112,6 +114,7 @@ impl QueuedForward {
     }
 }
 
+/// A unit of work for a shard's leader: a stanza for one recipient, or one stanza for many recipients.
 #[derive(Debug)]
 pub enum ForwardItem {
     Single(RoutedStanza),
@@ -167,19 +170,24 @@ impl ForwardItem {
 /// Removes the stanzas that have timed out, with all later stanzas between the same addresses (P3), unless some of
 /// those are still in flight.
 pub fn take_expired(lane: &mut Lane<QueuedForward>, now: Instant) -> Vec<QueuedForward> {
-    let late = lane.unsent().filter(|it| !it.is_accepted && it.is_overdue(now));
-    let late: Vec<_> = late.map(|it| it.forward.sender_and_recipient()).collect();
-    if late.is_empty() {
+    let overdue = lane.unsent().filter(|it| !it.is_accepted && it.is_overdue(now));
+    // An overdue item without an address pair contributes `None`.
+    let overdue_pairs: Vec<_> = overdue.map(|it| it.forward.sender_and_recipient()).collect();
+    if overdue_pairs.is_empty() {
         return Vec::new();
     }
-    let mut address_pairs: HashSet<_> = late.into_iter().flatten().collect();
+    let mut address_pairs: HashSet<_> = overdue_pairs.into_iter().flatten().collect();
     for sender_and_recipient in lane.in_flight().filter_map(|it| it.forward.sender_and_recipient()) {
         address_pairs.remove(&sender_and_recipient);
     }
-    lane.take_if(|it| match it.forward.sender_and_recipient() {
-        _ if it.is_accepted => false,
-        Some(sender_and_recipient) => address_pairs.contains(&sender_and_recipient),
-        None => it.is_overdue(now),
+    lane.take_if(|item| {
+        if item.is_accepted {
+            return false;
+        }
+        match item.forward.sender_and_recipient() {
+            Some(sender_and_recipient) => address_pairs.contains(&sender_and_recipient),
+            None => item.is_overdue(now),
+        }
     })
 }
 

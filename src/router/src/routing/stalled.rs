@@ -1,8 +1,9 @@
 //! Bounds the accepted stanzas in a lane whose shard is unreachable.
 //!
-//! Their senders stop waiting, and the stanzas stay queued. If they become too many, the lane first drops those that a
-//! later one makes up for: a stored message, which its recipients then read from its source's store, and superseded
-//! presence. Only then does it lose the oldest of the others, and reports that to their source.
+//! The senders of these stanzas stop waiting, and the stanzas stay queued as the lane's *backlog*. If the backlog grows
+//! too long, the lane first drops the stanzas that a later one makes up for: stored messages, which the recipients then
+//! read from the source's store, and superseded presence. Only then does the lane drop the oldest of the other stanzas,
+//! and report the loss to their source.
 
 use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
@@ -18,21 +19,22 @@ use super::queued::{QueuedForward, STANZA_TIMEOUT};
 use super::{AckGuard, ForwardItem, RouterCore};
 
 impl RouterCore {
-    /// Relieves a lane if its accepted stanzas are overdue.
+    /// If a lane has an overdue accepted stanza, releases the waiting senders and shortens the backlog to its limit.
     pub(crate) fn relieve_if_stalled(self: &Arc<Self>, shard: ShardId, now: Instant) {
         let backlog_max = self.config.queue_limits.stalled_backlog;
         let is_congested = self.lanes.is_congested();
         let (guards, lost) = self.lanes.with_lane(shard, |lane| {
             if !lane.unsent().any(|it| it.is_accepted && it.is_overdue(now)) {
-                return Default::default();
+                return (Vec::new(), Vec::new());
             }
             let guards = take_guards(lane, now);
             if is_congested || backlog(lane).count() > backlog_max {
                 drop_superseded(lane);
             }
-            (guards, take_oldest_beyond(lane, backlog_max))
+            let lost = take_oldest_beyond(lane, backlog_max);
+            (guards, lost)
         });
-        // Outside the lock, because both may access the lanes again.
+        // Completing a guard and reporting a loss may both access the lanes again, so they run outside the lock.
         guards.into_iter().for_each(AckGuard::mark_done);
         for (stanza, recipients) in lost.iter().map(|it| it.forward.stanza_and_recipients()) {
             self.report_loss(stanza, recipients);
@@ -42,10 +44,13 @@ impl RouterCore {
 
 /// Takes the ack guards of the accepted stanzas whose origin has been active for `STANZA_TIMEOUT`.
 fn take_guards(lane: &mut Lane<QueuedForward>, now: Instant) -> Vec<AckGuard> {
-    let accepted = lane
-        .unsent_mut()
-        .filter(|it| it.is_accepted && it.forward.guard().has_origin_been_active_for(STANZA_TIMEOUT, now));
-    accepted.map(|it| it.forward.take_guard()).collect()
+    let mut guards = Vec::new();
+    for item in lane.unsent_mut() {
+        if item.is_accepted && item.forward.guard().has_origin_been_active_for(STANZA_TIMEOUT, now) {
+            guards.push(item.forward.take_guard());
+        }
+    }
+    guards
 }
 
 /// The accepted stanzas that no sender waits for, oldest first.
@@ -60,24 +65,29 @@ enum Source {
     State { sender: Option<Jid>, kind: Discriminant<StanzaType> },
 }
 
+/// The series that a broadcast belongs to. `None` if no later broadcast can make up for this one.
+fn source_of(stanza: &Envelope) -> Option<Source> {
+    if stanza.flags.has(Flags::JOIN_RESPONSE) || stanza.flags.has(Flags::TO_DOMAIN) {
+        return None;
+    }
+    if let Some(entry) = BroadcastEntry::from_envelope(stanza) {
+        return Some(Source::StoredMessages { sender_hash: entry.sender_hash });
+    }
+    if stanza.is_ephemeral() {
+        return Some(Source::State { sender: stanza.from.clone(), kind: discriminant(&stanza.kind) });
+    }
+    None
+}
+
 /// Drops each broadcast of the backlog whose recipients all get a later one from the same source.
 fn drop_superseded(lane: &mut Lane<QueuedForward>) {
     // The (source, recipient) pairs of the broadcasts visited so far. The loop starts at the newest.
     let mut later = HashSet::default();
-    // The oldest stays, so that the lane still counts as stalled.
-    for item in Vec::from_iter(backlog(lane).skip(1)).into_iter().rev() {
+    // The oldest stanza stays, so that the lane still counts as stalled.
+    let candidates = Vec::from_iter(backlog(lane).skip(1));
+    for item in candidates.into_iter().rev() {
         let ForwardItem::Broadcast(broadcast) = &item.forward else { continue };
-        let stanza = &broadcast.stanza;
-        if stanza.flags.has(Flags::JOIN_RESPONSE) || stanza.flags.has(Flags::TO_DOMAIN) {
-            continue;
-        }
-        let source = match BroadcastEntry::from_envelope(stanza) {
-            Some(entry) => Source::StoredMessages { sender_hash: entry.sender_hash },
-            None if stanza.is_ephemeral() => {
-                Source::State { sender: stanza.from.clone(), kind: discriminant(&stanza.kind) }
-            }
-            None => continue,
-        };
+        let Some(source) = source_of(&broadcast.stanza) else { continue };
         let known_count = later.len();
         later.extend(broadcast.recipients.iter().map(|to| (source.clone(), to.clone())));
         let has_new_recipient = later.len() > known_count;
@@ -86,20 +96,23 @@ fn drop_superseded(lane: &mut Lane<QueuedForward>) {
     lane.take_if(|it| it.is_discarded);
 }
 
-/// Removes and returns the backlog's oldest stanzas, so that `count` stay. Those that reveal a loss stay in addition.
+/// Removes and returns the backlog's oldest stanzas, so that `count` stay. Stanzas that reveal a loss always stay, and
+/// are not counted.
 fn take_oldest_beyond(lane: &mut Lane<QueuedForward>, count: usize) -> Vec<QueuedForward> {
     let losable = backlog(lane).rev().filter(|it| !reveals_loss(&it.forward));
-    losable.skip(count).for_each(|it| it.is_discarded = true);
+    for item in losable.skip(count) {
+        item.is_discarded = true;
+    }
     lane.take_if(|it| it.is_discarded)
 }
 
-/// Whether recipients learn from this broadcast that they lack others: it is its source's newest stored message, or
-/// their removal.
+/// Whether this broadcast lets its recipients learn that they have missed others. That is so for a room's stored
+/// message, and for the presence that removes an occupant from a room.
 fn reveals_loss(item: &ForwardItem) -> bool {
     let ForwardItem::Broadcast(broadcast) = item else { return false };
-    let Envelope { kind, flags, logged, .. } = &*broadcast.stanza;
+    let Envelope { kind, flags, logged: stored_id, .. } = &*broadcast.stanza;
     match kind {
-        StanzaType::Message(MessageType::Groupchat) => *logged > 0,
+        StanzaType::Message(MessageType::Groupchat) => *stored_id > 0,
         StanzaType::Presence(PresenceType::Unavailable) => flags.has(Flags::MUC_USER),
         _ => false,
     }

@@ -44,10 +44,13 @@ impl RouterCore {
         }
     }
 
+    /// Submits an item to this router's leader of the shard if there is one and no earlier item must go first.
+    /// Otherwise queues the item in the shard's lane.
     fn send_to_shard(self: &Arc<Self>, shard: ShardId, forward: ForwardItem) {
         // Queued stanzas go first (P3). A leader that is stepping down still accepts stanzas, so that they stay behind
         // the queued work that it forwards to its successor.
-        let leader = if self.lanes.is_idle(shard) { self.local_leader(shard, false) } else { None };
+        let active_only = false;
+        let leader = if self.lanes.is_idle(shard) { self.local_leader(shard, active_only) } else { None };
         let Some(leader) = leader else { return self.queue_forward(shard, forward) };
         // A single-process server has no other router to forward to.
         let forward =
@@ -69,17 +72,18 @@ impl RouterCore {
     ) {
         let parts = parts.into_iter().map(|(shard, recipients)| {
             self.metrics.stanzas_routed.inc();
-            (
-                shard,
-                ForwardItem::Broadcast(Broadcast { stanza: stanza.clone(), recipients, guard: guard.clone(), term }),
-            )
+            let broadcast = Broadcast { stanza: stanza.clone(), recipients, guard: guard.clone(), term };
+            (shard, ForwardItem::Broadcast(broadcast))
         });
-        let (local, remote): (SmallVec<[_; 1]>, _) =
-            parts.partition(|(shard, _)| self.config.is_single_node() || self.local_leader(*shard, false).is_some());
+        let active_only = false;
+        let (local, remote): (SmallVec<[_; 1]>, _) = parts
+            .partition(|(shard, _)| self.config.is_single_node() || self.local_leader(*shard, active_only).is_some());
         if !remote.is_empty() {
             self.lanes.push(remote.into_iter().map(|(shard, part)| (shard, QueuedForward::new(part))));
         }
-        local.into_iter().for_each(|(shard, part)| self.send_to_shard(shard, part));
+        for (shard, part) in local {
+            self.send_to_shard(shard, part);
+        }
         guard.mark_done();
     }
 
@@ -90,22 +94,23 @@ impl RouterCore {
         self.metrics.observe_fan_out(stanza.kind, to.len());
         let mut by_shard = HashMap::<ShardId, Vec<Jid>>::default();
         let is_single = to.len() == 1;
-        for to in to {
-            if self.engine().routes().is_local(to.domain()) {
-                let shard = shard_of(to.bare_str(), self.shard_count());
+        for recipient in to {
+            if self.engine().routes().is_local(recipient.domain()) {
+                let shard = shard_of(recipient.bare_str(), self.shard_count());
                 // A single recipient, as for a node's last published item or a room's occupant list, needs no grouping
                 // by shard.
                 if is_single {
-                    return self.send_to_shards(stanza, [(shard, [to.clone()].into())], term, guard);
+                    return self.send_to_shards(stanza, [(shard, [recipient.clone()].into())], term, guard);
                 }
-                by_shard.entry(shard).or_default().push(to.clone());
+                by_shard.entry(shard).or_default().push(recipient.clone());
             } else {
                 // Other servers and components take no broadcasts, so each of their recipients gets a separate stanza.
-                let stanza = Arc::new(Envelope::clone(stanza).with_to(to.clone()));
+                let stanza = Arc::new(Envelope::clone(stanza).with_to(recipient.clone()));
                 self.route(RoutedStanza { stanza, ingress: None, guard: guard.clone() });
             }
         }
-        self.send_to_shards(stanza, by_shard.into_iter().map(|(shard, to)| (shard, to.into())), term, guard);
+        let parts = by_shard.into_iter().map(|(shard, recipients)| (shard, recipients.into()));
+        self.send_to_shards(stanza, parts, term, guard);
     }
 
     /// Like [`RouterCore::broadcast`], to all online accounts of `domain` but those in `except`. Each shard finds its
@@ -121,9 +126,11 @@ impl RouterCore {
         let stanza = Arc::new(Envelope { flags: stanza.flags | Flags::TO_DOMAIN, ..stanza.clone() });
         self.metrics.count_broadcast(&stanza);
         let shard_count = self.shard_count();
+        // Each shard's recipient list is the domain, followed by that shard's accounts to leave out.
         let mut by_shard = vec![vec![domain]; shard_count as usize];
         for account in except {
-            by_shard[shard_of(account.bare_str(), shard_count).0 as usize].push(account.clone());
+            let shard = shard_of(account.bare_str(), shard_count);
+            by_shard[shard.0 as usize].push(account.clone());
         }
         self.send_to_shards(&stanza, (0..).map(ShardId).zip(by_shard.into_iter().map(Into::into)), term, guard);
     }
@@ -131,8 +138,12 @@ impl RouterCore {
     /// The deduplication key by which the recipient's session recognises a retransmitted frame. A single process needs
     /// none.
     pub fn dedup_key(&self, IngressId { session, sequence, .. }: IngressId) -> Option<DedupKey> {
-        let sender = || session.number.wrapping_mul(self.shard_count().into()).wrapping_add(session.shard.0.into());
-        (!self.config.is_single_node()).then(|| DedupKey { sender: sender(), sequence: sequence.0, origin: 0 })
+        if self.config.is_single_node() {
+            return None;
+        }
+        // Combines the session's number and its shard into one number.
+        let sender = session.number.wrapping_mul(self.shard_count().into()).wrapping_add(session.shard.0.into());
+        Some(DedupKey { sender, sequence: sequence.0, origin: 0 })
     }
 
     /// Sends a presence probe from `from` to `to` (RFC 6121 §4.3), or defers it if the forwarding queues are congested.
@@ -151,27 +162,23 @@ impl RouterCore {
     /// Handles an unconfirmed message whose delivering leadership has ended. The router that sent the message must
     /// retransmit it, so it is requeued here if this router leads the sender's session.
     pub fn requeue_unconfirmed(self: &Arc<Self>, shard: ShardId, stanza: Arc<Envelope>, guard: AckGuard) {
-        match guard.session_ingress_id() {
-            // A broadcast is not requeued: a client that missed it finds it in the sending room's archive.
-            Some(_) if MessageId::from_account_message(&stanza).is_none() => guard.mark_done(),
-            Some(ingress) => {
-                self.queue_forward(
-                    shard,
-                    ForwardItem::Single(RoutedStanza {
-                        stanza: with_duplicate_flag(stanza),
-                        ingress: Some(ingress),
-                        guard,
-                    }),
-                );
-            }
+        let Some(ingress) = guard.session_ingress_id() else {
             // The guard is dropped without `mark_done`, so the frame is not acked and its origin retransmits it.
-            None => {}
+            return;
+        };
+        if MessageId::from_account_message(&stanza).is_none() {
+            // A broadcast is not requeued: a client that missed it finds it in the sending room's archive.
+            return guard.mark_done();
         }
+        let routed = RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: Some(ingress), guard };
+        self.queue_forward(shard, ForwardItem::Single(routed));
     }
 
     /// Queues a stanza or broadcast for forwarding to its shard's leader. A full lane refuses only new work.
     pub fn queue_forward(self: &Arc<Self>, shard: ShardId, forward: ForwardItem) {
         let mut item = QueuedForward::new(forward);
+        // A message without an ingress id does not come straight from a client. If it is an error or comes from a
+        // service, such as a room, it results from accepted work.
         if let ForwardItem::Single(RoutedStanza { stanza, ingress: None, .. }) = &item.forward
             && let StanzaType::Message(kind) = stanza.kind
         {
@@ -191,8 +198,8 @@ impl RouterCore {
         stanza.from.as_ref().is_some_and(|from| self.engine().routes().kind(from.domain()) == Some(DomainKind::Service))
     }
 
-    /// Counts an accepted stanza that cannot reach its recipients. A room gets an error for each, so it removes them,
-    /// and they rejoin.
+    /// Counts and logs an accepted stanza that cannot reach its recipients. If a room sent the stanza, the room gets an
+    /// error for each recipient. It then removes those occupants, and their clients rejoin.
     pub(super) fn report_loss(self: &Arc<Self>, stanza: &Envelope, recipients: &[Jid]) {
         self.metrics.count_lost_stanzas(recipients.len());
         tracing::warn!(
@@ -216,12 +223,12 @@ impl RouterCore {
             return;
         }
         guard.record_error(error.condition);
-        // A room would ignore this error, and its occupant would never learn of the gap.
-        if error.condition == Condition::ResourceConstraint
+        // A room would ignore an overload error for one of its messages, and the occupant would never learn of the gap.
+        let is_room_message_refused_by_overload = error.condition == Condition::ResourceConstraint
             && stanza.kind == StanzaType::Message(MessageType::Groupchat)
             && ingress.is_none()
-            && self.is_from_service(&stanza)
-        {
+            && self.is_from_service(&stanza);
+        if is_room_message_refused_by_overload {
             self.report_loss(&stanza, stanza.to.as_slice());
             return guard.mark_done();
         }
@@ -229,17 +236,11 @@ impl RouterCore {
         if ingress.is_none() && stanza.kind == StanzaType::Presence(PresenceType::Probe) {
             return guard.mark_done();
         }
-        // Attaches the error to the guard, for the command or session that waits for it. Returns whether that worked.
-        let try_defer = |answer: Envelope| {
-            if guard.capture_bounce(&answer, answer.to.as_slice()) {
-                return true;
-            }
-            // A stanza without an ingress id is not from the frame's client, but from another sender such as a room.
-            let frame = if ingress.is_some() { guard.session_ingress_id() } else { None };
-            let Some(IngressId { session, epoch, .. }) = frame else { return false };
-            guard.defer_response(SessionKey { number: session.number, epoch: epoch.0 }, &Arc::new(answer))
+        let is_attached = match stanza.error(error) {
+            Some(answer) => try_attach_error(&guard, answer, ingress),
+            None => false,
         };
-        if stanza.error(error).is_some_and(try_defer) {
+        if is_attached {
             self.metrics.stanzas_bounced.inc();
         } else {
             self.bounce(&stanza, error);
@@ -255,6 +256,20 @@ impl RouterCore {
             self.route(RoutedStanza::untracked(Arc::new(answer)));
         }
     }
+}
+
+/// Attaches the error `answer` to the guard, for the command or session that waits for it. `ingress` is the failed
+/// stanza's ingress id. Returns `false` if the error must be routed as a stanza of its own instead.
+fn try_attach_error(guard: &AckGuard, answer: Envelope, ingress: Option<IngressId>) -> bool {
+    if guard.capture_bounce(&answer, answer.to.as_slice()) {
+        return true;
+    }
+    // A stanza without an ingress id is not from the frame's client, but from another sender such as a room.
+    if ingress.is_none() {
+        return false;
+    }
+    let Some(IngressId { session, epoch, .. }) = guard.session_ingress_id() else { return false };
+    guard.defer_response(SessionKey { number: session.number, epoch: epoch.0 }, &Arc::new(answer))
 }
 
 /// The error for a stanza whose account's queue is full.
