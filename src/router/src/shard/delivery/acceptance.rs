@@ -17,11 +17,11 @@ impl ShardDelivery {
         sequence: Sequence,
         frame: Option<&InboundEvent>,
     ) -> Option<FrameArrival> {
-        self.update_mailbox_in_epoch(number, epoch, |it| {
-            if it.resumption_fence.is_some() || it.hibernation.is_some() {
+        self.update_mailbox_in_epoch(number, epoch, |mailbox| {
+            if mailbox.resumption_fence.is_some() || mailbox.hibernation.is_some() {
                 return None;
             }
-            let inbox = it.inbox.as_mut()?;
+            let inbox = mailbox.inbox.as_mut()?;
             Some(match frame {
                 Some(frame) => inbox.register_and_keep(sequence, frame),
                 None => inbox.register(sequence),
@@ -34,13 +34,13 @@ impl ShardDelivery {
         self.advance_inbox(number, epoch, |inbox| inbox.finish(sequence));
     }
 
-    /// Keeps a frame unaccepted until [`ShardDelivery::mark_committed`]. Returns `false`, and does nothing, unless the
-    /// session has a manager that can hasten the commit.
+    /// Keeps a frame unaccepted until [`ShardDelivery::mark_committed`]. Returns `false`, and does nothing, if the
+    /// session is being resumed or is not announced, or if it has no manager that supports deferred commits.
     pub fn await_commit(&self, key: SessionKey, sequence: Sequence) -> bool {
         let outcome = self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| {
-            let can_hasten_commit =
+            let supports_deferred_commits =
                 mailbox.link.as_ref().is_some_and(|link| link.protocol_version >= levels::DEFERRED_COMMITS);
-            if !can_hasten_commit || mailbox.resumption_fence.is_some() {
+            if !supports_deferred_commits || mailbox.resumption_fence.is_some() {
                 return false;
             }
             let Some(inbox) = &mut mailbox.inbox else { return false };
@@ -50,12 +50,18 @@ impl ShardDelivery {
         outcome.unwrap_or(false)
     }
 
+    /// Records that the change which a frame has made is committed, and acks the frames that are now accepted.
     pub fn mark_committed(&self, key: SessionKey, sequence: Sequence) {
         self.advance_inbox(key.number, Epoch(key.epoch), |inbox| inbox.mark_committed(sequence));
     }
 
+    /// Records that this leader has begun to handle a retransmitted frame.
     pub fn mark_replayed(&self, key: SessionKey, sequence: Sequence) {
-        self.update_mailbox(key.number, |mailbox| mailbox.inbox.as_mut().map(|it| it.mark_replayed(sequence)));
+        self.update_mailbox(key.number, |mailbox| {
+            if let Some(inbox) = &mut mailbox.inbox {
+                inbox.mark_replayed(sequence);
+            }
+        });
     }
 
     /// Whether the session is announced, and all frames that an earlier leader may have processed are handled.
@@ -66,13 +72,15 @@ impl ShardDelivery {
     /// Applies `advance` to a session's inbox. If it returns a sequence number, the progress is acked to the manager.
     fn advance_inbox(&self, number: u64, epoch: Epoch, advance: impl FnOnce(&mut Inbox) -> Option<Sequence>) {
         self.update_mailbox_in_epoch(number, epoch, |mailbox| {
-            let inbox = mailbox.inbox.as_mut()?;
-            advance(inbox)?;
+            let Some(inbox) = &mut mailbox.inbox else { return };
+            let new_sequence = advance(inbox);
+            if new_sequence.is_none() {
+                return;
+            }
             if let Some(link) = &mailbox.link {
                 link.queue_accepted_ack(self.id(number), epoch, inbox.accepted_up_to(), inbox.uncommitted_count());
             }
             mailbox.notify_progress();
-            Some(())
         });
     }
 }

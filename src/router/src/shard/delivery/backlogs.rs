@@ -1,9 +1,9 @@
 //! The [backlogs](crate::routing::backlog) of one session that is behind, by source.
 //!
-//! They are only in this leader's memory. So the session's replicated record says that they exist, and names the rooms
-//! whose messages no store has ([`Slot::BEHIND`](vesta_engine::Slot::BEHIND)). The next leader finds the positions
-//! again from the session's high-water marks, refreshes presence, and has the session removed from those rooms, so that
-//! its client rejoins.
+//! The backlogs exist only in this leader's memory. The session's replicated record
+//! ([`Slot::BEHIND`](vesta_engine::Slot::BEHIND)) therefore says that they exist, and names the rooms for which they
+//! hold messages that no store has. The next leader finds the session's position in each source's store from the
+//! high-water marks, and refreshes presence. It has the named rooms remove the session, so that the client rejoins.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -28,6 +28,8 @@ const ENTRIES_MAX: usize = 100_000;
 const BYTES_MAX: usize = 16 << 20;
 /// The most bytes of room traffic that a hibernating session holds.
 const HIBERNATING_ROOM_BYTES_MAX: usize = 16 << 10;
+/// A recount that finds at most this many bytes drops nothing. The margin keeps the next stanzas from causing another.
+const HIBERNATING_ROOM_BYTES_TARGET: usize = HIBERNATING_ROOM_BYTES_MAX * 3 / 4;
 /// Marks a room in the replicated record whose stanzas are dropped, and not just held.
 const DROPPED_PREFIX: char = '/';
 
@@ -42,6 +44,14 @@ enum Loss {
     Dropped,
 }
 
+impl Loss {
+    /// Whether the stanzas are already lost, rather than only at risk.
+    fn has_happened(self) -> bool {
+        self > Self::IfLeaderFails
+    }
+}
+
+/// One session's backlogs, with the state of its catch-up and of its replicated record.
 #[derive(Debug, Default)]
 pub(super) struct SessionBacklogs {
     by_source: BTreeMap<BareJid, Backlog>,
@@ -49,8 +59,9 @@ pub(super) struct SessionBacklogs {
     bytes: usize,
     /// The source that was last read from the store. The others get their turn first.
     last_read: Option<BareJid>,
+    /// The rooms of which the session has lost stanzas, or would lose some with this leader.
     losses: BTreeMap<BareJid, Loss>,
-    /// The bytes of room traffic, as last counted, plus those added since.
+    /// An upper bound on the bytes of held room traffic: the last exact count, plus the bytes added since.
     room_bytes_at_most: usize,
     /// Whether the session was behind under an earlier leader, and has not asked its rooms and contacts yet.
     pub(super) is_inherited: bool,
@@ -61,8 +72,9 @@ pub(super) struct SessionBacklogs {
     replicated_version: Option<u32>,
     /// The senders that wait until the replicated record is up to date.
     guards: ReleasedGuards,
+    /// Whether the leader has queued a catch-up step for the session, so that no second one is queued.
     pub(super) is_step_queued: bool,
-    /// The last stanza that the client has confirmed, and since when it has confirmed no other although it is behind.
+    /// Set while a connected client has no capacity: its last confirmed stanza, and since when that has not changed.
     pub(super) stalled_since: Option<(Sequence, Instant)>,
     /// Since when the client has kept up.
     pub(super) caught_up_since: Option<Instant>,
@@ -70,8 +82,11 @@ pub(super) struct SessionBacklogs {
 
 /// The next thing to do for a session that has capacity.
 pub(super) enum Next {
+    /// Put this stanza into the outbox.
     Deliver(Arc<Envelope>),
+    /// Read this range of messages from the source's store.
     Read(BareJid, IdRange),
+    /// The backlogs are empty.
     Done,
 }
 
@@ -97,7 +112,7 @@ impl SessionBacklogs {
     pub(super) fn record(&self, is_joined: impl Fn(&BareJid) -> bool) -> (Bytes, u32) {
         let mut lines = String::new();
         for (room, loss) in self.losses.iter().filter(|(room, _)| is_joined(room)) {
-            if *loss > Loss::IfLeaderFails {
+            if loss.has_happened() {
                 lines.push(DROPPED_PREFIX);
             }
             lines.push_str(room.as_str());
@@ -110,6 +125,7 @@ impl SessionBacklogs {
         self.replicated_version == Some(self.version)
     }
 
+    /// Marks the replicated record as out of date.
     pub(super) fn require_replication(&mut self) {
         self.version += 1;
     }
@@ -209,6 +225,7 @@ impl SessionBacklogs {
         }
     }
 
+    /// Drops the source's held stanzas that `is_kept` rejects, and counts them in the metric of dropped stanzas.
     fn retain(&mut self, source: &BareJid, is_kept: impl Fn(&Envelope) -> bool) {
         self.update(source, |backlog| {
             let count = backlog.stanzas().count();
@@ -217,8 +234,8 @@ impl SessionBacklogs {
         });
     }
 
-    /// Keeps a hibernating session's room traffic within its limit. The room with the most loses its read markers
-    /// first, and then the rest.
+    /// Keeps a hibernating session's room traffic within its limit. The room with the most bytes loses its read markers
+    /// first, and then its other held stanzas.
     pub(super) fn limit_room_traffic(&mut self) {
         let droppable_bytes = |backlog: &Backlog| -> usize {
             let droppable = backlog.stanzas().filter(|it| is_room_traffic(it) && !is_removal_from_room(it));
@@ -228,8 +245,7 @@ impl SessionBacklogs {
         while self.room_bytes_at_most > HIBERNATING_ROOM_BYTES_MAX {
             self.update_all(|_, backlog| backlog.compact());
             self.room_bytes_at_most = self.by_source.values().map(droppable_bytes).sum();
-            // The margin keeps the next stanzas from causing another count.
-            if self.room_bytes_at_most <= HIBERNATING_ROOM_BYTES_MAX * 3 / 4 {
+            if self.room_bytes_at_most <= HIBERNATING_ROOM_BYTES_TARGET {
                 return;
             }
             let largest = self.by_source.iter().max_by_key(|(_, backlog)| droppable_bytes(backlog));
@@ -246,8 +262,11 @@ impl SessionBacklogs {
 
     /// Notes that the previous leader has handed its held stanzas over.
     pub(super) fn mark_handed_over(&mut self) {
-        let handed_over = self.losses.values_mut().filter(|loss| **loss == Loss::WithPreviousLeader);
-        handed_over.for_each(|loss| *loss = Loss::IfLeaderFails);
+        for loss in self.losses.values_mut() {
+            if *loss == Loss::WithPreviousLeader {
+                *loss = Loss::IfLeaderFails;
+            }
+        }
     }
 
     /// Takes all backlogs out, and leaves the rest of the state.
@@ -275,11 +294,7 @@ impl SessionBacklogs {
         }
         *page = None;
         loop {
-            let after = self.last_read.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
-            let later = self.by_source.range::<BareJid, _>((after, Bound::Unbounded)).next();
-            let Some(source) = later.or(self.by_source.first_key_value()).map(|(source, _)| source.clone()) else {
-                return Next::Done;
-            };
+            let Some(source) = self.source_in_turn() else { return Next::Done };
             if let Some(stanza) = self.update(&source, |backlog| backlog.pop(None)) {
                 return Next::Deliver(stanza);
             }
@@ -290,26 +305,39 @@ impl SessionBacklogs {
         }
     }
 
+    /// The source that follows the one last read from the store, wrapping around to the first.
+    fn source_in_turn(&self) -> Option<BareJid> {
+        let after = self.last_read.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
+        let later = self.by_source.range::<BareJid, _>((after, Bound::Unbounded)).next();
+        let (source, _) = later.or(self.by_source.first_key_value())?;
+        Some(source.clone())
+    }
+
     /// Drops all the `joined` rooms if it is unknown which of them the session lacks messages of.
     pub(super) fn drop_rooms_in_doubt(&mut self, joined: impl Iterator<Item = BareJid>) {
-        if std::mem::take(&mut self.may_lack_messages_of_any_room) {
-            joined.for_each(|room| self.drop_room(&room));
+        if self.may_lack_messages_of_any_room {
+            self.may_lack_messages_of_any_room = false;
+            for room in joined {
+                self.drop_room(&room);
+            }
         }
     }
 
-    /// Takes the rooms that must remove the session, now that it has all that is left of them.
+    /// Forgets the losses of the rooms whose backlogs are drained. Returns those of the rooms that must remove the
+    /// session, because it has lost some of their stanzas.
     pub(super) fn take_lost_rooms(&mut self) -> Vec<BareJid> {
         let drained = self.losses.extract_if(.., |room, _| !self.by_source.contains_key(room));
         let drained: Vec<_> = drained.collect();
         if !drained.is_empty() {
             self.require_replication();
         }
-        drained.into_iter().filter(|(_, loss)| *loss > Loss::IfLeaderFails).map(|(room, _)| room).collect()
+        drained.into_iter().filter(|(_, loss)| loss.has_happened()).map(|(room, _)| room).collect()
     }
 
-    /// The rooms of which a leader that ignores the replicated record would lose stanzas.
+    /// The rooms whose stanzas the session would lose under a next leader that ignores the replicated record.
+    /// `is_handed_over` says whether that leader gets the held stanzas, so that only earlier losses count.
     pub(super) fn rooms_lost_without_record(&self, is_handed_over: bool) -> BTreeSet<BareJid> {
-        let lost = self.losses.iter().filter(|(_, loss)| !is_handed_over || **loss > Loss::IfLeaderFails);
+        let lost = self.losses.iter().filter(|(_, loss)| !is_handed_over || loss.has_happened());
         lost.map(|(room, _)| room.clone()).collect()
     }
 }

@@ -2,6 +2,7 @@
 //! [steps](CatchUpAction::Step).
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -10,7 +11,7 @@ use tokio::sync::Notify;
 use vesta_engine::SessionKey;
 use vesta_engine::replay::{IdRange, Page};
 use vesta_wire::high_water::BroadcastEntry;
-use vesta_xmpp::BareJid;
+use vesta_xmpp::{BareJid, Envelope};
 
 use super::backlogs::{Next, SessionBacklogs};
 use super::mailbox::Mailbox;
@@ -56,17 +57,29 @@ pub struct StepOutcome {
     pub lost_rooms: Vec<BareJid>,
     /// The value for [`Slot::BEHIND`](vesta_engine::Slot::BEHIND).
     pub record: Option<Bytes>,
-    /// `None` if the session has caught up.
+    /// The version of `record`, to pass to `mark_record_replicated`. `None` if the session has caught up.
     pub version: Option<u32>,
 }
 
 impl Mailbox {
+    /// Whether the session has a manager and a client, and is not being resumed.
     pub(super) fn is_connected(&self) -> bool {
         self.link.is_some() && !self.is_detached && self.resumption_fence.is_none()
     }
 
-    /// Updates the times since when the client has stalled or kept up, and returns the action that is due, if any.
-    fn next_action(&mut self, window: SendWindow, now: Instant) -> Option<CatchUpAction> {
+    /// Puts a stanza from the backlogs into the outbox, unless it is a late duplicate of a room's stored message.
+    fn enqueue_unless_duplicate(&mut self, stanza: &Arc<Envelope>) {
+        let entry = BroadcastEntry::from_envelope(stanza);
+        let is_duplicate =
+            is_stored_room_message(stanza) && entry.is_some_and(|entry| self.is_late_broadcast(stanza, entry));
+        if !is_duplicate {
+            self.enqueue_all([stanza]);
+        }
+    }
+
+    /// Updates the times since when the client has stalled or kept up, and returns the action that is due, if any. A
+    /// returned step is marked as queued, and no action follows until `allow_next_step`.
+    fn schedule_next_action(&mut self, window: SendWindow, now: Instant) -> Option<CatchUpAction> {
         let is_connected = self.is_connected();
         let has_capacity = is_connected && self.outbox.has_capacity(window);
         let confirmed = self.outbox.last_confirmed();
@@ -74,22 +87,33 @@ impl Mailbox {
 
         let may_stall = is_connected && !has_capacity;
         // A stall starts anew whenever the client confirms another stanza.
-        let ongoing_stall = backlogs.stalled_since.filter(|(sequence, _)| *sequence == confirmed);
-        backlogs.stalled_since = may_stall.then(|| ongoing_stall.unwrap_or((confirmed, now)));
+        let is_same_stall = backlogs.stalled_since.is_some_and(|(sequence, _)| sequence == confirmed);
+        if !may_stall {
+            backlogs.stalled_since = None;
+        } else if !is_same_stall {
+            backlogs.stalled_since = Some((confirmed, now));
+        }
         let timeout = if self.is_unresponsive { UNRESPONSIVE_STALL_TIMEOUT } else { STALL_TIMEOUT };
-        if backlogs.stalled_since.take_if(|(_, since)| now >= *since + timeout).is_some() {
+        let has_stalled_too_long = backlogs.stalled_since.is_some_and(|(_, since)| now >= since + timeout);
+        if has_stalled_too_long {
+            backlogs.stalled_since = None;
             return Some(CatchUpAction::GiveUp);
         }
 
         let has_work = !backlogs.is_empty() || backlogs.is_inherited;
         let is_caught_up = has_capacity && !has_work;
-        backlogs.caught_up_since = is_caught_up.then(|| backlogs.caught_up_since.unwrap_or(now));
+        if !is_caught_up {
+            backlogs.caught_up_since = None;
+        } else if backlogs.caught_up_since.is_none() {
+            backlogs.caught_up_since = Some(now);
+        }
         let is_due = (has_capacity && has_work) || has_kept_up(backlogs, now) || !backlogs.is_replicated();
         backlogs.is_step_queued = is_due;
         is_due.then_some(CatchUpAction::Step)
     }
 }
 
+/// Whether the backlogs are empty, and the client has kept up for `CAUGHT_UP_DELAY`.
 fn has_kept_up(backlogs: &SessionBacklogs, now: Instant) -> bool {
     backlogs.is_empty() && backlogs.caught_up_since.is_some_and(|since| now >= since + CAUGHT_UP_DELAY)
 }
@@ -110,14 +134,15 @@ impl ShardDelivery {
         }
     }
 
-    /// Checks the sessions that are behind. One without a client is not checked again until it needs an action.
+    /// Returns the actions that are due for the sessions that are behind. Stops watching each session that has caught
+    /// up, or that has no client and whose record is replicated.
     pub fn catch_up_actions(&self, now: Instant) -> Vec<(SessionKey, CatchUpAction)> {
         let mut actions = Vec::new();
         let mut sessions = self.mailboxes.lock();
         self.watched_sessions.numbers.lock().retain(|number| {
             let Some(mailbox) = sessions.as_mut().and_then(|sessions| sessions.get_mut(number)) else { return false };
             let key = SessionKey { number: *number, epoch: mailbox.epoch.0 };
-            if let Some(action) = mailbox.next_action(self.window, now) {
+            if let Some(action) = mailbox.schedule_next_action(self.window, now) {
                 actions.push((key, action));
             }
             // The session stays watched while it is behind, and either has a client or waits for replication.
@@ -126,12 +151,15 @@ impl ShardDelivery {
         actions
     }
 
-    /// Whether a connected session must ask its rooms and contacts for what an earlier leader held. Returns `true` only
-    /// once.
+    /// Whether a connected session must ask its rooms and contacts to resend the state that an earlier leader held for
+    /// it. Clears the flag, so it returns `true` only once.
     pub fn take_inherited_flag(&self, key: SessionKey) -> bool {
         self.update_mailbox(key.number, |mailbox| {
-            let is_connected = mailbox.is_connected();
-            mailbox.backlogs.as_mut().is_some_and(|backlogs| is_connected && std::mem::take(&mut backlogs.is_inherited))
+            if !mailbox.is_connected() {
+                return false;
+            }
+            let Some(backlogs) = &mut mailbox.backlogs else { return false };
+            std::mem::take(&mut backlogs.is_inherited)
         })
     }
 
@@ -151,14 +179,7 @@ impl ShardDelivery {
             let mut to_read = None;
             while mailbox.is_connected() && !mailbox.outbox.is_half_full(self.window) {
                 match mailbox.backlogs.as_mut()?.next(&mut page) {
-                    Next::Deliver(stanza) => {
-                        let entry = BroadcastEntry::from_envelope(&stanza);
-                        let is_duplicate = is_stored_room_message(&stanza)
-                            && entry.is_some_and(|entry| mailbox.is_late_broadcast(&stanza, entry));
-                        if !is_duplicate {
-                            mailbox.enqueue_all([&stanza]);
-                        }
-                    }
+                    Next::Deliver(stanza) => mailbox.enqueue_unless_duplicate(&stanza),
                     Next::Read(source, range) => {
                         to_read = Some((source, range));
                         break;
@@ -171,7 +192,8 @@ impl ShardDelivery {
         })
     }
 
-    /// Ends a step. `has_record` says whether the replicated record shows the session as behind.
+    /// Ends a step, and removes the session's backlogs if it has caught up. `has_record` says whether the replicated
+    /// record shows the session as behind.
     pub fn finish_step(
         &self,
         key: SessionKey,
@@ -186,24 +208,29 @@ impl ShardDelivery {
             let mut lost_rooms = if is_connected { backlogs.take_lost_rooms() } else { Vec::new() };
             lost_rooms.retain(&is_joined);
             let is_idle = backlogs.is_empty() && !backlogs.is_inherited && !backlogs.has_waiting_senders();
-            if is_idle && has_capacity && (!has_record || has_kept_up(backlogs, now)) {
+            // An existing record is removed only after the client has kept up for a while.
+            let has_caught_up = is_idle && has_capacity && (!has_record || has_kept_up(backlogs, now));
+            if has_caught_up {
                 mailbox.backlogs = None;
                 return StepOutcome { lost_rooms, ..StepOutcome::default() };
             }
             let (record, version) = backlogs.record(is_joined);
-            // Every leader assumes that a hibernating session is behind.
+            // Every leader assumes that a hibernating session is behind, so an empty record need not be created.
             let is_implied = mailbox.hibernation.is_some() && record.is_empty() && !has_record;
-            StepOutcome { lost_rooms, record: (!is_implied).then_some(record), version: Some(version) }
+            let record = if is_implied { None } else { Some(record) };
+            StepOutcome { lost_rooms, record, version: Some(version) }
         })
     }
 
     /// Releases the senders that have waited for this version of the replicated record.
     pub fn mark_record_replicated(&self, key: SessionKey, version: u32) {
-        complete_guards(self.update_mailbox(key.number, |mailbox| {
+        let released = self.update_mailbox(key.number, |mailbox| {
             mailbox.backlogs.as_mut().map(|backlogs| backlogs.mark_replicated(version)).unwrap_or_default()
-        }));
+        });
+        complete_guards(released);
     }
 
+    /// Records that the session's queued step has run, so that another can be queued.
     pub fn allow_next_step(&self, key: SessionKey) {
         self.update_mailbox(key.number, |mailbox| {
             if let Some(backlogs) = &mut mailbox.backlogs {
@@ -216,7 +243,9 @@ impl ShardDelivery {
     pub fn rooms_lost_without_record(&self) -> Vec<(SessionKey, BTreeSet<BareJid>)> {
         let sessions = self.mailboxes.lock();
         let lost = sessions.iter().flatten().filter_map(|(number, mailbox)| {
-            let rooms = mailbox.backlogs.as_ref()?.rooms_lost_without_record(mailbox.hibernation.is_some());
+            // A hibernating session's snapshot includes its held stanzas.
+            let is_handed_over = mailbox.hibernation.is_some();
+            let rooms = mailbox.backlogs.as_ref()?.rooms_lost_without_record(is_handed_over);
             Some((SessionKey { number: *number, epoch: mailbox.epoch.0 }, rooms))
         });
         lost.collect()

@@ -44,10 +44,7 @@ impl CsiBuffer {
         if stanza.flags.has(Flags::SESSION_COPY) {
             return true;
         }
-        let is_out_of_date =
-            |older: &Envelope| discriminant(&older.kind) == discriminant(&stanza.kind) && older.from == stanza.from;
-        // One occupant's wrapped presences can belong to different event nodes, so all are kept.
-        self.stanzas.retain(|older| wraps_presence(stanza) || wraps_presence(older) || !is_out_of_date(older));
+        self.stanzas.retain(|older| !supersedes(stanza, older));
         let bytes: usize = self.stanzas.iter().chain([stanza]).map(|it| it.estimated_size()).sum();
         if self.stanzas.len() >= BUFFERED_STANZAS_MAX || bytes > BUFFERED_BYTES_MAX {
             return false;
@@ -59,6 +56,15 @@ impl CsiBuffer {
     pub fn take(&mut self) -> Vec<Arc<Envelope>> {
         std::mem::take(&mut self.stanzas)
     }
+}
+
+/// Whether `newer` replaces `older` in the buffer: both are of the same kind and from the same sender.
+fn supersedes(newer: &Envelope, older: &Envelope) -> bool {
+    // One occupant's wrapped presences can belong to different event nodes, so all are kept.
+    if wraps_presence(newer) || wraps_presence(older) {
+        return false;
+    }
+    discriminant(&older.kind) == discriminant(&newer.kind) && older.from == newer.from
 }
 
 #[cfg(test)]

@@ -46,6 +46,7 @@ fn is_last_item(stanza: &Envelope) -> bool {
 }
 
 impl Mailbox {
+    /// Whether the session hibernates, or has too many unconfirmed stanzas.
     pub(super) fn is_behind(&self, window: SendWindow) -> bool {
         self.hibernation.is_some()
             || self.outbox.is_beyond(window)
@@ -57,12 +58,13 @@ impl Mailbox {
         self.is_behind(window) || self.backlogs.as_ref().is_some_and(|backlogs| !backlogs.is_empty())
     }
 
+    /// The session's backlogs, which are created if it has none.
     pub(super) fn backlogs_mut(&mut self) -> &mut SessionBacklogs {
         self.backlogs.get_or_insert_default()
     }
 
-    /// Puts a stanza into the backlogs if it must wait. Otherwise moves the state that precedes it into the outbox, and
-    /// returns `false`.
+    /// Puts a stanza into the backlogs if it must wait, and returns `true`. Otherwise returns `false`, and the caller
+    /// puts the stanza into the outbox.
     pub(super) fn try_defer(
         &mut self,
         stanza: &Arc<Envelope>,
@@ -79,6 +81,7 @@ impl Mailbox {
         let backlogs = self.backlogs_mut();
         match placement {
             Placement::Outbox => {
+                // The stanzas that are held from the same source go first, unless they wait behind a range of messages.
                 if backlogs.get(source.as_str()).is_some_and(|backlog| !backlog.has_range()) {
                     let earlier = backlogs.update(&source, std::mem::take);
                     self.enqueue_all(earlier.stanzas());
@@ -96,6 +99,7 @@ impl Mailbox {
         true
     }
 
+    /// Decides where a stanza goes. `entry` is the stanza's id in its sender's store, if it is a stored broadcast.
     fn placement(
         &self,
         stanza: &Envelope,
@@ -109,22 +113,9 @@ impl Mailbox {
         let is_behind = self.is_behind(window);
         if let Some(entry) = entry
             && is_stored_room_message(stanza)
+            && let Some(placement) = self.stored_message_placement(stanza, entry, backlog, window, sources)
         {
-            let id = StoredId(entry.stored_id);
-            let previous = direct_previous_id(stanza);
-            let position = backlog.and_then(Backlog::newest_id).or_else(|| self.position_in(entry));
-            if backlog.is_some() && position >= Some(id) {
-                return Placement::Duplicate;
-            }
-            let has_gap = position.zip(previous).is_some_and(|(position, previous)| position < previous);
-            // The session's position is unknown until its manager has announced the session.
-            let is_announced = self.inbox.is_some();
-            let may_have_gap = !is_announced && previous.is_some();
-            let is_postponed = (is_behind || may_have_gap) && sources.all_routers_catch_up();
-            if (has_gap || has_range || is_postponed) && sources.replays_messages(from.domain()) {
-                let after = position.or(previous).unwrap_or(StoredId(id.0 - 1));
-                return Placement::Position(IdRange { after, up_to: id });
-            }
+            return placement;
         }
         if is_state(stanza) || is_last_item(stanza) {
             return if is_behind || backlog.is_some() { Placement::Hold } else { Placement::Outbox };
@@ -139,6 +130,44 @@ impl Mailbox {
         }
         let is_message = matches!(stanza.kind, StanzaType::Message(_)) && !stanza.flags.has(Flags::JOIN_RESPONSE);
         if is_message && self.outbox.is_nearly_full(window) { Placement::Drop } else { Placement::Outbox }
+    }
+
+    /// Decides whether `backlog` covers a room's stored message already, or should keep only its id. Returns `None` if
+    /// neither applies, so that the message is placed like other room traffic.
+    fn stored_message_placement(
+        &self,
+        stanza: &Envelope,
+        entry: BroadcastEntry,
+        backlog: Option<&Backlog>,
+        window: SendWindow,
+        sources: &dyn SourceInfo,
+    ) -> Option<Placement> {
+        let from = stanza.from.as_ref()?;
+        let id = StoredId(entry.stored_id);
+        // The room's message that precedes this one.
+        let previous = direct_previous_id(stanza);
+        // The room's newest message that the session has, or will get from its backlog.
+        let position = backlog.and_then(Backlog::newest_id).or_else(|| self.position_in(entry));
+        if backlog.is_some() && position >= Some(id) {
+            return Some(Placement::Duplicate);
+        }
+
+        let has_gap = match (position, previous) {
+            (Some(position), Some(previous)) => position < previous,
+            _ => false,
+        };
+        // The session's position is unknown until its manager has announced the session.
+        let is_announced = self.inbox.is_some();
+        let may_have_gap = !is_announced && previous.is_some();
+        let is_postponed = (self.is_behind(window) || may_have_gap) && sources.all_routers_catch_up();
+        let has_range = backlog.is_some_and(Backlog::has_range);
+        let must_wait = has_gap || has_range || is_postponed;
+        if !must_wait || !sources.replays_messages(from.domain()) {
+            return None;
+        }
+        let just_before_message = StoredId(id.0 - 1);
+        let after = position.or(previous).unwrap_or(just_before_message);
+        Some(Placement::Position(IdRange { after, up_to: id }))
     }
 
     /// The session's newest message from the source of `entry`, if this leader knows it.

@@ -13,12 +13,13 @@ use vesta_xmpp::{Envelope, Flags, MessageType};
 use super::ShardDelivery;
 
 impl ShardDelivery {
-    /// The session's newest message from the sender of this `groupchat` message, if the session lacks others between
-    /// the two.
+    /// Checks whether the session has missed messages of the room before this `groupchat` message. If so, returns the
+    /// id of the newest message that the session has from that room.
     pub fn gap_before(&self, key: SessionKey, stanza: &Envelope) -> Option<StoredId> {
         let entry = BroadcastEntry::from_envelope(stanza)?;
         let previous = direct_previous_id(stanza)?;
-        self.read_mailbox(key, |mailbox| mailbox.position_in(entry)).filter(|position| *position < previous)
+        let position = self.read_mailbox(key, |mailbox| mailbox.position_in(entry))?;
+        if position < previous { Some(position) } else { None }
     }
 
     /// Whether a stanza is a room's retransmission of a message that the session has.
@@ -56,7 +57,9 @@ impl ShardDelivery {
             let confirmed = if mailbox.outbox.is_incomplete() {
                 HighWaterMarks::default()
             } else {
-                mailbox.high_water_marks_up_to(Sequence(0))
+                // No stanza that is still in the outbox counts as confirmed.
+                let before_first_stanza = Sequence(0);
+                mailbox.high_water_marks_up_to(before_first_stanza)
             };
             let queued = mailbox.high_water_marks.as_deref().map(to_map).unwrap_or_default();
             Some(FeedMarks { queued, confirmed: to_map(&confirmed) })

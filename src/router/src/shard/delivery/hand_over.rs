@@ -27,19 +27,21 @@ pub struct MailboxSnapshot {
 }
 
 impl Mailbox {
-    /// Puts a hibernating session's held stanzas into its outbox, so that its snapshot has them. The next leader finds
-    /// the positions itself.
+    /// Puts a hibernating session's held stanzas into its outbox, so that its snapshot has them. The backlogs' ranges
+    /// of stored messages are dropped, because the next leader finds them again from the high-water marks.
     fn prepare_snapshot(&mut self) {
         if self.hibernation.is_none() {
             return;
         }
         let Some(backlogs) = self.backlogs.as_mut() else { return };
         for backlog in backlogs.take_all().into_values() {
-            // A held message behind a range would hide that range from the high-water mark.
-            self.enqueue_all(backlog.stanzas().filter(|it| !backlog.has_range() || it.stored_id() == 0));
+            // A stored message in the outbox raises the high-water mark, which would then hide the range before it.
+            let would_hide_range = |stanza: &Envelope| backlog.has_range() && stanza.stored_id() != 0;
+            self.enqueue_all(backlog.stanzas().filter(|it| !would_hide_range(it)));
         }
     }
 
+    /// Copies the mailbox. Returns `None` if this leader does not know the session's sequence numbers.
     fn snapshot(&self, key: SessionKey) -> Option<MailboxSnapshot> {
         let inbox = self.inbox.as_ref()?;
         let (sent, confirmed) = self.outbox.last_sent_and_confirmed()?;
@@ -71,7 +73,8 @@ impl ShardDelivery {
             let key = SessionKey { number, epoch: mailbox.epoch.0 };
             mailbox.prepare_snapshot();
             let snapshot = if is_selected(key) { mailbox.snapshot(key) } else { None };
-            let orphaned = mailbox.into_orphaned_stanzas(number, snapshot.is_some());
+            let has_snapshot = snapshot.is_some();
+            let orphaned = mailbox.into_orphaned_stanzas(number, has_snapshot);
             if !orphaned.stanzas.is_empty() {
                 all_orphaned.push(orphaned);
             }
@@ -103,34 +106,25 @@ impl ShardDelivery {
             outbound_received_up_to: last,
             outbound_delivered_up_to,
             inbound_accepted_up_to,
-            inbound_sent_up_to: seen,
+            inbound_sent_up_to,
             ..
         } = progress;
         let mut released = ReleasedGuards::new();
-        let is_new = mailbox.inbox.is_none();
-        if is_new {
-            released = self.attach(mailbox, key, None, progress);
+        let is_unannounced = mailbox.inbox.is_none();
+        if is_unannounced {
+            let no_link = None;
+            released = self.attach(mailbox, key, no_link, progress);
             mailbox.outbox.restore(last, stanzas);
             let last_sent = Sequence(last.0.saturating_sub(unsent_count.into()));
             released.extend(mailbox.outbox.resynchronise(last_sent, outbound_delivered_up_to));
         } else {
             mailbox.outbox.restore_missing(last, stanzas);
         }
-        let inbox = mailbox.inbox.get_or_insert_with(|| Inbox::for_inherited_session(inbound_accepted_up_to, seen));
-        // The earlier leader finished these frames, but its ack may not have reached the connection manager.
-        let finished = (inbox.received_up_to().0 + 1..=inbound_accepted_up_to.0)
-            .map(|sequence| (sequence, InboundEvent::Rejected(None)));
-        let numbered_frames = finished
-            .chain((inbound_accepted_up_to.0 + 1..).zip(unaccepted_frames))
-            .map(|(sequence, frame)| (Sequence(sequence), frame));
-        let mut to_process = Vec::new();
-        for (sequence, frame) in numbered_frames {
-            let arrival = inbox.register_and_keep(sequence, &frame);
-            if matches!(arrival, FrameArrival::Next | FrameArrival::NextMaybeProcessed) {
-                to_process.push((sequence, frame));
-            }
-        }
-        if is_new && mailbox.hibernation.is_some() {
+        let inbox = mailbox
+            .inbox
+            .get_or_insert_with(|| Inbox::for_inherited_session(inbound_accepted_up_to, inbound_sent_up_to));
+        let to_process = register_handed_over_frames(inbox, inbound_accepted_up_to, unaccepted_frames);
+        if is_unannounced && mailbox.hibernation.is_some() {
             mailbox.backlogs_mut().mark_handed_over();
             released.extend(self.empty_outbox_into_backlogs(key, mailbox));
         }
@@ -139,4 +133,27 @@ impl ShardDelivery {
         complete_guards(released);
         to_process
     }
+}
+
+/// Registers the frames of a snapshot, whose `unaccepted_frames` follow `accepted_up_to`. Returns the frames that are
+/// new to `inbox`, which the caller must process.
+fn register_handed_over_frames(
+    inbox: &mut Inbox,
+    accepted_up_to: Sequence,
+    unaccepted_frames: Vec<InboundEvent>,
+) -> Vec<(Sequence, InboundEvent)> {
+    // The earlier leader finished these frames, but its ack may not have reached the connection manager. A placeholder
+    // stands in for each of them.
+    let finished_numbers = inbox.received_up_to().0 + 1..=accepted_up_to.0;
+    let finished = finished_numbers.map(|number| (number, InboundEvent::Rejected(None)));
+    let unaccepted = (accepted_up_to.0 + 1..).zip(unaccepted_frames);
+    let mut to_process = Vec::new();
+    for (number, frame) in finished.chain(unaccepted) {
+        let sequence = Sequence(number);
+        let arrival = inbox.register_and_keep(sequence, &frame);
+        if matches!(arrival, FrameArrival::Next | FrameArrival::NextMaybeProcessed) {
+            to_process.push((sequence, frame));
+        }
+    }
+    to_process
 }

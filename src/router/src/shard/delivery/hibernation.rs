@@ -44,23 +44,30 @@ impl ShardDelivery {
                 );
                 return None;
             }
-            mailbox.unlink_manager(self.id(key.number));
-            mailbox.hibernation = Some(Hibernation::default());
-            mailbox.is_overflowing = false;
-            mailbox.slow_reader_marker = None;
-            let mut released = mailbox.detach();
-            let buffered = mailbox.csi_buffer.as_mut().map(|buffer| buffer.take()).unwrap_or_default();
-            mailbox.enqueue_all(&buffered);
-            released.extend(self.empty_outbox_into_backlogs(key, mailbox));
-            Some(released)
+            Some(self.begin_hibernation(key, mailbox))
         });
         let Some(released) = released.flatten() else { return false };
         complete_guards(released);
         true
     }
 
+    /// Unlinks and detaches the session, and moves the stanzas that can wait into its backlogs. Returns the guards of
+    /// the senders that need not wait any longer.
+    fn begin_hibernation(&self, key: SessionKey, mailbox: &mut Mailbox) -> ReleasedGuards {
+        mailbox.unlink_manager(self.id(key.number));
+        mailbox.hibernation = Some(Hibernation::default());
+        mailbox.is_overflowing = false;
+        mailbox.slow_reader_marker = None;
+        let mut released = mailbox.detach();
+        let buffered = mailbox.csi_buffer.as_mut().map(|buffer| buffer.take()).unwrap_or_default();
+        mailbox.enqueue_all(&buffered);
+        released.extend(self.empty_outbox_into_backlogs(key, mailbox));
+        released
+    }
+
     /// Moves a hibernating session's room traffic and unsent state from its outbox to the front of its backlogs.
     pub(super) fn empty_outbox_into_backlogs(&self, key: SessionKey, mailbox: &mut Mailbox) -> ReleasedGuards {
+        // The existing backlogs are newer than the outbox's stanzas. They are set aside here, and appended at the end.
         let newer = mailbox.backlogs_mut().take_all();
         let released = self.omit_sent_room_traffic(mailbox);
         let is_deferrable = |it: &Envelope| (is_room_traffic(it) || is_state(it)) && !it.flags.has(Flags::FEED);
@@ -73,7 +80,9 @@ impl ShardDelivery {
             }
         }
         for stanza in unsent {
-            if !mailbox.try_defer(&stanza, BroadcastEntry::from_envelope(&stanza), self.window, &*self.sources) {
+            let entry = BroadcastEntry::from_envelope(&stanza);
+            let is_deferred = mailbox.try_defer(&stanza, entry, self.window, &*self.sources);
+            if !is_deferred {
                 mailbox.enqueue_all([&stanza]);
             }
         }
@@ -101,21 +110,20 @@ impl ShardDelivery {
         for stanza in &sent {
             let Some(room) = stanza.sender_bare_jid() else { continue };
             if can_be_read(stanza) {
-                // The resumption moves the start to the client's last message.
+                // The range's start is provisional. A resumption moves it to the last message that the client has.
                 let id = StoredId(stanza.stored_id());
-                let range = IdRange {
-                    after: backlogs.get(room.as_str()).and_then(Backlog::newest_id).unwrap_or(id),
-                    up_to: id,
-                };
+                let after = backlogs.get(room.as_str()).and_then(Backlog::newest_id).unwrap_or(id);
+                let range = IdRange { after, up_to: id };
                 backlogs.update(&room, |backlog| backlog.push_range(range));
             } else if !keeps_unstored {
                 backlogs.drop_room(&room);
             } else if !is_state(stanza) && !stanza.flags.has(Flags::JOIN_RESPONSE) {
-                // The checkpoint leaves the message out.
+                // The message stays in the outbox, but the checkpoint leaves it out, so only this leader has it.
                 backlogs.mark_at_risk(&room);
             }
         }
-        mailbox.outbox.omit_sent(|it| !is_omittable(it) || (keeps_unstored && !can_be_read(it)))
+        let is_kept = |it: &Envelope| !is_omittable(it) || (keeps_unstored && !can_be_read(it));
+        mailbox.outbox.omit_sent(is_kept)
     }
 
     /// Registers a session that began to hibernate under an earlier leader, so that no sender waits for its manager.
@@ -148,8 +156,10 @@ impl ShardDelivery {
     /// Whether this leader has a hibernating session's latest state, so that the manager must drop its copy. That is
     /// not so if the state comes from an earlier leader's checkpoint, because the manager's may be newer.
     pub fn supersedes_manager_state(&self, key: SessionKey) -> bool {
-        let is_exact = |mailbox: &Mailbox| mailbox.checkpoint != CheckpointState::Restored;
-        self.read_mailbox(key, |mailbox| mailbox.hibernation.is_some_and(|it| !it.is_inherited) && is_exact(mailbox))
+        self.read_mailbox(key, |mailbox| {
+            let began_under_this_leader = mailbox.hibernation.is_some_and(|it| !it.is_inherited);
+            began_under_this_leader && mailbox.checkpoint != CheckpointState::Restored
+        })
     }
 
     pub fn has_checkpoint(&self, key: SessionKey) -> bool {
@@ -175,10 +185,10 @@ impl ShardDelivery {
 
     /// The ids of the stored messages that have not been sent to any manager.
     pub fn unsent_stored_ids(&self, key: SessionKey) -> Vec<StoredId> {
-        let entries = |mailbox: &Mailbox| {
-            mailbox.outbox.last_sent_and_confirmed().map(|(sent, _)| mailbox.outbox.undelivered_ids(sent).collect())
-        };
-        self.read_mailbox(key, entries).unwrap_or_default()
+        self.read_mailbox(key, |mailbox| {
+            let Some((sent, _)) = mailbox.outbox.last_sent_and_confirmed() else { return Vec::new() };
+            mailbox.outbox.undelivered_ids(sent).collect()
+        })
     }
 
     /// Whether a sender still waits for the ack of a stanza in the session's outbox.

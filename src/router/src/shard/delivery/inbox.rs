@@ -14,6 +14,7 @@ pub enum FrameArrival {
     Next,
     /// Like `Next`, but an earlier leader may have processed part of the frame.
     NextMaybeProcessed,
+    /// The frame has arrived before.
     Duplicate,
     /// Earlier frames are missing. The manager will retransmit this frame after them.
     Gap,
@@ -29,8 +30,8 @@ pub struct Inbox {
     last_inherited_sequence: u64,
     /// Finished frames after `finished_up_to`, sorted. Bounded by the connection manager's limit on unacked frames.
     finished_out_of_order: Vec<u64>,
-    /// The frame of each uncommitted change to the session. The manager is told the finished prefix only up to the
-    /// first of them.
+    /// The frames whose change to the session is not committed yet. The first of them, and all later frames, are not
+    /// accepted even if they are finished.
     uncommitted: Vec<u64>,
     /// Copies of all unaccepted frames, for the next leader in a leadership transfer. Empty in a single process.
     frames: VecDeque<InboundEvent>,
@@ -48,6 +49,7 @@ impl Inbox {
         }
     }
 
+    /// Classifies an arriving frame, and records it as received if it is the next one.
     pub fn register(&mut self, sequence: Sequence) -> FrameArrival {
         if sequence.0 <= self.received_up_to {
             return FrameArrival::Duplicate;
@@ -81,13 +83,14 @@ impl Inbox {
         self.uncommitted.push(sequence.0);
     }
 
-    /// Returns the last accepted frame if it has changed.
+    /// Records that a frame's change is committed. Returns the last accepted frame if that has advanced.
     pub fn mark_committed(&mut self, sequence: Sequence) -> Option<Sequence> {
         let before = self.accepted_up_to();
         let index = self.uncommitted.iter().position(|it| *it == sequence.0)?;
         self.uncommitted.swap_remove(index);
         self.drop_accepted_frames();
-        Some(self.accepted_up_to()).filter(|it| *it > before)
+        let after = self.accepted_up_to();
+        if after > before { Some(after) } else { None }
     }
 
     /// The number of frames in the finished prefix that are not accepted.
@@ -120,6 +123,8 @@ impl Inbox {
         }
     }
 
+    /// Records a frame as finished, and extends the finished prefix as far as there is no gap. Returns the prefix's new
+    /// end, or `None` if the prefix has not grown.
     fn advance_finished_prefix(&mut self, sequence: Sequence) -> Option<Sequence> {
         if sequence.0 <= self.finished_up_to {
             return None;
@@ -132,6 +137,7 @@ impl Inbox {
         if let Err(at) = self.finished_out_of_order.binary_search(&sequence.0) {
             self.finished_out_of_order.insert(at, sequence.0);
         }
+        // Count the finished frames that continue the prefix without a gap.
         let prefix_length = self
             .finished_out_of_order
             .iter()
@@ -149,14 +155,17 @@ impl Inbox {
         Some(Sequence(self.finished_up_to))
     }
 
-    /// Whether every received frame is done.
+    /// Whether every received frame is accepted, that is, finished and committed.
     pub fn are_all_frames_finished(&self) -> bool {
         self.accepted_up_to().0 == self.received_up_to
     }
 
     /// The end of the finished prefix, or the frame before the first uncommitted one if that is earlier.
     pub fn accepted_up_to(&self) -> Sequence {
-        Sequence(self.uncommitted.iter().fold(self.finished_up_to, |last, it| last.min(it - 1)))
+        match self.uncommitted.iter().min() {
+            Some(first_uncommitted) => Sequence(self.finished_up_to.min(first_uncommitted - 1)),
+            None => Sequence(self.finished_up_to),
+        }
     }
 
     pub fn received_up_to(&self) -> Sequence {

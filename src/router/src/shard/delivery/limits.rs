@@ -49,6 +49,7 @@ impl ShardDelivery {
         }
     }
 
+    /// Whether any session holds a clone of the marker. The shard itself holds one reference.
     pub fn has_slow_readers(&self) -> bool {
         Arc::strong_count(&self.slow_reader_marker.0) > 1
     }
@@ -66,7 +67,7 @@ impl ShardDelivery {
         })
     }
 
-    /// Whether a connected session takes only the stanzas that cannot be refused.
+    /// Whether a connected session's outbox is so full that it takes only the stanzas that cannot be refused.
     pub fn is_nearly_full(&self, key: SessionKey) -> bool {
         self.has_slow_readers()
             && self.read_mailbox(key, |mailbox| !mailbox.is_detached && mailbox.outbox.is_nearly_full(self.window))

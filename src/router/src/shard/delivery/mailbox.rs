@@ -19,6 +19,10 @@ use crate::routing::AckGuard;
 use crate::routing::backlog::{is_room_traffic, is_state};
 use crate::routing::managers::ManagerHandle;
 
+/// The count of other recipients for a stanza that this session need not reroute when it ends. Any count above 0 would
+/// do.
+const NOT_REROUTED: usize = 1;
+
 /// Whether the shard holds a stream management checkpoint of the session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(super) enum CheckpointState {
@@ -106,17 +110,19 @@ impl Mailbox {
         };
         if self.hibernation.is_some() {
             let is_groupchat = |it: &UnconfirmedStanza| it.stanza.kind == StanzaType::Message(MessageType::Groupchat);
-            stanzas.retain(|it| it.guard.is_awaited() || !(has_snapshot || is_groupchat(it)));
+            let may_be_left_out = |it: &UnconfirmedStanza| has_snapshot || is_groupchat(it);
+            // A stanza whose sender still waits is always returned.
+            stanzas.retain(|it| it.guard.is_awaited() || !may_be_left_out(it));
         }
         let mut buffered = self.csi_buffer.map(|mut csi_buffer| csi_buffer.take()).unwrap_or_default();
-        // The next leader refreshes the contacts' presence, but does not ask the rooms for all occupants.
+        // Of the backlogs, only the rooms' state is returned. The next leader refreshes the contacts' presence itself,
+        // but does not ask the rooms for all occupants.
         let held = self.backlogs.iter().flat_map(|backlogs| backlogs.stanzas());
         buffered.extend(held.filter(|it| is_room_traffic(it) && is_state(it)).cloned());
         stanzas.extend(buffered.into_iter().map(|stanza| UnconfirmedStanza {
             stanza,
             guard: AckGuard::none(),
-            // Any count above 0 means that this session is not responsible for rerouting the stanza.
-            other_recipient_count: 1,
+            other_recipient_count: NOT_REROUTED,
         }));
         OrphanedStanzas { key: SessionKey { number, epoch: self.epoch.0 }, stanzas, sent_count }
     }
@@ -172,7 +178,7 @@ impl Mailbox {
             if let Some(entry) = BroadcastEntry::from_envelope(stanza) {
                 self.advance_high_water_mark(stanza, entry);
             }
-            let _has_room = self.enqueue(stanza, 1);
+            let _has_room = self.enqueue(stanza, NOT_REROUTED);
         }
     }
 
@@ -200,16 +206,18 @@ impl Mailbox {
     pub(super) fn high_water_marks_up_to(&self, delivered: Sequence) -> HighWaterMarks {
         let mut high_water_marks = self.high_water_marks.as_deref().cloned().unwrap_or_default();
         let undelivered = self.outbox.stanzas_after(delivered).filter_map(|it| BroadcastEntry::from_envelope(it));
-        undelivered
-            .chain(self.outbox.omitted_room_messages(delivered))
-            .for_each(|it| high_water_marks.rewind_before(it));
+        for entry in undelivered.chain(self.outbox.omitted_room_messages(delivered)) {
+            high_water_marks.rewind_before(entry);
+        }
         high_water_marks
     }
 
     /// Discards the checkpoint, and any state restored from it. Called when the manager returns, because the checkpoint
     /// may then be stale.
     pub(super) fn discard_checkpoint(&mut self) {
-        if std::mem::replace(&mut self.checkpoint, CheckpointState::None) == CheckpointState::Restored {
+        let was_restored = self.checkpoint == CheckpointState::Restored;
+        self.checkpoint = CheckpointState::None;
+        if was_restored {
             self.inbox = None;
             self.outbox.forget_sent();
         }
@@ -222,10 +230,14 @@ impl Mailbox {
     /// Adds a stanza to the outbox. `others` is the number of other sessions that also get it. Returns `false` if the
     /// outbox overflowed and the session must end. Further stanzas are kept for rerouting, up to a hard limit.
     pub(super) fn enqueue(&mut self, stanza: &Arc<Envelope>, others: usize) -> bool {
-        if !self.is_overflowing && self.outbox.push(stanza.clone(), others).is_ok() {
-            return true;
+        if !self.is_overflowing {
+            let is_queued = self.outbox.push(stanza.clone(), others).is_ok();
+            if is_queued {
+                return true;
+            }
         }
-        if self.outbox.push_over_limit(stanza.clone(), others).is_err() {
+        let is_kept = self.outbox.push_over_limit(stanza.clone(), others).is_ok();
+        if !is_kept {
             tracing::warn!("dropped a stanza for a session that is closing because its outbox overflowed");
         }
         false

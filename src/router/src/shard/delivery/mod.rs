@@ -169,8 +169,8 @@ impl ShardDelivery {
     /// Creates the mailbox of a session that was just bound over `link`.
     pub fn on_bound(&self, key: SessionKey, link: Arc<ManagerHandle>) {
         let mut sessions = self.mailboxes.lock();
-        let Some(mailbox) = sessions.as_mut().map(|sessions| sessions.entry(key.number)) else { return };
-        let mailbox = mailbox.or_insert_with(|| Mailbox::for_inherited_session(key));
+        let Some(mailboxes) = sessions.as_mut() else { return };
+        let mailbox = mailboxes.entry(key.number).or_insert_with(|| Mailbox::for_inherited_session(key));
         mailbox.inbox = Some(Inbox::default());
         let released = self.attach(mailbox, key, Some(link), SessionProgress::default());
         drop(sessions);
@@ -229,33 +229,20 @@ impl ShardDelivery {
         link: Option<Arc<ManagerHandle>>,
         progress: SessionProgress,
     ) -> ReleasedGuards {
-        // Record only the first announcement. This leader tracks later messages itself, and they may not have arrived
-        // in id order.
-        let is_first_announcement = mailbox.inbox.is_none();
-        if is_first_announcement {
-            mailbox.messages_received_at_announcement = progress.received_messages.clone();
-        }
-        let mut released = mailbox.outbox.apply_announcement(&progress.received_messages, &progress.high_water_marks);
-        for entry in progress.high_water_marks.0 {
-            mailbox.high_water_marks.get_or_insert_default().record(entry);
-        }
-        if is_first_announcement
-            && let Some(backlogs) = &mut mailbox.backlogs
-            && let Some(marks) = &mailbox.high_water_marks
-        {
-            backlogs.start_at(marks);
-        }
-        // The link's writer is already draining this outbox.
-        let is_queued = mailbox.is_lagging && link.as_ref().is_some_and(|link| mailbox.uses_link(link));
+        let mut released = mailbox.record_received_messages(&progress.received_messages, progress.high_water_marks);
+
+        let is_already_draining = mailbox.is_lagging && link.as_ref().is_some_and(|link| mailbox.uses_link(link));
         released
             .extend(mailbox.outbox.resynchronise(progress.outbound_received_up_to, progress.outbound_delivered_up_to));
         mailbox.is_lagging = link.is_some() && mailbox.outbox.has_unsent() && !mailbox.is_overflowing;
         if let Some(link) = link.as_ref()
             && mailbox.is_lagging
-            && !is_queued
+            && !is_already_draining
         {
             link.mark_lagging(self.id(key.number));
         }
+
+        // A session that has a manager again stops hibernating, and can start to catch up.
         if let Some(backlogs) = mailbox.backlogs.as_mut()
             && link.is_some()
         {
@@ -267,9 +254,12 @@ impl ShardDelivery {
         if link.is_some() {
             mailbox.hibernation = None;
         }
-        // `on_link_lost` is not called again for a link that is already gone.
+
+        // A closed link is not kept, because `on_link_lost` would not be called again to remove it.
         mailbox.link = link.filter(|link| !link.is_closed());
-        mailbox.is_detached &= mailbox.link.is_none();
+        if mailbox.link.is_some() {
+            mailbox.is_detached = false;
+        }
         released
     }
 
@@ -368,7 +358,8 @@ impl ShardDelivery {
     /// Marks a session as detached, and releases the senders of its stanzas. Senders of messages with a deduplication
     /// id keep waiting, because those messages can be replicated.
     pub fn on_detached(&self, key: SessionKey) {
-        complete_guards(self.update_mailbox(key.number, Mailbox::detach));
+        let released = self.update_mailbox(key.number, Mailbox::detach);
+        complete_guards(released);
     }
 
     /// Returns the messages that only these detached sessions hold, without duplicates, so that another session can get
@@ -408,7 +399,8 @@ impl ShardDelivery {
     /// Drops the stanzas that were delivered to a session after its mailbox had been removed, and completes their
     /// guards.
     pub fn discard_late_stanzas(&self, key: SessionKey) {
-        self.remove_session(key, &[]).undelivered.into_iter().for_each(|it| it.guard.mark_done());
+        let other_sessions = &[];
+        self.remove_session(key, other_sessions).undelivered.into_iter().for_each(|it| it.guard.mark_done());
     }
 
     /// Handles the manager's confirmation of the stanzas up to `sequence`.
@@ -442,15 +434,40 @@ impl ShardDelivery {
     }
 }
 
+impl Mailbox {
+    /// Records which stored messages and broadcasts the session already has. Returns the guards that this releases.
+    fn record_received_messages(&mut self, messages: &ReceivedMessages, marks: HighWaterMarks) -> ReleasedGuards {
+        // Record only the first announcement. This leader tracks later messages itself, and they may not have arrived
+        // in id order.
+        let is_first_announcement = self.inbox.is_none();
+        if is_first_announcement {
+            self.messages_received_at_announcement = messages.clone();
+        }
+        let released = self.outbox.apply_announcement(messages, &marks);
+        for entry in marks.0 {
+            self.high_water_marks.get_or_insert_default().record(entry);
+        }
+        if is_first_announcement
+            && let Some(backlogs) = &mut self.backlogs
+            && let Some(merged_marks) = &self.high_water_marks
+        {
+            backlogs.start_at(merged_marks);
+        }
+        released
+    }
+}
+
 /// Puts a sent stanza's ack guard back into its sessions' outboxes, because the stanza may not have arrived.
 fn restore_guard(sessions: &mut HashMap<u64, Mailbox>, sent: &InFlightStanza) {
     // Skip a stored message if its session has been resumed since. The resumption replicated the message's id and sent
     // it again. The new manager may have confirmed it already, and then no receipt would release a restored guard.
-    let is_settled = |mailbox: &Mailbox, target: &DeliveryTarget| {
+    let is_resent_by_resumption = |mailbox: &Mailbox, target: &DeliveryTarget| {
         mailbox.epoch > target.epoch && sent.stanza.account_stored_id() > 0
     };
     for target in &sent.targets {
-        if let Some(mailbox) = sessions.get_mut(&target.session_number).filter(|mailbox| !is_settled(mailbox, target)) {
+        if let Some(mailbox) =
+            sessions.get_mut(&target.session_number).filter(|mailbox| !is_resent_by_resumption(mailbox, target))
+        {
             mailbox.outbox.set_sent_guard(target.sequence, &sent.stanza, &sent.guard);
         }
     }
@@ -461,7 +478,9 @@ fn merge_messages(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) 
     let positions: MapByMessagePointer<usize> =
         shared.iter().enumerate().map(|(position, it)| (Arc::as_ptr(it), position)).collect();
     let mut others = std::mem::take(shared).into_iter();
+    // How many messages of `others` are back in `shared`.
     let mut taken = 0;
+    // The messages that only `mailbox` has. They are inserted before the next message that both lists have.
     let mut unique = Vec::new();
     for stanza in mailbox {
         match positions.get(&Arc::as_ptr(&stanza)) {

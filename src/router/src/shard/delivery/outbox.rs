@@ -25,6 +25,9 @@ use crate::routing::{AckGuard, MessageId};
 pub const OUTBOX_STANZAS_MAX: usize = 10_000;
 /// The most bytes in an outbox, as measured by [`Envelope::estimated_size`].
 pub const OUTBOX_BYTES_MAX: usize = 8 << 20;
+/// The hard limits, up to which an overflowed outbox still keeps stanzas so that they can be rerouted.
+const HARD_LIMIT_STANZAS: usize = OUTBOX_STANZAS_MAX * 6 / 5;
+const HARD_LIMIT_BYTES: usize = OUTBOX_BYTES_MAX * 3 / 2;
 /// The bytes from which a session is behind. The limits for refusals stay below the 4 MiB that a manager buffers for a
 /// client.
 const WINDOW_BYTES: usize = 2 << 20;
@@ -32,6 +35,12 @@ const WINDOW_BYTES: usize = 2 << 20;
 /// The number of unconfirmed stanzas from which a session is behind.
 #[derive(Clone, Copy, Debug)]
 pub struct SendWindow(pub usize);
+
+impl SendWindow {
+    fn stanza_count(self) -> usize {
+        self.0
+    }
+}
 
 /// The outbox is full, and its session must end.
 #[derive(Debug, PartialEq, Eq)]
@@ -58,6 +67,30 @@ pub fn is_rerouted_on_session_end(stanza: &Envelope) -> bool {
 /// Whether a stanza is a message to the bare JID.
 pub fn is_to_bare_jid(stanza: &Envelope) -> bool {
     is_rerouted_on_session_end(stanza) && stanza.to.as_ref().is_some_and(|to| to.resource().is_none())
+}
+
+/// How many sequence numbers there are from `first` up to and including `last`. 0 if `last` is before `first`.
+fn count_up_to(first: u64, last: Sequence) -> u64 {
+    last.0.saturating_add(1).saturating_sub(first)
+}
+
+/// Whether a manager's announcement shows that a queued stanza is a duplicate, or a delayed broadcast from an earlier
+/// leader. `entries` and `high_water_marks` are from that announcement.
+fn is_already_at_manager(stanza: &Envelope, entries: &ReceivedMessages, high_water_marks: &HighWaterMarks) -> bool {
+    if stanza.flags.has(Flags::JOIN_RESPONSE) {
+        return false;
+    }
+    let is_retransmitted = stanza.flags.has(Flags::MAYBE_DELIVERED);
+    if let Some(entry) = BroadcastEntry::from_envelope(stanza) {
+        if is_retransmitted { high_water_marks.covers(entry) } else { high_water_marks.is_stale(stanza, entry) }
+    } else if let Some(dedup_key) = stanza.unstored_dedup_key() {
+        entries.unstored_dedup_keys().contains(dedup_key)
+    } else if is_retransmitted {
+        entries.contains(stanza.stored_id())
+    } else {
+        let is_offline_message = stanza.flags.has(Flags::DELAY);
+        is_offline_message && entries.contains_explicitly(stanza.stored_id())
+    }
 }
 
 /// The size of an outbox's stanzas.
@@ -134,6 +167,7 @@ impl Outbox {
         self.stanza_count() >= OUTBOX_STANZAS_MAX || self.size_bytes() + stanza.estimated_size() > OUTBOX_BYTES_MAX
     }
 
+    /// The number of stanzas, without the placeholders.
     pub fn stanza_count(&self) -> usize {
         self.stanzas.len() - self.usage.placeholder_count
     }
@@ -149,23 +183,26 @@ impl Outbox {
 
     /// Whether the client keeps up, so that a burst of stored messages may follow.
     pub fn has_capacity(&self, window: SendWindow) -> bool {
-        !self.is_incomplete() && self.stanza_count() < window.0 / 4 && self.size_bytes() < WINDOW_BYTES / 2
+        !self.is_incomplete() && self.stanza_count() < window.stanza_count() / 4 && self.size_bytes() < WINDOW_BYTES / 2
     }
 
-    /// Whether such a burst must end, so that other stanzas still fit into the window.
+    /// Whether a burst of stored messages must end, so that other stanzas still fit into the window.
     pub fn is_half_full(&self, window: SendWindow) -> bool {
-        self.is_incomplete() || self.stanza_count() >= window.0 / 2 || self.size_bytes() >= WINDOW_BYTES * 3 / 4
+        self.is_incomplete()
+            || self.stanza_count() >= window.stanza_count() / 2
+            || self.size_bytes() >= WINDOW_BYTES * 3 / 4
     }
 
+    /// Whether the unconfirmed stanzas fill the window, by count or by size, so that the session is behind.
     pub fn is_beyond(&self, window: SendWindow) -> bool {
-        self.stanza_count() >= window.0 || self.size_bytes() >= WINDOW_BYTES
+        self.stanza_count() >= window.stanza_count() || self.size_bytes() >= WINDOW_BYTES
     }
 
     /// Whether the outbox is far beyond its window, and the selected stanzas are at least half of its load. The
     /// remaining capacity is reserved for other senders.
     pub fn is_nearly_filled_by(&self, window: SendWindow, is_selected: impl Fn(&Envelope) -> bool) -> bool {
         let selected = || self.stanzas.iter().map(|it| &it.stanza).filter(|it| is_selected(it));
-        if self.stanza_count() >= 3 * window.0 && 2 * selected().count() >= self.stanza_count() {
+        if self.stanza_count() >= 3 * window.stanza_count() && 2 * selected().count() >= self.stanza_count() {
             return true;
         }
         self.size_bytes() >= WINDOW_BYTES * 5 / 4
@@ -174,12 +211,13 @@ impl Outbox {
 
     /// Whether the remaining capacity is reserved for stanzas that cannot be refused.
     pub fn is_nearly_full(&self, window: SendWindow) -> bool {
-        self.stanza_count() >= 4 * window.0 || self.size_bytes() >= WINDOW_BYTES * 7 / 4
+        self.stanza_count() >= 4 * window.stanza_count() || self.size_bytes() >= WINDOW_BYTES * 7 / 4
     }
 
     /// Appends beyond the limit, up to a hard one, so that an overflowed session's stanzas can be rerouted.
     pub fn push_over_limit(&mut self, stanza: Arc<Envelope>, other_holders: usize) -> Result<(), OutboxFull> {
-        if self.would_exceed_hard_limit(1, stanza.estimated_size()) {
+        let added_stanzas = 1;
+        if self.would_exceed_hard_limit(added_stanzas, stanza.estimated_size()) {
             return Err(OutboxFull);
         }
         self.append(stanza, other_holders);
@@ -187,8 +225,7 @@ impl Outbox {
     }
 
     fn would_exceed_hard_limit(&self, stanzas: usize, bytes: usize) -> bool {
-        self.stanzas.len() + stanzas > OUTBOX_STANZAS_MAX * 6 / 5
-            || self.size_bytes() + bytes > OUTBOX_BYTES_MAX * 3 / 2
+        self.stanzas.len() + stanzas > HARD_LIMIT_STANZAS || self.size_bytes() + bytes > HARD_LIMIT_BYTES
     }
 
     fn append(&mut self, stanza: Arc<Envelope>, other_recipient_count: usize) {
@@ -200,14 +237,17 @@ impl Outbox {
     /// Makes this session solely responsible for a message, after a duplicate was dropped because this outbox holds the
     /// message.
     pub fn mark_sole_recipient(&mut self, message: MessageId) {
-        let same = self.stanzas.iter_mut().filter(|it| message.matches(&it.stanza));
-        same.for_each(|it| it.other_recipient_count = 0);
+        for unconfirmed in self.stanzas.iter_mut().filter(|it| message.matches(&it.stanza)) {
+            unconfirmed.other_recipient_count = 0;
+        }
     }
 
-    /// Takes over responsibility for an ended session's `undelivered` messages that are also in this outbox.
+    /// Takes over responsibility for an ended session's messages that are also in this outbox. `undelivered` maps each
+    /// of those messages to the ended session's count of other recipients.
     pub fn inherit_reroute_responsibility(&mut self, undelivered: &mut MapByMessagePointer<&mut usize>) {
         for it in &mut self.stanzas {
             if let Some(other_holders) = undelivered.get_mut(&Arc::as_ptr(&it.stanza)) {
+                // The ended session must not reroute the message, and this session no longer counts it as a recipient.
                 **other_holders = usize::max(**other_holders, 1);
                 it.other_recipient_count = it.other_recipient_count.saturating_sub(1);
             }
@@ -219,7 +259,9 @@ impl Outbox {
     pub fn copy_messages_for_other_session(&mut self, holders: &MapByMessagePointer<usize>) -> Vec<Arc<Envelope>> {
         let mut shared = Vec::new();
         for it in &mut self.stanzas {
-            if holders.get(&Arc::as_ptr(&it.stanza)).is_some_and(|holders| it.other_recipient_count < *holders) {
+            let Some(holders_in_group) = holders.get(&Arc::as_ptr(&it.stanza)) else { continue };
+            let is_held_only_by_group = it.other_recipient_count < *holders_in_group;
+            if is_held_only_by_group {
                 it.other_recipient_count += 1;
                 shared.push(it.stanza.clone());
             }
@@ -237,7 +279,7 @@ impl Outbox {
     /// A message's ack guard, if a sender is waiting on it.
     pub fn guard_of(&mut self, message: MessageId) -> Option<&mut AckGuard> {
         let unconfirmed = self.stanzas.iter_mut().find(|it| message.matches(&it.stanza))?;
-        Some(&mut unconfirmed.guard).filter(|guard| guard.is_awaited())
+        if unconfirmed.guard.is_awaited() { Some(&mut unconfirmed.guard) } else { None }
     }
 
     /// The newest ack guard that a sender is waiting on.
@@ -256,10 +298,17 @@ impl Outbox {
     /// Attaches an ack guard to a sent stanza that may not have arrived. Does nothing if the client has confirmed the
     /// stanza.
     pub fn set_sent_guard(&mut self, sequence: Sequence, stanza: &Arc<Envelope>, guard: &AckGuard) {
-        let at = self.first_sequence.and_then(|first| usize::try_from(sequence.0.checked_sub(first)?).ok());
-        if let Some(sent) = at.and_then(|at| self.stanzas.get_mut(at)).filter(|it| Arc::ptr_eq(&it.stanza, stanza)) {
-            if sent.guard.is_awaited() { sent.guard.join(guard) } else { sent.guard = guard.clone() }
+        let Some(sent) = self.stanza_with_sequence(sequence) else { return };
+        if !Arc::ptr_eq(&sent.stanza, stanza) {
+            return;
         }
+        if sent.guard.is_awaited() { sent.guard.join(guard) } else { sent.guard = guard.clone() }
+    }
+
+    /// The unconfirmed stanza with this sequence number. `None` if there is none, or if the numbers are unknown.
+    fn stanza_with_sequence(&mut self, sequence: Sequence) -> Option<&mut UnconfirmedStanza> {
+        let offset = sequence.0.checked_sub(self.first_sequence?)?;
+        self.stanzas.get_mut(usize::try_from(offset).ok()?)
     }
 
     /// Releases the guards of stanzas that cannot be replicated: broadcasts, and stanzas without an id.
@@ -270,12 +319,13 @@ impl Outbox {
     /// Takes the ack guard of the stanza from the last [`Outbox::next_unsent`], so that the link can hold it until the
     /// receipt arrives.
     pub fn take_guard(&mut self) -> AckGuard {
-        let last = self.sent_count.checked_sub(1).and_then(|last| self.stanzas.get_mut(last));
-        last.map(|last| std::mem::take(&mut last.guard)).unwrap_or_default()
+        let Some(index) = self.sent_count.checked_sub(1) else { return AckGuard::default() };
+        let Some(last_sent) = self.stanzas.get_mut(index) else { return AckGuard::default() };
+        std::mem::take(&mut last_sent.guard)
     }
 
-    /// The next stanza to send, with its sequence number. `None` if all are sent, or if the sequence numbers are still
-    /// unknown.
+    /// Marks the next stanza as sent, and returns it with its sequence number. `None` if all are sent, or if the
+    /// sequence numbers are still unknown.
     pub fn next_unsent(&mut self) -> Option<(Sequence, Arc<Envelope>)> {
         let number = self.first_sequence? + self.sent_count as u64;
         let stanza = self.stanzas.get(self.sent_count)?.stanza.clone();
@@ -295,8 +345,9 @@ impl Outbox {
     /// Drops the confirmed stanzas. Numbers that were never sent are ignored.
     pub fn confirm_up_to(&mut self, up_to: Sequence) -> ReleasedGuards {
         let Some(first) = self.first_sequence else { return ReleasedGuards::new() };
-        self.delivered_up_to = self.delivered_up_to.max(up_to.0.min(first - 1 + self.sent_count as u64));
-        let confirmed = up_to.0.saturating_add(1).saturating_sub(first).min(self.sent_count as u64) as usize;
+        let last_sent = first - 1 + self.sent_count as u64;
+        self.delivered_up_to = self.delivered_up_to.max(up_to.0.min(last_sent));
+        let confirmed = count_up_to(first, up_to).min(self.sent_count as u64) as usize;
         let mut released = ReleasedGuards::new();
         for UnconfirmedStanza { stanza, guard, .. } in self.stanzas.drain(..confirmed) {
             self.usage.remove(&stanza);
@@ -318,8 +369,9 @@ impl Outbox {
         let mut released = self.confirm_up_to(delivered);
         let first = *self.first_sequence.get_or_insert(received.0.saturating_add(1));
         self.delivered_up_to = self.delivered_up_to.max(delivered.0.min(received.0));
-        let kept = received.0.saturating_add(1).saturating_sub(first);
-        self.sent_count = usize::try_from(kept).unwrap_or(usize::MAX).min(self.sent_count);
+        let received_count = count_up_to(first, received);
+        self.sent_count = usize::try_from(received_count).unwrap_or(usize::MAX).min(self.sent_count);
+        // The manager has the stanzas that still count as sent, so their senders need not wait.
         let at_manager = self.stanzas.iter_mut().take(self.sent_count);
         let guards = at_manager.map(|it| std::mem::take(&mut it.guard));
         released.extend(guards.filter(AckGuard::is_awaited));
@@ -334,30 +386,18 @@ impl Outbox {
         high_water_marks: &HighWaterMarks,
     ) -> ReleasedGuards {
         self.seen_messages.merge(entries);
-        if self.first_sequence.is_some() {
+        let was_announced_before = self.first_sequence.is_some();
+        if was_announced_before {
             return ReleasedGuards::new();
         }
-        let is_duplicate = |stanza: &Envelope| {
-            if stanza.flags.has(Flags::JOIN_RESPONSE) {
-                return false;
-            }
-            let is_retransmitted = stanza.flags.has(Flags::MAYBE_DELIVERED);
-            if let Some(entry) = BroadcastEntry::from_envelope(stanza) {
-                if is_retransmitted { high_water_marks.covers(entry) } else { high_water_marks.is_stale(stanza, entry) }
-            } else if let Some(dedup_key) = stanza.unstored_dedup_key() {
-                entries.unstored_dedup_keys().contains(dedup_key)
-            } else if is_retransmitted {
-                entries.contains(stanza.stored_id())
-            } else {
-                let is_offline_message = stanza.flags.has(Flags::DELAY);
-                is_offline_message && entries.contains_explicitly(stanza.stored_id())
-            }
-        };
+        let is_duplicate = |stanza: &Envelope| is_already_at_manager(stanza, entries, high_water_marks);
         let (duplicates, remaining): (VecDeque<UnconfirmedStanza>, _) =
             std::mem::take(&mut self.stanzas).into_iter().partition(|it| is_duplicate(&it.stanza));
         self.stanzas = remaining;
         self.usage = OutboxUsage::default();
-        self.stanzas.iter().for_each(|it| self.usage.add(&it.stanza));
+        for unconfirmed in &self.stanzas {
+            self.usage.add(&unconfirmed.stanza);
+        }
         duplicates.into_iter().map(|duplicate| duplicate.guard).collect()
     }
 
@@ -381,9 +421,9 @@ impl Outbox {
     /// The ids of the messages that the client has, given that it has received all stanzas up to `delivered`.
     pub fn delivered_messages(&self, delivered: Sequence) -> ReceivedMessages {
         let mut unstored = self.seen_messages.unstored_dedup_keys().clone();
-        self.stanzas_after(delivered)
-            .filter_map(|stanza| stanza.unstored_dedup_key())
-            .for_each(|dedup_key| unstored.forget(dedup_key));
+        for dedup_key in self.stanzas_after(delivered).filter_map(|stanza| stanza.unstored_dedup_key()) {
+            unstored.forget(dedup_key);
+        }
         let undelivered: Vec<_> = self.undelivered_ids(delivered).map(|entry| entry.0).collect();
         self.seen_messages.without_ids(&undelivered).with_unstored_dedup_keys(unstored)
     }
@@ -396,7 +436,11 @@ impl Outbox {
     /// Prepends unacked stanzas that an earlier leader sent, ending at `last`. They are ignored if that leaves a gap or
     /// exceeds the hard limit, and then the client cannot resume.
     pub fn restore(&mut self, last: Sequence, stanzas: Vec<Arc<Envelope>>) {
-        let Some(first) = self.first_sequence.filter(|first| *first == last.0.saturating_add(1)) else { return };
+        let Some(first) = self.first_sequence else { return };
+        let is_adjacent = first == last.0.saturating_add(1);
+        if !is_adjacent {
+            return;
+        }
         let bytes: usize = stanzas.iter().map(|stanza| stanza.estimated_size()).sum();
         if self.would_exceed_hard_limit(stanzas.len(), bytes) {
             return;
@@ -411,15 +455,13 @@ impl Outbox {
         stanzas.iter().for_each(|stanza| self.usage.add(stanza));
         // It is unknown which other sessions got the restored stanzas, so each session counts as their only recipient.
         // Duplicates are skipped later.
-        let restored = stanzas.into_iter().map(|stanza| UnconfirmedStanza {
-            stanza,
-            guard: AckGuard::none(),
-            other_recipient_count: 0,
-        });
-        restored.rev().for_each(|stanza| self.stanzas.push_front(stanza));
+        for stanza in stanzas.into_iter().rev() {
+            self.stanzas.push_front(UnconfirmedStanza { stanza, guard: AckGuard::none(), other_recipient_count: 0 });
+        }
     }
 
-    /// Drops the replicated copies of these unstored messages. They may be too old for the deduplication window.
+    /// Drops the unsent copies of the unstored messages among `stanzas`. Such a copy comes from the replicated state,
+    /// and may be too old for the deduplication window to catch.
     fn drop_unsent_copies_of(&mut self, stanzas: &[Arc<Envelope>]) {
         let key_of = |stanza: &Envelope| stanza.unstored_dedup_key().map(|key| (key.sender, key.sequence));
         let keys: BTreeSet<_> = stanzas.iter().filter_map(|stanza| key_of(stanza)).collect();
@@ -513,8 +555,7 @@ impl Outbox {
 
     /// The stanzas after `delivered`.
     pub fn stanzas_after(&self, delivered: Sequence) -> impl Iterator<Item = &Arc<Envelope>> {
-        let delivered_count =
-            self.first_sequence.map_or(0, |first| delivered.0.saturating_add(1).saturating_sub(first));
+        let delivered_count = self.first_sequence.map_or(0, |first| count_up_to(first, delivered));
         self.stanzas.iter().skip(usize::try_from(delivered_count).unwrap_or(usize::MAX)).map(|it| &it.stanza)
     }
 

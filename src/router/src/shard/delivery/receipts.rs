@@ -10,8 +10,9 @@ use super::{ShardDelivery, is_rerouted_on_session_end};
 use crate::routing::managers::ManagerHandle;
 
 impl ShardDelivery {
-    /// Whether each message has reached the manager of at least one of its `recipients`. If all those sessions are
-    /// detached and have no manager, one of the `eligible` sessions must be connected instead.
+    /// Waits to learn whether each of several messages has reached a manager. `recipients` has one list of sessions per
+    /// message, and any one of those sessions can confirm it. If all of them are detached and have no manager, one of
+    /// the `eligible` sessions must confirm instead.
     pub async fn confirm_all_received(&self, eligible: &[SessionKey], recipients: &[Vec<SessionKey>]) -> bool {
         // For each message that is not confirmed yet, the sessions that can confirm it.
         let mut pending: Vec<_> =
@@ -21,15 +22,15 @@ impl ShardDelivery {
         to_confirm.dedup();
         let mut answers: FuturesUnordered<_> = to_confirm.into_iter().map(|key| self.confirm_received(key)).collect();
         while !pending.is_empty() {
-            match answers.next().await {
-                Some((key, true)) => pending.retain(|sessions| !sessions.contains(&key)),
-                Some((_, false)) => {}
-                None => return false,
+            let Some((key, is_received)) = answers.next().await else { return false };
+            if is_received {
+                pending.retain(|sessions| !sessions.contains(&key));
             }
         }
         true
     }
 
+    /// Those of `sessions` that are not abandoned, or `eligible` if all of them are.
     fn reachable_sessions_or_fallback(&self, sessions: &[SessionKey], eligible: &[SessionKey]) -> Vec<SessionKey> {
         let reachable: Vec<_> = sessions.iter().copied().filter(|key| !self.is_abandoned(*key)).collect();
         if reachable.is_empty() { eligible.to_vec() } else { reachable }
@@ -42,7 +43,8 @@ impl ShardDelivery {
         !is_reachable
     }
 
-    /// Waits until a session's manager has all its stanzas. Returns `false` if some exist only on this leader.
+    /// Waits until a session's manager has all its stanzas. Returns `key`, with `false` if some stanzas exist only on
+    /// this leader.
     pub async fn confirm_received(&self, key: SessionKey) -> (SessionKey, bool) {
         let is_received = match self.link_if_all_sent(key) {
             // Check the link again after the wait: a manager reports a session's end before it refuses the session's
@@ -57,9 +59,9 @@ impl ShardDelivery {
     fn has_closed_with_all_confirmed(&self, key: SessionKey) -> bool {
         self.read_mailbox(key, |mailbox| {
             let is_known = mailbox.inbox.is_some() && !mailbox.is_detached && !mailbox.outbox.is_incomplete();
-            is_known
-                && mailbox.link.is_none()
-                && !mailbox.outbox.stanzas_after(Sequence(0)).any(|stanza| is_rerouted_on_session_end(stanza))
+            let has_closed = is_known && mailbox.link.is_none();
+            let mut unconfirmed = mailbox.outbox.stanzas_after(Sequence(0));
+            has_closed && !unconfirmed.any(|stanza| is_rerouted_on_session_end(stanza))
         })
     }
 

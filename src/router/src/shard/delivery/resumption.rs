@@ -29,6 +29,25 @@ pub struct DrainedSequences {
     pub confirmed_up_to: Sequence,
 }
 
+impl Mailbox {
+    /// Makes a resumed session catch up on the room messages after `delivered` that its outbox has only as
+    /// placeholders.
+    fn rewind_to_omitted_room_messages(&mut self, delivered: Sequence) {
+        let is_hibernating = self.hibernation.is_some();
+        if let Some(marks) = &mut self.high_water_marks {
+            for omitted in self.outbox.omitted_room_messages(delivered) {
+                marks.rewind_before(omitted);
+            }
+            if is_hibernating && let Some(backlogs) = self.backlogs.as_mut() {
+                backlogs.start_at(marks);
+            }
+        }
+        if is_hibernating && self.outbox.may_omit_unnamed_room_messages(delivered) {
+            self.backlogs_mut().may_lack_messages_of_any_room = true;
+        }
+    }
+}
+
 impl ShardDelivery {
     /// Makes the session ignore its old stream. Returns a notifier that fires whenever
     /// [`ShardDelivery::sequences_if_drained`] may have become available, or `None` if the leadership has ended or the
@@ -58,7 +77,8 @@ impl ShardDelivery {
 
     /// Releases the guards of a session's stanzas that match `is_safe`.
     pub fn release_guards(&self, key: SessionKey, is_safe: impl Fn(&Envelope) -> bool) {
-        complete_guards(self.update_mailbox(key.number, |mailbox| mailbox.outbox.release_guards(is_safe)));
+        let released = self.update_mailbox(key.number, |mailbox| mailbox.outbox.release_guards(is_safe));
+        complete_guards(released);
     }
 
     /// The ids of a session's stored messages after `delivered`.
@@ -124,17 +144,7 @@ impl ShardDelivery {
         mailbox.link = None;
         mailbox.is_lagging = false;
         mailbox.is_unresponsive = false;
-        if let Some(marks) = &mut mailbox.high_water_marks {
-            mailbox.outbox.omitted_room_messages(delivered).for_each(|it| marks.rewind_before(it));
-            if let Some(backlogs) = mailbox.backlogs.as_mut()
-                && mailbox.hibernation.is_some()
-            {
-                backlogs.start_at(marks);
-            }
-        }
-        if mailbox.hibernation.is_some() && mailbox.outbox.may_omit_unnamed_room_messages(delivered) {
-            mailbox.backlogs_mut().may_lack_messages_of_any_room = true;
-        }
+        mailbox.rewind_to_omitted_room_messages(delivered);
         let missed = mailbox.end_csi_buffering();
         let progress = SessionProgress {
             outbound_received_up_to: delivered,
@@ -153,10 +163,10 @@ impl ShardDelivery {
     /// in progress, or is unknown.
     pub fn checkpoint_data(&self, key: SessionKey) -> Option<(SessionProgress, Vec<Arc<Envelope>>)> {
         let sessions = self.mailboxes.lock();
-        let mailbox = sessions
-            .as_ref()?
-            .get(&key.number)
-            .filter(|mailbox| mailbox.link.is_none() && mailbox.resumption_fence.is_none())?;
+        let mailbox = sessions.as_ref()?.get(&key.number)?;
+        if mailbox.link.is_some() || mailbox.resumption_fence.is_some() {
+            return None;
+        }
         let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.are_all_frames_finished())?;
         let (sent, confirmed) = mailbox.outbox.last_sent_and_confirmed()?;
         Some((mailbox.progress(inbox, sent, confirmed), mailbox.outbox.sent_stanzas().cloned().collect()))
@@ -167,10 +177,11 @@ impl ShardDelivery {
     pub fn mark_checkpoint_saved(&self, key: SessionKey) -> bool {
         let mut sessions = self.mailboxes.lock();
         let Some(mailbox) = sessions.as_mut().and_then(|all| all.get_mut(&key.number)) else { return true };
-        if mailbox.link.is_none() {
-            mailbox.checkpoint = CheckpointState::Saved;
+        if mailbox.link.is_some() {
+            return false;
         }
-        mailbox.link.is_none()
+        mailbox.checkpoint = CheckpointState::Saved;
+        true
     }
 
     /// Restores a checkpoint. Returns `false` if this leader already has newer state for the session.
@@ -182,7 +193,8 @@ impl ShardDelivery {
             return false;
         }
         let inbox = Inbox::for_inherited_session(progress.inbound_accepted_up_to, progress.inbound_sent_up_to);
-        let released = self.attach(mailbox, key, None, progress);
+        let no_link = None;
+        let released = self.attach(mailbox, key, no_link, progress);
         mailbox.inbox = Some(inbox);
         mailbox.checkpoint = CheckpointState::Restored;
         drop(guard);

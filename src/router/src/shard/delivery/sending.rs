@@ -27,6 +27,19 @@ struct OutgoingStanza<'a> {
     guard: &'a AckGuard,
 }
 
+impl OutgoingStanza<'_> {
+    /// The id that the stanza shares with its duplicates, if it has one.
+    fn message_id(&self) -> Option<MessageId> {
+        if let Some(entry) = self.broadcast_entry {
+            return Some(MessageId::Broadcast(entry));
+        }
+        if let Some(dedup_key) = self.stanza.unstored_dedup_key() {
+            return Some(MessageId::Unstored(dedup_key));
+        }
+        MessageId::from_account_message(self.stanza)
+    }
+}
+
 /// The target sessions of each link.
 type TargetsByManager = SmallVec<[(Arc<ManagerHandle>, Vec<DeliveryTarget>); 2]>;
 
@@ -55,39 +68,16 @@ impl ShardDelivery {
         for key in targets {
             // Matches the session in any epoch, because it may have been resumed meanwhile.
             let mailbox = sessions.entry(key.number).or_insert_with(|| Mailbox::for_inherited_session(*key));
-            if self.should_skip(key.number, mailbox, outgoing) {
+            let is_duplicate = self.deduplicate(key.number, mailbox, outgoing);
+            if is_duplicate {
                 if guard.is_awaited() {
                     self.defer_ack_until_first_copy_arrives(mailbox, outgoing, &mut searched_links);
                 }
                 continue;
             }
-            let uses_csi_buffer = mailbox.csi_buffer.is_some() && !mailbox.is_deferring(self.window);
-            if uses_csi_buffer && mailbox.csi_buffer.as_mut().is_some_and(|csi_buffer| csi_buffer.try_buffer(stanza)) {
+            let is_ready_to_send = self.queue_for_session(*key, mailbox, outgoing, &mut follow_up);
+            if !is_ready_to_send {
                 continue;
-            }
-            mailbox.flush_csi_buffer(self.id(key.number));
-            if mailbox.has_backlog() {
-                follow_up.backlogged_sessions.push(*key);
-            }
-            if self.try_defer(*key, mailbox, outgoing, &mut follow_up) {
-                continue;
-            }
-            let has_room = mailbox.enqueue(stanza, targets.len() - 1);
-            self.update_slow_reader_marker(key.number, mailbox);
-            if !has_room {
-                // The outbox keeps the stanza beyond its limit, and the session may hibernate with it.
-                if let Some(entry) = outgoing.broadcast_entry {
-                    mailbox.advance_high_water_mark(stanza, entry);
-                }
-                let was_overflowing = std::mem::replace(&mut mailbox.is_overflowing, true);
-                if !was_overflowing {
-                    follow_up.overflowing_sessions.push(*key);
-                }
-                continue;
-            }
-            if mailbox.hibernation.is_some() && guard.is_awaited() && MessageId::from_account_message(stanza).is_some()
-            {
-                follow_up.hibernating_sessions.push(*key);
             }
             if let Some((link, target)) = assign_target(key.number, mailbox, outgoing) {
                 match frames.iter_mut().find(|(it, _)| Arc::ptr_eq(it, link)) {
@@ -101,7 +91,50 @@ impl ShardDelivery {
         Some(follow_up)
     }
 
-    /// Leaves a stanza to the session's backlogs if it must wait. Returns whether it does.
+    /// Puts a stanza into the session's CSI buffer, backlogs or outbox, and notes any work for the caller in
+    /// `follow_up`. Returns `true` if the stanza is in the outbox and the outbox has not overflowed.
+    fn queue_for_session(
+        &self,
+        key: SessionKey,
+        mailbox: &mut Mailbox,
+        outgoing: OutgoingStanza<'_>,
+        follow_up: &mut DeliveryFollowUp,
+    ) -> bool {
+        let OutgoingStanza { stanza, broadcast_entry, target_count, guard } = outgoing;
+        let uses_csi_buffer = mailbox.csi_buffer.is_some() && !mailbox.is_deferring(self.window);
+        if uses_csi_buffer && let Some(csi_buffer) = &mut mailbox.csi_buffer {
+            let is_buffered = csi_buffer.try_buffer(stanza);
+            if is_buffered {
+                return false;
+            }
+        }
+        mailbox.flush_csi_buffer(self.id(key.number));
+        if mailbox.has_backlog() {
+            follow_up.backlogged_sessions.push(key);
+        }
+        let is_deferred = self.try_defer(key, mailbox, outgoing, follow_up);
+        if is_deferred {
+            return false;
+        }
+
+        let other_recipient_count = target_count - 1;
+        let has_room = mailbox.enqueue(stanza, other_recipient_count);
+        self.update_slow_reader_marker(key.number, mailbox);
+        if !has_room {
+            // The outbox keeps the stanza beyond its limit, and the session may hibernate with it.
+            if let Some(entry) = broadcast_entry {
+                mailbox.advance_high_water_mark(stanza, entry);
+            }
+            mark_overflowing(key, mailbox, follow_up);
+            return false;
+        }
+        if mailbox.hibernation.is_some() && guard.is_awaited() && MessageId::from_account_message(stanza).is_some() {
+            follow_up.hibernating_sessions.push(key);
+        }
+        true
+    }
+
+    /// Leaves a stanza to the session's backlogs if it must wait. Returns `true` if the backlogs have taken it.
     fn try_defer(
         &self,
         key: SessionKey,
@@ -118,16 +151,17 @@ impl ShardDelivery {
         if is_connected || !backlogs.is_replicated() {
             self.watched_sessions.insert(key.number);
         }
-        if backlogs.is_full() && !std::mem::replace(&mut mailbox.is_overflowing, true) {
-            follow_up.overflowing_sessions.push(key);
+        if backlogs.is_full() {
+            mark_overflowing(key, mailbox, follow_up);
         }
         // The state that precedes the stanza may have entered the outbox.
         mailbox.start_draining(self.id(key.number));
         is_deferred
     }
 
-    /// Whether a session skips a stanza, as a duplicate or as a late broadcast from an earlier leader.
-    fn should_skip(&self, number: u64, mailbox: &mut Mailbox, outgoing: OutgoingStanza<'_>) -> bool {
+    /// Returns `true` if the session must skip the stanza, as a duplicate or as a late broadcast from an earlier
+    /// leader. If a duplicate has no other target, the session becomes solely responsible for the first copy.
+    fn deduplicate(&self, number: u64, mailbox: &mut Mailbox, outgoing: OutgoingStanza<'_>) -> bool {
         let OutgoingStanza { stanza, broadcast_entry, .. } = outgoing;
         if let Some(dedup_key) = stanza.unstored_dedup_key() {
             let is_duplicate = mailbox.outbox.has_seen_unstored_message(dedup_key);
@@ -142,6 +176,13 @@ impl ShardDelivery {
         if broadcast_entry.is_some_and(|entry| mailbox.is_late_broadcast(stanza, entry)) {
             return true;
         }
+        self.deduplicate_by_stored_id(number, mailbox, outgoing)
+    }
+
+    /// Returns `true` if the session has already had this stored message. Otherwise, if the message may come again,
+    /// records it in the deduplication table.
+    fn deduplicate_by_stored_id(&self, number: u64, mailbox: &mut Mailbox, outgoing: OutgoingStanza<'_>) -> bool {
+        let OutgoingStanza { stanza, broadcast_entry, .. } = outgoing;
         let is_retransmitted = stanza.flags.has(Flags::MAYBE_DELIVERED);
         // An offline message can come again from its sender, from an ended session or from the store. A broadcast can
         // come again from its source's next leader, before the session's high-water marks are known.
@@ -150,11 +191,8 @@ impl ShardDelivery {
         if !is_retransmitted && !is_before_announcement && !is_offline {
             return false;
         }
-        let dedup_hash = self.dedup_table.hash_key((
-            number,
-            broadcast_entry.map(|broadcast_entry| broadcast_entry.sender_hash),
-            stanza.stored_id(),
-        ));
+        let sender_hash = broadcast_entry.map(|entry| entry.sender_hash);
+        let dedup_hash = self.dedup_table.hash_key((number, sender_hash, stanza.stored_id()));
         let may_be_duplicate = is_retransmitted || (is_offline && broadcast_entry.is_none());
         let is_duplicate = may_be_duplicate
             && (mailbox.has_received(stanza, broadcast_entry) || self.dedup_table.contains(dedup_hash));
@@ -176,14 +214,7 @@ impl ShardDelivery {
         outgoing: OutgoingStanza<'_>,
         searched_links: &mut Vec<Arc<ManagerHandle>>,
     ) {
-        let Some(message) = outgoing
-            .broadcast_entry
-            .map(MessageId::Broadcast)
-            .or_else(|| outgoing.stanza.unstored_dedup_key().map(MessageId::Unstored))
-            .or_else(|| MessageId::from_account_message(outgoing.stanza))
-        else {
-            return;
-        };
+        let Some(message) = outgoing.message_id() else { return };
         if let Some(existing_guard) = mailbox.outbox.guard_of(message) {
             existing_guard.join(outgoing.guard);
         } else if let Some(link) = mailbox.link.as_ref()
@@ -203,7 +234,9 @@ impl ShardDelivery {
     ) {
         for (link, targets) in frames {
             let numbers: SmallVec<[u64; 2]> = targets.iter().map(|target| target.session_number).collect();
-            if link.try_deliver(self.delivery_frame(&link, targets, outgoing.stanza.clone()), outgoing.guard) {
+            let frame = self.delivery_frame(&link, targets, outgoing.stanza.clone());
+            let is_sent = link.try_deliver(frame, outgoing.guard);
+            if is_sent {
                 continue;
             }
             for number in numbers {
@@ -219,17 +252,23 @@ impl ShardDelivery {
 
     /// Keeps `guard` pending until the first copy of a message reaches the manager, if that copy is still in flight.
     pub fn join_guard_to_message(&self, number: u64, message: MessageId, guard: &AckGuard) {
-        self.update_mailbox(number, |mailbox| match mailbox.outbox.guard_of(message) {
-            Some(existing_guard) => existing_guard.join(guard),
-            None => mailbox.link.iter().for_each(|link| link.join_guard_to_message(self.shard, message, guard)),
+        self.update_mailbox(number, |mailbox| {
+            if let Some(existing_guard) = mailbox.outbox.guard_of(message) {
+                existing_guard.join(guard);
+            } else if let Some(link) = &mailbox.link {
+                link.join_guard_to_message(self.shard, message, guard);
+            }
         });
     }
 
     /// Keeps `guard` pending until the manager has the session's newest stanza that a sender waits on.
     pub fn join_guard_to_last_stanza(&self, number: u64, guard: &AckGuard) {
-        self.update_mailbox(number, |mailbox| match mailbox.outbox.last_guard() {
-            Some(existing_guard) => existing_guard.join(guard),
-            None => mailbox.link.iter().for_each(|link| link.join_guard_to_last_stanza(self.id(number), guard)),
+        self.update_mailbox(number, |mailbox| {
+            if let Some(existing_guard) = mailbox.outbox.last_guard() {
+                existing_guard.join(guard);
+            } else if let Some(link) = &mailbox.link {
+                link.join_guard_to_last_stanza(self.id(number), guard);
+            }
         });
     }
 
@@ -267,6 +306,7 @@ impl ShardDelivery {
         Some(guard)
     }
 
+    /// Builds a `Deliver` frame. The link fills in the receipt number and the trace when it sends the frame.
     fn delivery_frame(&self, link: &ManagerHandle, targets: Vec<DeliveryTarget>, stanza: Arc<Envelope>) -> ToManager {
         ToManager::Deliver {
             shard: self.shard,
@@ -279,8 +319,16 @@ impl ShardDelivery {
     }
 }
 
-/// The link and sequence number for the outbox's new stanza. `None` if the stanza cannot be sent now, and stays in the
-/// outbox with its guard.
+/// Marks a session as overflowing. Only the first overflow is reported in `follow_up`.
+fn mark_overflowing(key: SessionKey, mailbox: &mut Mailbox, follow_up: &mut DeliveryFollowUp) {
+    if !mailbox.is_overflowing {
+        mailbox.is_overflowing = true;
+        follow_up.overflowing_sessions.push(key);
+    }
+}
+
+/// Advances the high-water mark for the outbox's new stanza, marks the stanza as sent, and returns its link and
+/// sequence number. Returns `None` if the stanza cannot be sent now. It then stays unsent in the outbox.
 fn assign_target<'a>(
     session_number: u64,
     mailbox: &'a mut Mailbox,

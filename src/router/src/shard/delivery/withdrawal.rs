@@ -16,11 +16,13 @@ impl ShardDelivery {
     /// Drops these of a session's [unacked stanzas](Self::unacked_stanzas).
     pub fn withdraw<'a>(&self, key: SessionKey, stanzas: impl Iterator<Item = &'a Arc<Envelope>>) {
         let stanzas = BTreeSet::from_iter(stanzas.map(Arc::as_ptr));
-        if !stanzas.is_empty() {
-            complete_guards(self.update_mailbox(key.number, |mailbox| {
-                mailbox.outbox.replace(|it| stanzas.contains(&Arc::as_ptr(it)).then(|| PLACEHOLDER_STANZA.clone()))
-            }));
+        if stanzas.is_empty() {
+            return;
         }
+        let released = self.update_mailbox(key.number, |mailbox| {
+            mailbox.outbox.replace(|it| stanzas.contains(&Arc::as_ptr(it)).then(|| PLACEHOLDER_STANZA.clone()))
+        });
+        complete_guards(released);
     }
 
     /// The stanzas in a session's outbox, CSI buffer and backlogs.
@@ -34,7 +36,7 @@ impl ShardDelivery {
 
     /// Erases stanzas here and at the session's manager.
     pub fn erase(&self, key: SessionKey, erased: &ErasedStanzas) {
-        complete_guards(self.update_mailbox(key.number, |mailbox| {
+        let released = self.update_mailbox(key.number, |mailbox| {
             if let Some(link) = mailbox.link.as_ref().filter(|it| it.protocol_version >= levels::QUEUE_ERASURE) {
                 link.send(ToManager::EraseUnacked(self.id(key.number), erased.clone()));
             }
@@ -51,6 +53,7 @@ impl ShardDelivery {
                 backlogs.update_all(|_, backlog| backlog.replace(erase_or_keep));
             }
             mailbox.outbox.replace(|it| erased.replacement(it))
-        }));
+        });
+        complete_guards(released);
     }
 }

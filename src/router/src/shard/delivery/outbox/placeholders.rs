@@ -15,6 +15,7 @@ use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
 use super::{Outbox, ReleasedGuards, is_rerouted_on_session_end};
 
+/// Whether a stanza is a placeholder, which is an empty headline message without a sender.
 pub fn is_placeholder(stanza: &Envelope) -> bool {
     stanza.kind == StanzaType::Message(MessageType::Headline) && stanza.from.is_none() && stanza.content.is_empty()
 }
@@ -23,24 +24,44 @@ fn is_groupchat(stanza: &Envelope) -> bool {
     stanza.kind == StanzaType::Message(MessageType::Groupchat)
 }
 
+/// Whether a stanza is neither ephemeral nor a `groupchat` message outside a feed.
+fn is_direct_or_feed(stanza: &Envelope) -> bool {
+    !stanza.is_ephemeral() && (!is_groupchat(stanza) || stanza.flags.has(Flags::FEED))
+}
+
+/// Whether a stanza is neither ephemeral nor a `groupchat` message.
+fn is_direct(stanza: &Envelope) -> bool {
+    !stanza.is_ephemeral() && !is_groupchat(stanza)
+}
+
+/// Whether a stanza is a message to the account that is neither ephemeral nor a copy, such as a carbon.
+fn is_original_message(stanza: &Envelope) -> bool {
+    !stanza.is_ephemeral() && is_rerouted_on_session_end(stanza) && !stanza.flags.has(Flags::SESSION_COPY)
+}
+
+/// A placeholder that names the stored room message which it stands for.
+fn placeholder_naming(BroadcastEntry { sender_hash, stored_id }: BroadcastEntry) -> Arc<Envelope> {
+    let mut placeholder = Envelope::clone(&PLACEHOLDER_STANZA);
+    Postmark::Omitted { source_hash: sender_hash, stored_id }.attach_to(&mut placeholder);
+    Arc::new(placeholder)
+}
+
 /// Replaces the stanzas that are not kept with placeholders.
 fn with_placeholders(mut stanzas: Vec<Arc<Envelope>>, is_kept: impl Fn(&Envelope) -> bool) -> Vec<Arc<Envelope>> {
     // The rooms that the session joins later in the queue. Placeholders do not name their earlier messages.
     let mut joined_later = BTreeSet::new();
     for stanza in stanzas.iter_mut().rev().filter(|it| !is_placeholder(it)) {
         let entry = if stanza.flags.has(Flags::FEED) { None } else { BroadcastEntry::from_envelope(stanza) };
-        if stanza.flags.has(Flags::SESSION_COPY) {
-            joined_later.extend(entry.map(|entry| entry.sender_hash));
+        if stanza.flags.has(Flags::SESSION_COPY)
+            && let Some(entry) = entry
+        {
+            joined_later.insert(entry.sender_hash);
         }
         if is_kept(stanza) {
             continue;
         }
         *stanza = match entry.filter(|entry| !joined_later.contains(&entry.sender_hash)) {
-            Some(BroadcastEntry { sender_hash, stored_id }) => {
-                let mut placeholder = Envelope::clone(&PLACEHOLDER_STANZA);
-                Postmark::Omitted { source_hash: sender_hash, stored_id }.attach_to(&mut placeholder);
-                Arc::new(placeholder)
-            }
+            Some(entry) => placeholder_naming(entry),
             None => PLACEHOLDER_STANZA.clone(),
         };
     }
@@ -48,7 +69,8 @@ fn with_placeholders(mut stanzas: Vec<Arc<Envelope>>, is_kept: impl Fn(&Envelope
 }
 
 impl Outbox {
-    /// Replaces the stanzas that have been deleted or redacted.
+    /// Replaces each stanza for which `replacement` returns a new one, such as a deleted or redacted stanza. Returns
+    /// the guards of the stanzas that have become placeholders.
     pub fn replace(&mut self, mut replacement: impl FnMut(&Arc<Envelope>) -> Option<Arc<Envelope>>) -> ReleasedGuards {
         let mut released = Vec::new();
         for it in &mut self.stanzas {
@@ -66,10 +88,16 @@ impl Outbox {
 
     /// Replaces the sent stanzas that are not kept with placeholders.
     pub fn omit_sent(&mut self, is_kept: impl Fn(&Envelope) -> bool) -> ReleasedGuards {
-        let mut sent = with_placeholders(self.sent_stanzas().cloned().collect(), is_kept).into_iter();
-        self.replace(|old| sent.next().filter(|new| !Arc::ptr_eq(old, new)))
+        let mut replacements = with_placeholders(self.sent_stanzas().cloned().collect(), is_kept).into_iter();
+        // `replace` visits the stanzas in order, so each sent stanza meets its own replacement. The unsent stanzas come
+        // after the replacements have run out.
+        self.replace(|old| {
+            let new = replacements.next()?;
+            if Arc::ptr_eq(old, &new) { None } else { Some(new) }
+        })
     }
 
+    /// Removes the placeholders of unsent stanzas, which the client's count cannot include.
     pub(super) fn remove_unsent_placeholders(&mut self) {
         if self.usage.placeholder_count > 0 {
             let count_before = self.stanzas.len();
@@ -87,13 +115,7 @@ impl Outbox {
     /// `None` if even the messages to the account exceed that size.
     pub fn essential_sent_stanzas(&self, bytes_max: usize) -> Option<Vec<Arc<Envelope>>> {
         // Each level keeps fewer stanzas than the one before. The first level that fits is used.
-        let levels: [fn(&Envelope) -> bool; 3] = [
-            |stanza| !stanza.is_ephemeral() && (!is_groupchat(stanza) || stanza.flags.has(Flags::FEED)),
-            |stanza| !stanza.is_ephemeral() && !is_groupchat(stanza),
-            |stanza| {
-                !stanza.is_ephemeral() && is_rerouted_on_session_end(stanza) && !stanza.flags.has(Flags::SESSION_COPY)
-            },
-        ];
+        let levels: [fn(&Envelope) -> bool; 3] = [is_direct_or_feed, is_direct, is_original_message];
         let bytes = |is_kept: fn(&Envelope) -> bool| -> usize {
             self.sent_stanzas().filter(|it| is_kept(it) && !is_placeholder(it)).map(|it| it.estimated_size()).sum()
         };
