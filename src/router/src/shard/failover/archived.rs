@@ -17,6 +17,9 @@ use crate::shard::state::{Command, Redelivery};
 /// Roughly how many ids one proposal holds, so that it does not delay other commands.
 const IDS_PER_PROPOSAL: usize = 10_000;
 
+/// As the last delivered stanza, this makes every stanza in an outbox count as undelivered.
+const NONE_DELIVERED: Sequence = Sequence(0);
+
 /// The leading non-empty redeliveries that fit into one proposal.
 fn first_batch(redeliveries: impl Iterator<Item = Redelivery>) -> Vec<Redelivery> {
     let mut batch = Vec::new();
@@ -35,7 +38,7 @@ impl Failover {
     /// Replicates these sessions' unacked messages or their ids, then releases their senders. Messages that fail to
     /// replicate or do not fit into one proposal are left for the next call.
     pub async fn replicate_and_release_senders(&self, sessions: &[SessionKey]) {
-        self.replicate_unacked(sessions, Sequence(0)).await;
+        self.replicate_unacked(sessions, NONE_DELIVERED).await;
         let redelivery = |key: &SessionKey| Redelivery {
             key: *key,
             to_add: self.delivery.stored_ids_awaiting_ack(*key),
@@ -45,11 +48,15 @@ impl Failover {
         if redeliveries.is_empty() {
             return;
         }
-        if self.state.propose(Command::TrackRedeliveries { redeliveries: redeliveries.clone() }).await.is_ok() {
-            for Redelivery { key, to_add, .. } in redeliveries {
-                self.delivery
-                    .release_guards(key, |stanza| to_add.binary_search(&StoredId(stanza.account_stored_id())).is_ok());
-            }
+        let command = Command::TrackRedeliveries { redeliveries: redeliveries.clone() };
+        if self.state.propose(command).await.is_err() {
+            return;
+        }
+        for Redelivery { key, to_add: replicated_ids, .. } in redeliveries {
+            self.delivery.release_guards(key, |stanza| {
+                let id = StoredId(stanza.account_stored_id());
+                replicated_ids.binary_search(&id).is_ok()
+            });
         }
     }
 
@@ -59,8 +66,8 @@ impl Failover {
         let delivered_messages = self.delivery.delivered_messages(key, delivered);
         let mut pending_ids = self.delivery.undelivered_ids(key, delivered);
         // Redeliveries that an earlier leader recorded may not be in the outbox yet.
-        pending_ids
-            .extend(self.pending_redelivery_ids(key).into_iter().filter(|entry| !delivered_messages.contains(entry.0)));
+        let recorded_ids = self.pending_redelivery_ids(key);
+        pending_ids.extend(recorded_ids.into_iter().filter(|id| !delivered_messages.contains(id.0)));
         pending_ids.sort_unstable();
         pending_ids.dedup();
         pending_ids
@@ -73,7 +80,7 @@ impl Failover {
             .into_iter()
             .filter(|key| !self.state.is_detached(*key) && self.delivery.has_complete_state(*key));
         let redelivery = |key| {
-            let delivered = self.delivery.delivered_messages(key, Sequence(0));
+            let delivered = self.delivery.delivered_messages(key, NONE_DELIVERED);
             let to_remove =
                 self.pending_redelivery_ids(key).into_iter().filter(|entry| delivered.contains(entry.0)).collect();
             Redelivery { key, to_add: Vec::new(), to_remove }
@@ -100,11 +107,12 @@ impl Failover {
         self.state.read(|state| {
             let with_pending = state
                 .all_records()
-                .filter(|it| it.resumption.as_ref().is_some_and(|it| !it.pending_redelivery_ids.is_empty()));
+                .filter(|record| record.resumption.as_ref().is_some_and(|it| !it.pending_redelivery_ids.is_empty()));
             with_pending.map(|record| record.session.key).collect()
         })
     }
 
+    /// The replicated ids of the stored messages that a session has yet to receive.
     pub fn pending_redelivery_ids(&self, key: SessionKey) -> Vec<StoredId> {
         self.state.read(|state| {
             let resumption = state.record(key).and_then(|record| record.resumption.as_ref());

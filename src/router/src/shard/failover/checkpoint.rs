@@ -27,23 +27,22 @@ impl Failover {
     /// Replicates checkpoints of the sessions that have no manager and no frame in progress.
     pub async fn save_checkpoints(self: &Arc<Self>, sessions: &[SessionKey]) {
         let checkpoints: Vec<_> = sessions.iter().filter_map(|key| self.checkpoint_of(*key)).collect();
-        for checkpoints in checkpoints.chunks(SESSIONS_PER_PROPOSAL) {
-            if self.state.propose(Command::SaveCheckpoints { checkpoints: checkpoints.to_vec() }).await.is_err() {
+        for batch in checkpoints.chunks(SESSIONS_PER_PROPOSAL) {
+            if self.state.propose(Command::SaveCheckpoints { checkpoints: batch.to_vec() }).await.is_err() {
                 return;
             }
-            for Checkpoint { key, .. } in checkpoints {
+            for Checkpoint { key, .. } in batch {
                 // If the session's manager reconnected during the proposal, the checkpoint is stale.
                 // `FailoverEvent::Attach` discards it.
-                if !self.delivery.mark_checkpoint_saved(*key)
-                    && let Some(account) = self.state.account_of(*key)
-                {
+                let is_current = self.delivery.mark_checkpoint_saved(*key);
+                if !is_current && let Some(account) = self.state.account_of(*key) {
                     self.enqueue(&account, FailoverEvent::Attach(*key));
                 }
             }
         }
     }
 
-    /// Saves checkpoints for all unlinked managers, before a leadership transfer.
+    /// Saves checkpoints of all sessions whose managers are not linked, before a leadership transfer.
     pub async fn save_all_checkpoints(self: &Arc<Self>) {
         let unlinked_sessions: Vec<_> = self.state.read(|state| {
             let managers = state.session_counts_by_manager().map(|(name, _)| name);
@@ -57,7 +56,9 @@ impl Failover {
         });
         // A session's presence frame stays in progress until its echo is delivered, so release the echo's ack guard.
         // The next leader refreshes presence.
-        unlinked_sessions.iter().for_each(|key| self.delivery.release_guards(*key, |stanza| stanza.is_ephemeral()));
+        for key in &unlinked_sessions {
+            self.delivery.release_guards(*key, |stanza| stanza.is_ephemeral());
+        }
         self.save_checkpoints(&unlinked_sessions).await;
     }
 
@@ -95,6 +96,7 @@ impl Failover {
         frames
     }
 
+    /// Encodes the `Announce` frame in which a manager would report a session with this `progress`.
     fn encode_announcement(&self, record: &ReplicatedSession, progress: SessionProgress) -> Bytes {
         let SessionKey { number, epoch } = record.session.key;
         let session = SessionId { shard: self.state.shard, number };
@@ -102,26 +104,18 @@ impl Failover {
         let term = self.state.term();
         let jid = record.session.jid.clone();
         let stream = record.stream;
-        let SessionProgress {
-            outbound_received_up_to: received,
-            outbound_delivered_up_to: delivered,
-            inbound_accepted_up_to: accepted,
-            inbound_sent_up_to: sent,
-            received_messages,
-            high_water_marks,
-        } = progress;
         ToRouter::Announce {
             term,
             session,
             epoch,
             jid,
             stream,
-            last_received: received,
-            last_delivered: delivered,
-            last_accepted: accepted,
-            last_sent: sent,
-            received_messages,
-            high_water_marks,
+            last_received: progress.outbound_received_up_to,
+            last_delivered: progress.outbound_delivered_up_to,
+            last_accepted: progress.inbound_accepted_up_to,
+            last_sent: progress.inbound_sent_up_to,
+            received_messages: progress.received_messages,
+            high_water_marks: progress.high_water_marks,
         }
         .to_bytes()
     }
@@ -154,9 +148,11 @@ impl Failover {
     pub fn restore_resumption_checkpoint(&self, key: SessionKey, manager: &ManagerName, stream: StreamId) -> bool {
         let checkpoint = self.state.read(|state| {
             let record = state.record(key).filter(|it| it.manager == *manager && it.stream == stream)?;
-            Some(record.resumption.as_ref()?.last_resume_checkpoint.clone()).filter(|checkpoint| !checkpoint.is_empty())
+            let checkpoint = &record.resumption.as_ref()?.last_resume_checkpoint;
+            if checkpoint.is_empty() { None } else { Some(checkpoint.clone()) }
         });
-        self.replay_checkpoint(key, checkpoint)
+        let Some(checkpoint) = checkpoint else { return false };
+        self.replay_checkpoint(key, [checkpoint])
     }
 
     /// Restores the checkpoint of a session without a manager. Returns `false` if there is none, or if it was restored
@@ -168,13 +164,16 @@ impl Failover {
             return false;
         };
         // No manager holds a hibernating session: even one that is still linked has dropped it.
-        let is_dropped =
+        let is_without_manager =
             self.delivery.is_hibernating(key) || self.router.managers.link(&manager, self.state.shard).is_none();
-        is_dropped && self.replay_checkpoint(key, resumption.checkpoint)
+        if !is_without_manager {
+            return false;
+        }
+        self.replay_checkpoint(key, resumption.checkpoint)
     }
 
-    /// Prepares a session's end. Returns `false` while its manager may still supply unacked stanzas that this leader
-    /// lacks.
+    /// Collects a session's unacked stanzas before the session ends, from its checkpoint if it has no manager. Returns
+    /// `false` while its manager may still supply unacked stanzas that this leader lacks.
     pub fn gather_unacked(&self, key: SessionKey) -> bool {
         if self.delivery.has_complete_state(key) {
             return true;

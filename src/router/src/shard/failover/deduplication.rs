@@ -35,10 +35,10 @@ pub struct DedupWindow {
 
 impl DedupWindow {
     pub fn new(shard: ShardId, window_start: DedupWindowStart, dedup_table: Arc<DedupTable>) -> Self {
-        let offset = Duration::from_secs((shard.0 / ADVANCES_PER_SECOND).into());
+        let stagger = Duration::from_secs((shard.0 / ADVANCES_PER_SECOND).into());
         Self {
             dedup_table,
-            next_advance_at: Mutex::new(clock::monotonic_now() + ROTATION_INTERVAL + offset),
+            next_advance_at: Mutex::new(clock::monotonic_now() + ROTATION_INTERVAL + stagger),
             min_timestamp: AtomicU64::new(window_start.latest_advance_at.0),
         }
     }
@@ -48,8 +48,8 @@ impl DedupWindow {
         Timestamp(clock::now().0.max(self.min_timestamp.load(Ordering::Relaxed)))
     }
 
-    /// Whether the window must advance now. If so, also schedules the next advance.
-    fn is_advance_due(&self, now: Instant) -> bool {
+    /// Returns whether the window must advance now, and if so schedules the next advance.
+    fn start_advance_if_due(&self, now: Instant) -> bool {
         let mut next_advance_at = self.next_advance_at.lock();
         let is_due = now >= *next_advance_at;
         if is_due {
@@ -63,7 +63,7 @@ impl Failover {
     /// Drops expired deduplication keys and replicates the window's new start, if it is time to advance. Called about
     /// once a second.
     pub fn advance_dedup_window(self: &Arc<Self>, now: Instant) {
-        let is_due = self.dedup_window.is_advance_due(now);
+        let is_due = self.dedup_window.start_advance_if_due(now);
         if is_due {
             self.dedup_window.dedup_table.rotate();
         }
@@ -72,6 +72,7 @@ impl Failover {
         let has_never_advanced = latest_advance_at == Timestamp(0);
         let has_clock_jumped_back = time < latest_advance_at;
         let at = if has_never_advanced {
+            // A shard's first window starts one interval in the past.
             Timestamp(time.0.saturating_sub(ROTATION_INTERVAL.as_millis() as u64))
         } else if is_due || has_clock_jumped_back {
             time
@@ -101,8 +102,9 @@ mod tests {
         let new = |shard| DedupWindow::new(ShardId(shard), DedupWindowStart::default(), Arc::default());
         let windows = Vec::from_iter((0..64).map(new));
         let just_before = clock::monotonic_now() + ROTATION_INTERVAL - Duration::from_secs(1);
-        let count_due =
-            |second| windows.iter().filter(|it| it.is_advance_due(just_before + Duration::from_secs(second))).count();
+        let count_due = |second| {
+            windows.iter().filter(|it| it.start_advance_if_due(just_before + Duration::from_secs(second))).count()
+        };
         assert_eq!(Vec::from_iter((0..6).map(count_due)), [0, 16, 16, 16, 16, 0]);
     }
 }

@@ -13,7 +13,7 @@ use vesta_xmpp::hash::HashMap;
 
 use super::{Failover, FailoverEvent};
 use crate::clock;
-use crate::shard::state::{Command, Outcome, ReplicatedSession, Resumption};
+use crate::shard::state::{Command, Outcome, ReplicatedSession, Resumption, ShardState};
 
 /// The most sessions that one sweep ends, so that their proposals do not delay everything else.
 pub(super) const SESSIONS_PER_SWEEP: usize = 2_000;
@@ -42,13 +42,14 @@ pub(super) struct DetachedSessions {
 }
 
 impl Failover {
-    /// When a detached session expires. Each new leader restarts the timer.
-    /// The first call for a session starts its timer.
+    /// Returns when a detached session expires, and starts its timer if this leader has not done so yet. Each new
+    /// leader therefore restarts the timer.
     pub(super) fn expiry_deadline(&self, key: SessionKey, resumption: &Resumption, now: Instant) -> Instant {
         let deadline = now + Duration::from_secs(resumption.timeout_seconds.into());
         *self.detached_sessions.expiry_deadlines.lock().entry(key.number).or_insert(deadline)
     }
 
+    /// The numbers of the detached sessions whose expiry timers have run out.
     fn overdue_sessions(&self, now: Instant) -> Vec<u64> {
         self.detached_sessions
             .expiry_deadlines
@@ -69,8 +70,7 @@ impl Failover {
     /// sessions that do not hibernate. Otherwise only those with an overdue timer are.
     pub(super) fn expired_sessions(&self, now: Instant, is_full_scan: bool) -> Vec<SessionKey> {
         self.state.read(|state| {
-            let lost = state.session_counts_by_manager().filter(|(name, _)| self.is_manager_lost(name, now));
-            let lost: Vec<_> = lost.map(|(name, _)| name.clone()).collect();
+            let lost = self.lost_managers(state, now);
             let needs_action = |record: &&ReplicatedSession| {
                 self.expiry_action_of(record, lost.contains(&record.manager), now).is_some()
             };
@@ -85,31 +85,40 @@ impl Failover {
         })
     }
 
+    /// The managers that have sessions in this shard and are lost.
+    fn lost_managers(&self, state: &ShardState, now: Instant) -> Vec<ManagerName> {
+        let managers = state.session_counts_by_manager().map(|(name, _)| name);
+        managers.filter(|name| self.is_manager_lost(name, now)).cloned().collect()
+    }
+
+    /// Whether the last full scan found that these lost managers have only hibernating sessions.
     fn have_only_hibernating_sessions(&self, lost: &[ManagerName]) -> bool {
         let hibernating_only = self.detached_sessions.hibernating_only_managers.lock();
         lost.iter().all(|name| hibernating_only.contains(name))
+    }
+
+    /// Records which of the `lost` managers have only hibernating sessions left.
+    fn record_hibernating_only_managers(&self, state: &ShardState, lost: &[ManagerName]) {
+        // Start with all lost managers, and remove each one that has a session that does not hibernate.
+        let mut hibernating_only = lost.to_vec();
+        for record in state.all_records() {
+            hibernating_only.retain(|name| *name != record.manager || self.delivery.is_hibernating(record.session.key));
+        }
+        *self.detached_sessions.hibernating_only_managers.lock() = hibernating_only;
     }
 
     /// Replicates the stanzas of detached sessions without a manager, so that their senders can be released.
     pub(super) fn replicate_abandoned_sessions(self: &Arc<Self>, now: Instant, is_full_scan: bool) {
         let known = std::mem::take(&mut *self.detached_sessions.sessions_without_manager.lock());
         let abandoned: Vec<SessionKey> = self.state.read(|state| {
-            let lost =
-                state.session_counts_by_manager().map(|(name, _)| name).filter(|it| self.is_manager_lost(it, now));
-            let lost: Vec<_> = lost.cloned().collect();
-            let is_not_hibernating = |record: &ReplicatedSession| !self.delivery.is_hibernating(record.session.key);
+            let lost = self.lost_managers(state, now);
             if is_full_scan {
-                // Start with all lost managers, and remove each one that has a session that does not hibernate.
-                let mut hibernating_only = lost.clone();
-                for record in state.all_records() {
-                    hibernating_only.retain(|name| *name != record.manager || !is_not_hibernating(record));
-                }
-                *self.detached_sessions.hibernating_only_managers.lock() = hibernating_only;
+                self.record_hibernating_only_managers(state, &lost);
             }
             let is_only_on_leader = |record: &&ReplicatedSession| {
                 record.resumption_if_detached().is_some()
                     && self.is_abandoned(record, lost.contains(&record.manager), now)
-                    && is_not_hibernating(record)
+                    && !self.delivery.is_hibernating(record.session.key)
             };
             let keys = |records: &mut dyn Iterator<Item = &ReplicatedSession>| {
                 records.filter(is_only_on_leader).map(|record| record.session.key).collect()
@@ -123,7 +132,9 @@ impl Failover {
         if !abandoned.is_empty() {
             self.detached_sessions.sessions_without_manager.lock().extend(&abandoned);
             // Mark the sessions as detached here too, because it may have been an earlier leader that detached them.
-            abandoned.iter().for_each(|key| self.delivery.on_detached(*key));
+            for key in &abandoned {
+                self.delivery.on_detached(*key);
+            }
             let this = self.clone();
             self.spawn(async move {
                 this.replicate_and_release_senders(&abandoned).await;
@@ -142,20 +153,24 @@ impl Failover {
         })
     }
 
+    /// The action that is due for a session, if any. `is_lost` says whether its manager is lost. Also starts a detached
+    /// session's expiry timer, and cancels that of a hibernating session.
     fn expiry_action_of(&self, record: &ReplicatedSession, is_lost: bool, now: Instant) -> Option<ExpiryAction> {
         let key = record.session.key;
         if let Some(resumption) = record.resumption_if_detached() {
             if self.delivery.is_hibernating(key) {
                 self.detached_sessions.expiry_deadlines.lock().remove(&key.number);
-                return (!self.may_hibernate(record)).then_some(ExpiryAction::End);
+                return if self.may_hibernate(record) { None } else { Some(ExpiryAction::End) };
             }
             let action = if self.may_hibernate(record) { ExpiryAction::Hibernate } else { ExpiryAction::End };
-            return (self.expiry_deadline(key, resumption, now) <= now).then_some(action);
+            let has_expired = self.expiry_deadline(key, resumption, now) <= now;
+            return has_expired.then_some(action);
         }
         let action = if record.resumption.is_some() { ExpiryAction::Detach } else { ExpiryAction::End };
         self.is_abandoned(record, is_lost, now).then_some(action)
     }
 
+    /// Whether a session's manager is lost, as `is_lost` says, or has failed to announce the session in time.
     fn is_abandoned(&self, record: &ReplicatedSession, is_lost: bool, now: Instant) -> bool {
         is_lost || self.is_announcement_overdue(record.session.key, &record.manager, now)
     }
@@ -187,7 +202,8 @@ impl Failover {
 
     /// Detaches a session, and retries later if the proposal fails.
     pub async fn detach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
-        if !self.try_detach(account, key).await {
+        let is_committed = self.try_detach(account, key).await;
+        if !is_committed {
             self.enqueue_later(account, FailoverEvent::Detach(key));
         }
     }
@@ -219,15 +235,15 @@ impl Failover {
     /// Marks a session as attached again, because its manager, which was presumed lost, has announced it. If the client
     /// has disconnected, the manager reports that next.
     pub async fn attach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
-        let lost = self
+        let resumption = self
             .state
             .read(|state| state.record(key).and_then(ReplicatedSession::resumption_if_detached_or_lost).cloned());
         // The session may have begun to hibernate since its manager announced it.
         if self.delivery.is_hibernating(key) {
             return;
         }
-        let Some(lost) = lost else { return };
-        let resumption = Resumption { detached_at: None, checkpoint: Vec::new(), ..lost };
+        let Some(while_detached) = resumption else { return };
+        let resumption = Resumption { detached_at: None, checkpoint: Vec::new(), ..while_detached };
         match self.state.propose(Command::MakeResumable { key, resumption }).await {
             Ok(_) => {
                 self.clear_detached(account, key);

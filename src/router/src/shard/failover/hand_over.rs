@@ -8,6 +8,7 @@
 //! The copy goes straight to the next leader, because the Raft log would write it three times and almost never need it.
 
 use std::collections::BTreeMap;
+use std::iter::Peekable;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -32,7 +33,9 @@ const BYTES_PER_CALL: usize = 1024 * 1024;
 
 /// The sessions from the previous leader that are not restored yet, by number. Bounded by that leader's mailboxes.
 #[derive(Debug, Default)]
-pub(super) struct HandedOverSessions(Mutex<BTreeMap<u64, HandedOverSession>>);
+pub(super) struct HandedOverSessions {
+    by_number: Mutex<BTreeMap<u64, HandedOverSession>>,
+}
 
 /// Sending sessions, on the old leader.
 impl Failover {
@@ -41,15 +44,7 @@ impl Failover {
         let mut sessions = snapshots.into_iter().filter_map(|snapshot| self.encode_snapshot(snapshot)).peekable();
         let send_all = async {
             while sessions.peek().is_some() {
-                let mut batch = Vec::new();
-                let mut bytes = 0;
-                // The first session of a batch is taken whatever its size.
-                while let Some(session) =
-                    sessions.next_if(|it| batch.is_empty() || bytes + encoded_size(it) <= BYTES_PER_CALL)
-                {
-                    bytes += encoded_size(&session);
-                    batch.push(session);
-                }
+                let batch = take_batch(&mut sessions);
                 let hand_over = SessionHandOver { shard: self.state.shard, term: self.state.term(), sessions: batch };
                 self.send_hand_over(hand_over).await?;
             }
@@ -83,6 +78,8 @@ impl Failover {
         }
     }
 
+    /// Encodes a mailbox as the frames that its manager would send: the announcement, the unacked stanzas and the
+    /// unaccepted inbound frames. `None` if the session has ended.
     fn encode_snapshot(
         &self,
         MailboxSnapshot { key, progress, stanzas, unsent_count, unaccepted_frames }: MailboxSnapshot,
@@ -101,6 +98,17 @@ impl Failover {
         encoded.extend(inbound.map(ToRouter::to_bytes));
         Some(HandedOverSession { session_number: key.number, frames: encoded, unsent_count })
     }
+}
+
+/// Takes as many sessions as fit into one call. The first session is taken whatever its size.
+fn take_batch(sessions: &mut Peekable<impl Iterator<Item = HandedOverSession>>) -> Vec<HandedOverSession> {
+    let mut batch = Vec::new();
+    let mut bytes = 0;
+    while let Some(session) = sessions.next_if(|it| batch.is_empty() || bytes + encoded_size(it) <= BYTES_PER_CALL) {
+        bytes += encoded_size(&session);
+        batch.push(session);
+    }
+    batch
 }
 
 fn encoded_size(session: &HandedOverSession) -> usize {
@@ -152,11 +160,12 @@ impl Failover {
     /// Accepts sessions from the previous leader. Returns `false` if an intermediate leader has made their stanza
     /// counts obsolete.
     pub fn accept_hand_over(&self, hand_over: SessionHandOver) -> bool {
-        let follows = self.state.directly_follows_term(hand_over.term);
-        if follows {
-            self.handed_over_sessions.0.lock().extend(hand_over.sessions.into_iter().map(|it| (it.session_number, it)));
+        if !self.state.directly_follows_term(hand_over.term) {
+            return false;
         }
-        follows
+        let by_number = hand_over.sessions.into_iter().map(|it| (it.session_number, it));
+        self.handed_over_sessions.by_number.lock().extend(by_number);
+        true
     }
 
     /// Whether the previous leader may still hand sessions over.
@@ -166,7 +175,7 @@ impl Failover {
 
     /// Restores a session from the previous leader's copy, unless its manager has already supplied the state.
     pub(super) fn restore_handed_over_session(&self, key: SessionKey) {
-        let session = self.handed_over_sessions.0.lock().remove(&key.number);
+        let session = self.handed_over_sessions.by_number.lock().remove(&key.number);
         if self.delivery.is_up_to_date(key) {
             return;
         }
@@ -174,6 +183,7 @@ impl Failover {
         let Some(snapshot) = decode_snapshot(session) else {
             return tracing::error!(shard = %self.state.shard, session = key.number, "cannot decode a session from the shard's previous leader; report this bug");
         };
+        // A snapshot from another epoch belongs to another stream of the session, and is dropped.
         if snapshot.key == key {
             for (sequence, frame) in self.delivery.restore_snapshot(snapshot) {
                 self.with_leader(|leader| leader.replay_frame(key, sequence, frame));
@@ -191,12 +201,12 @@ impl Failover {
     /// Restores the sessions that no manager has announced, from the previous leader's copies or else from their
     /// checkpoints.
     pub fn restore_inherited_sessions(&self) {
-        let numbers: Vec<_> = self.handed_over_sessions.0.lock().keys().copied().collect();
+        let numbers: Vec<_> = self.handed_over_sessions.by_number.lock().keys().copied().collect();
         for number in numbers {
             match self.state.read(|state| state.record_by_number(number).map(|record| record.session.key)) {
                 Some(key) => self.restore_handed_over_session(key),
                 // The session has ended meanwhile.
-                None => drop(self.handed_over_sessions.0.lock().remove(&number)),
+                None => drop(self.handed_over_sessions.by_number.lock().remove(&number)),
             }
         }
         self.restore_hibernating_sessions();

@@ -38,8 +38,9 @@ pub(super) struct HibernatingSessions {
 
 /// How long a session has been detached by the wall clock, which is the only one that all leaders share.
 fn time_since_detach(record: &ReplicatedSession) -> Duration {
-    let since = record.resumption_if_detached().and_then(|it| it.detached_at);
-    Duration::from_millis(since.map_or(0, |since| clock::now().0.saturating_sub(since.0)))
+    let detached_at = record.resumption_if_detached().and_then(|it| it.detached_at);
+    let Some(detached_at) = detached_at else { return Duration::ZERO };
+    Duration::from_millis(clock::now().0.saturating_sub(detached_at.0))
 }
 
 impl Failover {
@@ -72,7 +73,8 @@ impl Failover {
         if !self.delivery.is_hibernating(key) {
             return;
         }
-        if !self.replicate_hibernating_session(account, &record).await {
+        let is_replicated = self.replicate_hibernating_session(account, &record).await;
+        if !is_replicated {
             return self.enqueue_later(account, FailoverEvent::Hibernate(key));
         }
         tracing::debug!(%account, session = key.number, "session hibernates");
@@ -85,8 +87,11 @@ impl Failover {
     /// stream's frames are still in progress.
     async fn replicate_hibernating_session(self: &Arc<Self>, account: &BareJid, record: &ReplicatedSession) -> bool {
         let key = record.session.key;
-        if record.resumption_if_detached().is_none() && !self.try_detach(account, key).await {
-            return false;
+        if record.resumption_if_detached().is_none() {
+            let is_committed = self.try_detach(account, key).await;
+            if !is_committed {
+                return false;
+            }
         }
         self.replicate_and_release_senders(&[key]).await;
         // No sender waits on the message that made the outbox overflow, so its id is replicated separately.
@@ -102,8 +107,10 @@ impl Failover {
         }
         let Some((progress, stanzas)) = self.delivery.hibernation_checkpoint(key) else { return false };
         let checkpoints = vec![Checkpoint { key, frames: self.checkpoint_frames(record, progress, stanzas) }];
-        self.state.propose(Command::SaveCheckpoints { checkpoints }).await.is_ok()
-            && self.delivery.mark_checkpoint_saved(key)
+        if self.state.propose(Command::SaveCheckpoints { checkpoints }).await.is_err() {
+            return false;
+        }
+        self.delivery.mark_checkpoint_saved(key)
     }
 
     /// Tells a manager to drop a hibernating session, if the leader's checkpoint supersedes the manager's copy. Returns
@@ -126,10 +133,13 @@ impl Failover {
             let records = state.all_records().filter(is_replicated).filter(|record| self.may_hibernate(record));
             records.map(|record| record.session.key).collect()
         });
-        keys.iter().for_each(|key| self.delivery.inherit_hibernating_session(*key));
+        for key in &keys {
+            self.delivery.inherit_hibernating_session(*key);
+        }
         *self.hibernating_sessions.inherited.lock() = keys;
     }
 
+    /// Restores from their checkpoints the inherited hibernating sessions whose state this leader does not have yet.
     pub(super) fn restore_hibernating_sessions(&self) {
         for key in std::mem::take(&mut *self.hibernating_sessions.inherited.lock()) {
             if !self.delivery.has_complete_state(key) {
@@ -148,26 +158,31 @@ impl Failover {
             return;
         }
         let this = self.clone();
-        self.spawn(async move {
-            while let Some(mut keys) = this.take_unreplicated_sessions()
-                && !this.state.leadership_ended.is_cancelled()
-            {
-                this.replicate_and_release_senders(&keys).await;
-                keys.retain(|key| this.delivery.is_hibernating(*key) && this.delivery.has_waiting_sender(*key));
-                // These sessions still have waiting senders, so they go back into the set. One that is there already
-                // has a newer message. For any other the proposal has failed, so pause before the retry.
-                let mut has_failed = false;
-                for key in keys {
-                    has_failed |= this.hibernating_sessions.unreplicated.lock().get_or_insert_default().insert(key);
-                }
-                if has_failed {
-                    tokio::time::sleep(RETRY_DELAY).await;
-                }
-            }
-        });
+        self.spawn(async move { this.run_replication_task().await });
     }
 
-    /// Takes the sessions that await replication. `None` ends the replication task.
+    /// Replicates the messages of the sessions in `unreplicated`, until none are left or the leadership ends.
+    async fn run_replication_task(&self) {
+        while let Some(mut keys) = self.take_unreplicated_sessions()
+            && !self.state.leadership_ended.is_cancelled()
+        {
+            self.replicate_and_release_senders(&keys).await;
+            keys.retain(|key| self.delivery.is_hibernating(*key) && self.delivery.has_waiting_sender(*key));
+            // These sessions still have waiting senders, so they go back into the set. A session that is already in the
+            // set has a newer message. For any other session the proposal has failed, so pause before the retry.
+            let mut has_failed = false;
+            for key in keys {
+                let was_absent = self.hibernating_sessions.unreplicated.lock().get_or_insert_default().insert(key);
+                has_failed |= was_absent;
+            }
+            if has_failed {
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
+        }
+    }
+
+    /// Takes the sessions that await replication. If there are none, returns `None` and records that the replication
+    /// task has ended.
     fn take_unreplicated_sessions(&self) -> Option<Vec<SessionKey>> {
         let mut unreplicated = self.hibernating_sessions.unreplicated.lock();
         let keys = unreplicated.take().filter(|keys| !keys.is_empty())?;

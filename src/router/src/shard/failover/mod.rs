@@ -138,7 +138,9 @@ impl Failover {
         self.end_invalidated_sessions();
         for key in self.expired_sessions(now, is_full_scan) {
             if let Some(account) = self.state.account_of(key) {
-                self.end_session(&account, key, None);
+                // Without an error, the session is ended as lost, and only if it is still expired when the event runs.
+                let error = None;
+                self.end_session(&account, key, error);
             }
         }
         self.replicate_abandoned_sessions(now, is_full_scan);

@@ -30,7 +30,8 @@ const SESSIONS_PER_PROPOSAL: usize = 64;
 /// committed and answered them. `None` if the replica's group had not started.
 pub fn state_from_replica(replica: &Group<ShardMachine>) -> Option<ShardState> {
     let state = replica.read(|machine| machine.0.clone());
-    Some(apply_commands(state, replica.uncommitted_commands(), replica.id())).filter(is_initialised)
+    let state = apply_commands(state, replica.uncommitted_commands(), replica.id());
+    is_initialised(&state).then_some(state)
 }
 
 /// Reads a stopped replica's state from disk. `None` if its group had not started or the state cannot be read.
@@ -44,9 +45,11 @@ pub fn state_from_disk(host: &RaftHost, group: GroupId) -> Option<ShardState> {
         Some(snapshot) => ShardState::decode(&snapshot).inspect_err(|error| log_unreadable(error)).ok()?,
         None => ShardState::default(),
     };
-    Some(apply_commands(state, surviving.commands, group)).filter(is_initialised)
+    let state = apply_commands(state, surviving.commands, group);
+    is_initialised(&state).then_some(state)
 }
 
+/// Applies the encoded commands in order, and stops at the first one that cannot be decoded.
 fn apply_commands(mut state: ShardState, commands: Vec<Bytes>, group: GroupId) -> ShardState {
     for command in commands {
         match Command::decode(&command) {
@@ -60,8 +63,8 @@ fn apply_commands(mut state: ShardState, commands: Vec<Bytes>, group: GroupId) -
     state
 }
 
-/// Whether a group has its initial state. Recovery sets the session counter last, and every leader soon sets the
-/// deduplication window.
+/// Whether a group has its initial state. Either of two values shows that: the session counter, which a recovery sets
+/// last, or the deduplication window, which every leader sets soon after it starts.
 fn is_initialised(state: &ShardState) -> bool {
     state.last_session_number() > 0 || state.dedup_window_start() != DedupWindowStart::default()
 }
@@ -80,7 +83,8 @@ pub async fn restore_state(shard: ShardId, group: &Group<ShardMachine>, survivin
             return false;
         }
     }
-    // The state that a resharding passes on has only records.
+    // A resharding also calls this function, with a state that has only records. That is no recovery, so it is not
+    // logged.
     if is_initialised(surviving) {
         tracing::warn!(%shard, sessions, entities, "recovered the shard from this router's replica; its most recent sessions may have to log in again");
     }
@@ -89,6 +93,8 @@ pub async fn restore_state(shard: ShardId, group: &Group<ShardMachine>, survivin
 
 /// The commands that turn an empty state into this one. The last one marks completion.
 fn recovery_commands(surviving: &ShardState) -> Vec<Command> {
+    // These commands leave the session counter and the window unset, so that the group does not yet count as
+    // initialised.
     let inherit = |records, departed_sessions| Command::Inherit {
         last_session_number: 0,
         window_start: DedupWindowStart::default(),
@@ -97,13 +103,13 @@ fn recovery_commands(surviving: &ShardState) -> Vec<Command> {
     };
     let records: Vec<ReplicatedSession> = surviving.all_records().cloned().collect();
     let departed_sessions: Vec<_> = surviving.all_departed_sessions().cloned().collect();
-    let mut commands: Vec<_> =
-        records.chunks(SESSIONS_PER_PROPOSAL).map(|records| inherit(records.to_vec(), Vec::new())).collect();
-    commands.extend(
-        departed_sessions
-            .chunks(SESSIONS_PER_PROPOSAL)
-            .map(|departed_sessions| inherit(Vec::new(), departed_sessions.to_vec())),
-    );
+    let mut commands = Vec::new();
+    for batch in records.chunks(SESSIONS_PER_PROPOSAL) {
+        commands.push(inherit(batch.to_vec(), Vec::new()));
+    }
+    for batch in departed_sessions.chunks(SESSIONS_PER_PROPOSAL) {
+        commands.push(inherit(Vec::new(), batch.to_vec()));
+    }
     commands.extend(record_commands(surviving));
     let last_session_number = surviving.last_session_number();
     let window_start = surviving.dedup_window_start();
@@ -140,7 +146,8 @@ impl Failover {
     }
 }
 
-/// Gives a session whose presence may be lost a plain one, so that its contacts are told of its end.
+/// Gives a session a plain available presence if it has none. Its real presence may be lost, and its contacts are told
+/// of its end only if it is available.
 pub fn as_available(mut session: Session) -> Arc<Session> {
     let stanza = Envelope::new(StanzaType::Presence(PresenceType::Available)).with_from(session.jid.clone());
     session.available.get_or_insert(AvailablePresence {

@@ -127,18 +127,21 @@ impl ResumeRequest {
 /// The handled-stanza counts of ended resumable sessions, which are reported to clients that resume too late
 /// (XEP-0198 §5).
 #[derive(Debug, Default)]
-struct EndedSessionHandledCounts(VecDeque<(ResumptionDigest, u32)>);
+struct EndedSessionHandledCounts {
+    /// Each session's secret digest and count, oldest first.
+    entries: VecDeque<(ResumptionDigest, u32)>,
+}
 
 impl EndedSessionHandledCounts {
     fn insert(&mut self, digest: ResumptionDigest, handled: u32) {
-        if self.0.len() >= ENDED_SESSIONS_MAX {
-            self.0.pop_front();
+        if self.entries.len() >= ENDED_SESSIONS_MAX {
+            self.entries.pop_front();
         }
-        self.0.push_back((digest, handled));
+        self.entries.push_back((digest, handled));
     }
 
     fn get(&self, digest: ResumptionDigest) -> Option<u32> {
-        self.0.iter().find(|(known, _)| *known == digest).map(|(_, handled)| *handled)
+        self.entries.iter().find(|(known, _)| *known == digest).map(|(_, handled)| *handled)
     }
 }
 
@@ -195,7 +198,8 @@ impl Failover {
         self.spawn(async move { this.prepare_resumption(account, resume).await });
     }
 
-    /// Waits until the old stream's frames have finished, then queues the `Resume` event.
+    /// Checks the new stream's access, waits until the old stream's frames have finished, and then queues the `Resume`
+    /// event. Refuses the request if a step fails.
     async fn prepare_resumption(self: &Arc<Self>, account: BareJid, resume: ResumeRequest) {
         let Some(leader) = self.leader.upgrade() else { return };
         if let Err(error) = leader.check_access(account.clone(), resume.credential_generation).await {
@@ -213,8 +217,8 @@ impl Failover {
             // Only messages were replicated, so presence must be refreshed.
             self.refresh_presence(key);
         }
-        let settled = timeout(OLD_STREAM_DRAIN_TIMEOUT, self.fence_and_wait_until_drained(key)).await;
-        match settled {
+        let can_resume = timeout(OLD_STREAM_DRAIN_TIMEOUT, self.fence_and_wait_until_drained(key)).await;
+        match can_resume {
             Ok(true) => self.enqueue(&account, FailoverEvent::Resume { key, resume }),
             Ok(false) => {
                 let error = StreamError::new(StreamCondition::Reset).with_text("The session was lost.");
@@ -244,11 +248,12 @@ impl Failover {
         loop {
             // Stop if the leadership or the session has ended, or if the session was resumed. The `Resume` event
             // handles each case.
-            let Some(notifier) = self.state.session(key).and_then(|_| self.delivery.fence_old_stream(key)) else {
+            if self.state.session(key).is_none() {
                 return true;
-            };
-            let mut next = std::pin::pin!(notifier.notified());
-            next.as_mut().enable();
+            }
+            let Some(notifier) = self.delivery.fence_old_stream(key) else { return true };
+            let mut next_progress = std::pin::pin!(notifier.notified());
+            next_progress.as_mut().enable();
             self.restore_handed_over_session(key);
             if self.delivery.sequences_if_drained(key).is_some() {
                 return true;
@@ -259,17 +264,20 @@ impl Failover {
             if !self.delivery.has_complete_state(key) {
                 // Delay restoring a hibernating session's checkpoint while the previous leader may still hand the
                 // session over, because that leader also has the stanzas that came later.
-                let is_early = self.expects_hand_over(clock::monotonic_now());
-                let awaits_hand_over = is_early && self.delivery.is_hibernating(key);
-                if !awaits_hand_over && self.restore_checkpoint(key) {
-                    continue;
+                let expects_hand_over = self.expects_hand_over(clock::monotonic_now());
+                let awaits_hand_over = expects_hand_over && self.delivery.is_hibernating(key);
+                if !awaits_hand_over {
+                    let is_restored = self.restore_checkpoint(key);
+                    if is_restored {
+                        continue;
+                    }
                 }
-                if !is_early && self.is_without_manager(key) {
+                if !expects_hand_over && self.is_without_manager(key) {
                     return false;
                 }
             }
             // Wait with a timeout, because the loss of a manager causes no notification.
-            let _ = timeout(POLL_INTERVAL, next).await;
+            let _ = timeout(POLL_INTERVAL, next_progress).await;
         }
     }
 
@@ -285,7 +293,7 @@ impl Failover {
         if self.delivery.is_attempt_superseded(key, resume.attempt_number) {
             return resume.refuse(self, account, RefusalReason::Superseded);
         }
-        // Another stream has resumed the session meanwhile, or a frame was still in progress.
+        // If another stream has resumed the session meanwhile, or a frame is still in progress, the wait starts again.
         let settled = if newest == key { self.delivery.sequences_if_drained(key) } else { None };
         let Some(settled) = settled else {
             return self.resume_when_drained(account.clone(), resume);
@@ -304,22 +312,15 @@ impl Failover {
         }
         let delivered = Sequence(counters.acknowledged());
         // Replicate first: until the new manager has the retransmitted stanzas, only this leader holds them.
-        if !self.replicate_unacked(&[key], delivered).await {
+        let is_replicated = self.replicate_unacked(&[key], delivered).await;
+        if !is_replicated {
             return self.router.redirect_to_leader(self.state.shard, &resume.manager, resume.request);
         }
-        let pending_redelivery_ids = self.stored_ids_to_redeliver(key, delivered);
-        let checkpoint = self.resumption_checkpoint(&old_record, settled.accepted_up_to, delivered);
-        let command = Command::Resume {
-            key,
-            manager: resume.manager.name.clone(),
-            stream: resume.stream,
-            pending_redelivery_ids,
-            checkpoint,
-            login_data: self.router.replicable_login(resume.login_data.clone()),
-        };
+        let command = self.resume_command(key, &old_record, &resume, settled.accepted_up_to, delivered);
         match self.state.propose(command).await {
             Ok(Outcome::Resumed { session }) => {
-                self.attach_new_stream(session, &resumption, &resume, (settled, delivered));
+                self.attach_new_stream(session, &resumption, &resume, settled, delivered);
+                // A repeated request gets the same epoch. Its stream is then the recorded one, which must stay open.
                 if old_record.session.key != session {
                     self.close_old_stream(old_record);
                 }
@@ -330,23 +331,39 @@ impl Failover {
         }
     }
 
+    /// The command that moves a session to the new stream. The session has accepted the client's frames up to
+    /// `accepted`, and the client has the stanzas up to `delivered`.
+    fn resume_command(
+        &self,
+        key: SessionKey,
+        old_record: &ReplicatedSession,
+        resume: &ResumeRequest,
+        accepted: Sequence,
+        delivered: Sequence,
+    ) -> Command {
+        let pending_redelivery_ids = self.stored_ids_to_redeliver(key, delivered);
+        let checkpoint = self.resumption_checkpoint(old_record, accepted, delivered);
+        Command::Resume {
+            key,
+            manager: resume.manager.name.clone(),
+            stream: resume.stream,
+            pending_redelivery_ids,
+            checkpoint,
+            login_data: self.router.replicable_login(resume.login_data.clone()),
+        }
+    }
+
     /// Completes a committed resumption: answers the request, then retransmits the stanzas after `last_delivered`.
     fn attach_new_stream(
         self: &Arc<Self>,
         key: SessionKey,
         resumption: &Resumption,
         resume: &ResumeRequest,
-        (settled, last_delivered): (DrainedSequences, Sequence),
+        settled: DrainedSequences,
+        last_delivered: Sequence,
     ) {
         let Some(jid) = self.state.session(key).map(|session| session.jid.clone()) else { return };
-        let now = clock::monotonic_now();
-        let remaining = self.expiry_deadline(key, resumption, now).saturating_duration_since(now);
-        let time_detached = match resumption.detached_at {
-            Some(since) if self.delivery.is_hibernating(key) => {
-                Duration::from_millis(clock::now().0.saturating_sub(since.0))
-            }
-            _ => Duration::from_secs(resumption.timeout_seconds.into()).saturating_sub(remaining),
-        };
+        let time_detached = self.time_detached(key, resumption);
         self.router.metrics.detached_duration.observe(time_detached);
         self.clear_detached(&jid.to_bare(), key);
         self.unacked_sessions.insert(key);
@@ -363,9 +380,24 @@ impl Failover {
             received_messages: self.delivery.delivered_messages(key, last_delivered),
             high_water_marks: self.delivery.high_water_marks(key, last_delivered),
         }));
-        if self.delivery.attach_resumed(key, resume.manager.clone(), resume.attempt_number, last_delivered) {
+        let may_have_missed_presence =
+            self.delivery.attach_resumed(key, resume.manager.clone(), resume.attempt_number, last_delivered);
+        if may_have_missed_presence {
             self.refresh_presence(key);
         }
+    }
+
+    /// How long a session has been detached: by the wall clock if it hibernates, and otherwise by its expiry timer,
+    /// which this call starts if it is not running.
+    fn time_detached(&self, key: SessionKey, resumption: &Resumption) -> Duration {
+        let now = clock::monotonic_now();
+        let remaining = self.expiry_deadline(key, resumption, now).saturating_duration_since(now);
+        if let Some(detached_at) = resumption.detached_at
+            && self.delivery.is_hibernating(key)
+        {
+            return Duration::from_millis(clock::now().0.saturating_sub(detached_at.0));
+        }
+        Duration::from_secs(resumption.timeout_seconds.into()).saturating_sub(remaining)
     }
 
     fn bound_session(&self, key: SessionKey, jid: FullJid) -> BoundSession {
@@ -405,6 +437,6 @@ mod tests {
         }
         assert_eq!(counts.get(digest(0)), None, "the oldest is forgotten");
         assert_eq!(counts.get(digest(ENDED_SESSIONS_MAX)), Some(ENDED_SESSIONS_MAX as u32));
-        assert_eq!(counts.0.len(), ENDED_SESSIONS_MAX);
+        assert_eq!(counts.entries.len(), ENDED_SESSIONS_MAX);
     }
 }

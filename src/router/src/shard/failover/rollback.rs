@@ -13,26 +13,41 @@ use super::Failover;
 use super::detached::SESSIONS_PER_SWEEP;
 use crate::shard::state::max_session_before;
 
-/// The highest number of an invalidated session, or 0.
+/// The sessions that a rollback has invalidated.
 #[derive(Debug, Default)]
-pub(super) struct InvalidatedSessions(AtomicU64);
+pub(super) struct InvalidatedSessions {
+    /// All sessions up to this number are invalid. 0 if none is.
+    max_number: AtomicU64,
+}
 
 impl Failover {
     /// Invalidates the sessions that were bound before this generation. Call it before the leader processes their
     /// frames.
     pub fn invalidate_sessions_before(&self, generation: u64) {
-        self.invalidated_sessions.0.store(max_session_before(generation), Ordering::Relaxed);
+        self.invalidated_sessions.max_number.store(max_session_before(generation), Ordering::Relaxed);
     }
 
     pub fn is_invalidated(&self, key: SessionKey) -> bool {
-        key.number <= self.invalidated_sessions.0.load(Ordering::Relaxed)
+        key.number <= self.invalidated_sessions.max_number.load(Ordering::Relaxed)
     }
 
+    /// Ends up to `SESSIONS_PER_SWEEP` invalidated sessions. A session whose manager may still supply unacked stanzas
+    /// is left for a later sweep.
     pub(super) fn end_invalidated_sessions(&self) {
+        // The records are ordered by session number, so the invalidated ones come first.
         let keys: Vec<_> = self.state.read(|state| {
             state.all_records().map(|record| record.session.key).take_while(|key| self.is_invalidated(*key)).collect()
         });
-        for key in keys.into_iter().filter(|key| self.gather_unacked(*key)).take(SESSIONS_PER_SWEEP) {
+        let mut ended_count = 0;
+        for key in keys {
+            if ended_count == SESSIONS_PER_SWEEP {
+                break;
+            }
+            let has_all_unacked = self.gather_unacked(key);
+            if !has_all_unacked {
+                continue;
+            }
+            ended_count += 1;
             let error = StreamError::new(StreamCondition::Reset).with_text("The server's data was restored.");
             if let Some(account) = self.state.account_of(key) {
                 self.end_session(&account, key, Some(error));

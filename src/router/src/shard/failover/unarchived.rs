@@ -62,11 +62,13 @@ fn has_replicated_data(record: &ReplicatedSession) -> bool {
 
 /// The numbers of the sessions that may have replicated stanzas. Bounded by the replicated state.
 #[derive(Debug, Default)]
-pub struct UnackedSessions(Mutex<BTreeSet<u64>>);
+pub struct UnackedSessions {
+    numbers: Mutex<BTreeSet<u64>>,
+}
 
 impl UnackedSessions {
     pub fn insert(&self, key: SessionKey) {
-        self.0.lock().insert(key.number);
+        self.numbers.lock().insert(key.number);
     }
 }
 
@@ -87,15 +89,21 @@ impl Failover {
             let sessions = batch
                 .iter()
                 .map(|(key, undelivered)| UnackedMessages { key: *key, messages: encode_up_to_limit(undelivered) });
-            if !self.propose_unacked(sessions.collect()).await {
+            let is_committed = self.propose_unacked(sessions.collect()).await;
+            if !is_committed {
                 return false;
             }
             for (key, undelivered) in batch {
-                let safe: HashSet<_> = undelivered.iter().filter_map(|stanza| stanza.unstored_dedup_key()).collect();
-                self.delivery
-                    .release_guards(key, |stanza| stanza.unstored_dedup_key().is_some_and(|it| safe.contains(&it)));
+                self.release_senders_of_unstored(key, &undelivered);
             }
         }
+    }
+
+    /// Releases the senders of the unstored messages among a session's `messages`.
+    fn release_senders_of_unstored(&self, key: SessionKey, messages: &[Arc<Envelope>]) {
+        let dedup_keys: HashSet<_> = messages.iter().filter_map(|stanza| stanza.unstored_dedup_key()).collect();
+        self.delivery
+            .release_guards(key, |stanza| stanza.unstored_dedup_key().is_some_and(|it| dedup_keys.contains(&it)));
     }
 
     /// Redelivers the replicated messages when a leadership begins. Sessions skip duplicates.
@@ -105,7 +113,7 @@ impl Failover {
             records.map(|record| (record.session.key, replicated_messages(record).to_vec())).collect()
         });
         for (key, messages) in sessions {
-            self.unacked_sessions.0.lock().insert(key.number);
+            self.unacked_sessions.insert(key);
             for message in messages {
                 match stanza_from_bytes(message) {
                     Some(stanza) => self.with_leader(|leader| leader.redeliver(key, &with_duplicate_flag(stanza))),
@@ -119,14 +127,7 @@ impl Failover {
 
     /// Drops the replicated messages that managers have received.
     pub fn drop_confirmed_messages(self: &Arc<Self>) {
-        let mut sessions = Vec::new();
-        // Collects the sessions that still have replicated data, and stops tracking the others.
-        self.unacked_sessions.0.lock().retain(|number| {
-            let key_of = |record: &ReplicatedSession| has_replicated_data(record).then_some(record.session.key);
-            let key = self.state.read(|state| state.record_by_number(*number).and_then(key_of));
-            sessions.extend(key);
-            key.is_some()
-        });
+        let mut sessions = self.prune_unacked_sessions();
         sessions.retain(|key| self.delivery.has_manager_link(*key));
         if sessions.is_empty() {
             return;
@@ -148,14 +149,30 @@ impl Failover {
         });
     }
 
+    /// Stops tracking the sessions that have no replicated data any more, and returns the others.
+    fn prune_unacked_sessions(&self) -> Vec<SessionKey> {
+        let mut remaining = Vec::new();
+        self.unacked_sessions.numbers.lock().retain(|number| {
+            let key_of = |record: &ReplicatedSession| has_replicated_data(record).then_some(record.session.key);
+            let key = self.state.read(|state| state.record_by_number(*number).and_then(key_of));
+            let Some(key) = key else { return false };
+            remaining.push(key);
+            true
+        });
+        remaining
+    }
+
     /// Proposes the lists of unacked messages that have changed. Returns `false` if the proposal failed.
     async fn propose_unacked(&self, mut sessions: Vec<UnackedMessages>) -> bool {
         let numbers: Vec<_> = sessions.iter().map(|it| it.key.number).collect();
         self.state.read(|state| {
             sessions.retain(|it| state.record(it.key).is_some_and(|record| replicated_messages(record) != it.messages));
         });
-        let is_committed = sessions.is_empty() || self.state.propose(Command::SetUnacked { sessions }).await.is_ok();
-        self.unacked_sessions.0.lock().extend(numbers);
+        let mut is_committed = true;
+        if !sessions.is_empty() {
+            is_committed = self.state.propose(Command::SetUnacked { sessions }).await.is_ok();
+        }
+        self.unacked_sessions.numbers.lock().extend(numbers);
         is_committed
     }
 }
