@@ -11,7 +11,7 @@ use vesta_xmpp::stanza_error::Condition;
 
 use super::{AccountEvent, NotLeading, ShardLeader, SubmitError};
 use crate::routing::commands::unavailable_error;
-use crate::routing::{AdminReply, ForwardItem, LocalLeader, RoutedStanza};
+use crate::routing::{AdminReply, Broadcast, ForwardItem, LocalLeader, RoutedStanza};
 
 impl LocalLeader for ShardLeader {
     fn shard_and_term(&self) -> (ShardId, Term) {
@@ -44,19 +44,24 @@ impl ShardLeader {
     pub fn accept_forward(self: &Arc<Self>, forward: ForwardItem) -> bool {
         match forward {
             ForwardItem::Single(routed) => self.accept_stanza(routed),
-            ForwardItem::Broadcast(broadcast) => match self.broadcast(&broadcast) {
-                Ok(()) => {
-                    broadcast.guard.mark_done();
-                    true
+            ForwardItem::Broadcast(broadcast) => self.accept_broadcast(broadcast),
+        }
+    }
+
+    /// Delivers a broadcast. Returns `false` if it must go to the next leader instead.
+    fn accept_broadcast(self: &Arc<Self>, broadcast: Broadcast) -> bool {
+        match self.broadcast(&broadcast) {
+            Ok(()) => {
+                broadcast.guard.mark_done();
+                true
+            }
+            Err(NotLeading) => {
+                // If a lane still holds the broadcast, dropping the guard makes that lane retransmit it.
+                if !broadcast.guard.will_be_retransmitted() {
+                    self.router.queue_forward(self.shard, ForwardItem::Broadcast(broadcast));
                 }
-                Err(NotLeading) => {
-                    // If a lane still holds the broadcast, dropping the guard makes that lane retransmit it.
-                    if !broadcast.guard.will_be_retransmitted() {
-                        self.router.queue_forward(self.shard, ForwardItem::Broadcast(broadcast));
-                    }
-                    false
-                }
-            },
+                false
+            }
         }
     }
 

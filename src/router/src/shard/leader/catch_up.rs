@@ -50,6 +50,7 @@ impl ShardLeader {
         });
     }
 
+    /// Runs for the whole leadership. Queues a step for each session that can advance, and gives up on stalled clients.
     async fn watch_backlogs(self: &Arc<Self>) {
         loop {
             self.delivery.wait_for_backlogs().await;
@@ -71,11 +72,13 @@ impl ShardLeader {
         self.state.read(|state| state.record_by_number(number).map(|record| record.session.clone()))
     }
 
-    /// Runs one step for the session with this number.
+    /// Runs one catch-up step for the session with this number: delivers part of its backlogs, leaves the rooms of
+    /// which it has lost stanzas, and updates its replicated record. A failed step is retried later.
     pub(super) async fn catch_up(self: &Arc<Self>, account: &mut Account, number: u64) {
         let Some(session) = self.session_in_any_epoch(number) else { return };
         let key = session.key;
-        if self.delivery.take_inherited_flag(key) {
+        let was_inherited = self.delivery.take_inherited_flag(key);
+        if was_inherited {
             self.ask_for_missed_stanzas(&session);
         }
         self.delivery.drop_rooms_in_doubt(key, self.possible_rooms(&session));
@@ -83,12 +86,17 @@ impl ShardLeader {
 
         let replicated_record = session.slots.get(Slot::BEHIND);
         let is_joined = |room: &BareJid| has_joined(&session, room);
+        let has_record = replicated_record.is_some();
         let StepOutcome { lost_rooms, record, version } =
-            self.delivery.finish_step(key, replicated_record.is_some(), is_joined, clock::monotonic_now());
+            self.delivery.finish_step(key, has_record, is_joined, clock::monotonic_now());
         self.leave_rooms(&session, lost_rooms);
-        // Replicate the record only if it has changed.
-        let is_replicated = record.as_ref() == replicated_record
-            || self.change_session(key, SessionChange::Slot(Slot::BEHIND, record), None).await.is_ok();
+        let is_unchanged = record.as_ref() == replicated_record;
+        let is_replicated = if is_unchanged {
+            true
+        } else {
+            let change = SessionChange::Slot(Slot::BEHIND, record);
+            self.change_session(key, change, None).await.is_ok()
+        };
         if is_replicated && let Some(version) = version {
             self.delivery.mark_record_replicated(key, version);
         }
@@ -122,6 +130,7 @@ impl ShardLeader {
         Ok(())
     }
 
+    /// Reads a page of a room's stored messages. Fails at once while the database is away.
     pub(super) async fn read_page(self: &Arc<Self>, room: &BareJid, range: IdRange) -> Result<Page, StoreError> {
         // A query would block the recipient's other stanzas until the database is back.
         if self.router.store.is_away() {
@@ -141,7 +150,8 @@ impl ShardLeader {
         self.failover.report_activity(session.key, self.failover.session_activity(session.key));
     }
 
-    /// Bounces a message of each room, which then removes the session with status 333 (XEP-0045 §18.1.2).
+    /// Makes each room remove the session. The room gets an error for a made-up message to the session, and then
+    /// removes the occupant with status 333 (XEP-0045 §18.1.2).
     fn leave_rooms(&self, session: &Session, rooms: impl IntoIterator<Item = BareJid>) {
         for room in rooms {
             let missed = Envelope::new(StanzaType::Message(MessageType::Groupchat));
@@ -150,7 +160,8 @@ impl ShardLeader {
         }
     }
 
-    /// Leaves the rooms whose stanzas end with this leadership, if the next leader may be too old to do that.
+    /// Makes sessions leave the rooms whose held stanzas are lost when this leadership ends. That is needed only while
+    /// the next leader may run a release that does not read the replicated record.
     pub(super) fn leave_rooms_for_older_leader(&self) {
         if self.router.feature_level() >= levels::BACKLOGS {
             return;

@@ -28,12 +28,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The departed sessions being processed, and whether their contacts have been notified. Bounded by the replicated
 /// state.
 #[derive(Debug, Default)]
-pub(super) struct DepartedSessionTracker(Mutex<HashMap<SessionKey, bool>>);
+pub(super) struct DepartedSessionTracker {
+    is_notified: Mutex<HashMap<SessionKey, bool>>,
+}
 
 impl DepartedSessionTracker {
     /// Starts tracking a session. Returns `false` if it is tracked already.
     fn start(&self, key: SessionKey) -> bool {
-        let mut sessions = self.0.lock();
+        let mut sessions = self.is_notified.lock();
         let Entry::Vacant(entry) = sessions.entry(key) else { return false };
         entry.insert(false);
         true
@@ -42,12 +44,14 @@ impl DepartedSessionTracker {
 
 /// The high-water marks of the departed sessions whose end the modules have yet to see, by session number.
 #[derive(Debug, Default)]
-pub(super) struct FinalMarks(Mutex<BTreeMap<u64, FeedMarks>>);
+pub(super) struct FinalMarks {
+    by_number: Mutex<BTreeMap<u64, FeedMarks>>,
+}
 
 impl ShardLeader {
     /// The high-water marks of a bound or departed session, if this leader knows them.
     pub(super) fn feed_marks(&self, key: SessionKey) -> Option<FeedMarks> {
-        self.delivery.feed_marks(key).or_else(|| self.final_marks.0.lock().get(&key.number).cloned())
+        self.delivery.feed_marks(key).or_else(|| self.final_marks.by_number.lock().get(&key.number).cloned())
     }
 
     /// Closes a departed session's stream with `error`, or with `conflict` if it was replaced, and queues the
@@ -55,9 +59,10 @@ impl ShardLeader {
     pub fn handle_departed_session(self: &Arc<Self>, key: SessionKey, error: Option<StreamError>) {
         let departed = self.state.read(|state| state.departed_session(key).cloned());
         let Some(DepartedSession { mut record, was_replaced }) = departed else { return };
-        if !self.departures.start(key) {
-            // The sweep can find the session between the commit of its end and this call, and has no error to close the
-            // stream with.
+        let is_first_call = self.departures.start(key);
+        if !is_first_call {
+            // The sweep may have found the session between the commit of its end and this call. The sweep has no error
+            // to close the stream with, so this call still has to close it.
             if let (Some(link), Some(error)) = (self.router.managers.link(&record.manager, self.shard), error) {
                 link.close_session(self.shard, key, error);
             }
@@ -71,9 +76,10 @@ impl ShardLeader {
         let conflict =
             || StreamError::new(StreamCondition::Conflict).with_text("Another stream has bound this resource.");
         let error = if was_replaced { Some(conflict()) } else { error };
-        // No manager has announced the session, and the previous leader may have broadcast a presence without
-        // committing it.
-        if accepted_up_to.is_none() && error.is_some() {
+        // If no manager has announced the session, the previous leader may have broadcast a presence without committing
+        // it. The session is therefore treated as available, so that its contacts learn of its end.
+        let is_unannounced = accepted_up_to.is_none();
+        if is_unannounced && error.is_some() {
             record.session = as_available(Arc::unwrap_or_clone(record.session));
         }
         if let (Some(link), Some(error)) = (link, error) {
@@ -92,19 +98,18 @@ impl ShardLeader {
     ) -> Result<bool, OutcomeUnknown> {
         let sessions: Vec<_> = self.state.read(|state| {
             let records = state.records_of_account(account);
-            records.map(|it| (it.session.key, it.resumption_if_detached().and_then(|it| it.detached_at))).collect()
+            records
+                .map(|record| (record.session.key, record.resumption_if_detached().and_then(|it| it.detached_at)))
+                .collect()
         });
         let detached = sessions.iter().filter(|(_, detached_at)| detached_at.is_some());
         let oldest_detached = detached.min_by_key(|(key, since)| (self.delivery.is_hibernating(*key), *since));
-        let (key, error) = match (oldest_detached, sessions.iter().min()) {
-            (Some((key, _)), _) => {
-                (*key, StreamError::new(StreamCondition::ResourceConstraint).with_text(SESSION_LIMIT_TEXT))
-            }
-            (None, Some((key, _))) if may_be_connected => (
-                *key,
-                StreamError::new(StreamCondition::Conflict).with_text("A newer login has replaced this session."),
-            ),
-            (None, _) => return Ok(false),
+        let (key, error) = if let Some((key, _)) = oldest_detached {
+            (*key, StreamError::new(StreamCondition::ResourceConstraint).with_text(SESSION_LIMIT_TEXT))
+        } else if may_be_connected && let Some((key, _)) = sessions.iter().min() {
+            (*key, StreamError::new(StreamCondition::Conflict).with_text("A newer login has replaced this session."))
+        } else {
+            return Ok(false);
         };
         self.state.propose(Command::End { key }).await?;
         self.handle_departed_session(key, Some(error));
@@ -151,15 +156,15 @@ impl ShardLeader {
             state.records_of_account(account).chain(departed).map(|other| other.session.key).collect()
         });
         if let Some(marks) = self.delivery.feed_marks(key) {
-            self.final_marks.0.lock().insert(key.number, marks);
+            self.final_marks.by_number.lock().insert(key.number, marks);
         }
         self.delivery.remove_session(key, &others)
     }
 
     /// Records that a departed session's contacts have been notified.
     pub fn mark_contacts_notified(&self, key: SessionKey) {
-        self.departures.0.lock().insert(key, true);
-        self.final_marks.0.lock().remove(&key.number);
+        self.departures.is_notified.lock().insert(key, true);
+        self.final_marks.by_number.lock().remove(&key.number);
     }
 
     /// Handles the ended sessions that an earlier leader left behind or whose `End` command committed late. Removes
@@ -171,7 +176,7 @@ impl ShardLeader {
         let mut notified = Vec::new();
         for key in departed {
             // Clearing the flag keeps the next sweep from proposing the session again.
-            let is_notified = self.departures.0.lock().get_mut(&key).map(std::mem::take);
+            let is_notified = self.departures.is_notified.lock().get_mut(&key).map(std::mem::take);
             match is_notified {
                 Some(true) => notified.push(key),
                 // The notification of the contacts, or the session's removal, is in progress.
@@ -186,11 +191,11 @@ impl ShardLeader {
         let leader = self.clone();
         self.spawn(async move {
             let command = Command::ForgetDeparted { keys: notified.clone() };
-            let committed = leader.state.propose_within(FORGET_DELAY, command).await;
-            if committed.await.is_ok() {
+            let commit = leader.state.propose_within(FORGET_DELAY, command).await;
+            if commit.await.is_ok() {
                 for key in notified {
                     leader.delivery.discard_late_stanzas(key);
-                    leader.departures.0.lock().remove(&key);
+                    leader.departures.is_notified.lock().remove(&key);
                 }
             }
         });

@@ -46,6 +46,7 @@ const REPLY_BYTES: usize = 256 * 1024;
 #[derive(Debug, Default)]
 pub(super) struct Drain {
     has_started: AtomicBool,
+    /// Set once the sessions begin to end. From then on, the engine treats all accounts as offline.
     hides_sessions: AtomicBool,
     /// The unarchived messages that have been stored, with their recipients. Bounded by the shard's outboxes.
     stored_messages: Mutex<HashSet<(Jid, DedupKey)>>,
@@ -64,13 +65,15 @@ impl Drain {
         }
     }
 
-    /// An archived message needs no key, because it keeps its id.
+    /// The key of a message in `stored_messages`. `None` before the sessions are hidden, and for an archived message,
+    /// which needs no key because it keeps its id.
     fn message_key(&self, stanza: &Envelope) -> Option<(Jid, DedupKey)> {
         if !self.hides_sessions() {
             return None;
         }
         let key = stanza.unstored_dedup_key()?;
-        Some((stanza.to.as_ref().or(stanza.from.as_ref())?.clone(), key))
+        let recipient = stanza.to.as_ref().or(stanza.from.as_ref())?;
+        Some((recipient.clone(), key))
     }
 
     /// Whether the engine is to treat all accounts as offline, and so store their messages.
@@ -85,8 +88,8 @@ impl ShardLeader {
         self.state.read(ShardState::is_draining)
     }
 
-    /// Whether a session's stanzas are left unacked. A client that cannot resume may not send them again, so it is
-    /// paused last.
+    /// Whether draining leaves a session's inbound stanzas unprocessed and unacked. A resumable session is paused at
+    /// once. Any other client may not send its stanzas again, so it is paused only when the sessions are hidden.
     pub(super) fn is_paused(&self, key: SessionKey) -> bool {
         self.drain.hides_sessions()
             || self
@@ -96,7 +99,8 @@ impl ShardLeader {
 
     /// Starts draining, once. When the shard is drained, the reply has its chunks of records from `offset` on.
     pub fn drain(self: &Arc<Self>, offset: usize) -> DrainReply {
-        if !self.drain.has_started.swap(true, Ordering::Relaxed) {
+        let had_started = self.drain.has_started.swap(true, Ordering::Relaxed);
+        if !had_started {
             let leader = self.clone();
             self.spawn(async move {
                 leader.state.leadership_ended.run_until_cancelled(leader.end_all_sessions()).await;
@@ -116,6 +120,8 @@ impl ShardLeader {
         have_all_sessions_ended && self.queues.are_idle() && self.router.lanes.pending_count() == 0
     }
 
+    /// Drains the shard: replicates the start of the drain, collects the clients' acks, waits for the database, and
+    /// then drains each connected account.
     async fn end_all_sessions(self: &Arc<Self>) {
         while self.state.propose(Command::Drain).await.is_err() {
             sleep(RETRY_DELAY).await;
@@ -134,14 +140,10 @@ impl ShardLeader {
     /// Asks the clients for acks, so that the messages that they already have are not stored again.
     async fn collect_acks(&self) {
         for _ in 0..ACK_REQUESTS_MAX {
-            for link in self
-                .router
-                .managers
-                .links_for(self.shard)
-                .iter()
-                .filter(|it| it.protocol_version >= levels::ACK_REQUESTS)
-            {
-                link.send(ToManager::RequestAcks(self.shard));
+            for link in &self.router.managers.links_for(self.shard) {
+                if link.protocol_version >= levels::ACK_REQUESTS {
+                    link.send(ToManager::RequestAcks(self.shard));
+                }
             }
             sleep(SETTLE_TIME).await;
             if !self.delivery.awaits_client_acks() {
@@ -160,10 +162,8 @@ impl ShardLeader {
                 // The semaphore is never closed.
                 let _permit = self.router.drain_permits.acquire().await;
                 wait_until(|| !self.router.store.is_away()).await;
-                self.submit_or_refuse(
-                    &account,
-                    AccountEvent::Failover(FailoverEvent::StoreUnacked(session.clone(), batch)),
-                );
+                let event = FailoverEvent::StoreUnacked(session.clone(), batch);
+                self.submit_or_refuse(&account, AccountEvent::Failover(event));
                 wait_until(|| self.is_account_idle(&account)).await;
             }
         }
@@ -207,7 +207,8 @@ impl ShardLeader {
         }
     }
 
-    /// Returns `false` if a retry is needless or cannot help, or the leadership has ended.
+    /// Pauses and returns `true` if `outcome` says that the database is unavailable. Returns `false` for any other
+    /// outcome, or if the leadership ends during the pause.
     async fn wait_before_retry(&self, outcome: &Result<(), StoreError>) -> bool {
         let Err(error @ StoreError::Unavailable(_)) = outcome else { return false };
         tracing::warn!(shard = %self.shard, %error, "resharding waits for the database to store unacked messages");
@@ -220,8 +221,11 @@ impl ShardLeader {
         let mut unacked = Vec::new();
         for session in self.bound_sessions(account) {
             let stanzas = self.take_mailbox_contents(account, session.key).undelivered.into_iter();
+            // `insert` returns `true` only for a stanza's first occurrence.
             let (first, repeated): (Vec<_>, Vec<_>) = stanzas.partition(|it| seen.insert(Arc::as_ptr(&it.stanza)));
-            repeated.into_iter().for_each(|it| it.guard.mark_done());
+            for duplicate in repeated {
+                duplicate.guard.mark_done();
+            }
             unacked.push((session, first));
         }
         unacked

@@ -40,13 +40,14 @@ impl ShardLeader {
     /// Erases some of the [queued stanzas](Self::queued_stanzas). Returns `false` if the caller must repeat the erasure
     /// at the shard's current leader.
     pub async fn erase_queued(&self, sessions: &[(SessionKey, ErasedStanzas)]) -> bool {
-        for sessions in sessions.chunks(CONCURRENT_PROPOSALS) {
+        for batch in sessions.chunks(CONCURRENT_PROPOSALS) {
             let mut proposals = Vec::new();
-            for (key, erased) in sessions {
+            for (key, erased) in batch {
                 self.delivery.erase(*key, erased);
-                // For a session without a manager, a proposal with the stanzas may be in progress.
-                let is_replicated = !self.delivery.has_manager_link(*key) || !self.replicated_stanzas(*key).is_empty();
-                if is_replicated && self.router.feature_level() >= levels::QUEUE_ERASURE {
+                // For a session without a manager, a proposal that replicates its stanzas may still be in progress.
+                let may_be_replicated =
+                    !self.delivery.has_manager_link(*key) || !self.replicated_stanzas(*key).is_empty();
+                if may_be_replicated && self.router.feature_level() >= levels::QUEUE_ERASURE {
                     let command = Command::EraseUnacked { session_number: key.number, erased: erased.clone() };
                     proposals.push(self.state.propose(command));
                 }

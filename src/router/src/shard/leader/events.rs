@@ -41,18 +41,18 @@ impl ShardLeader {
     /// Adds an event to an account's queue, and runs it at once on this thread if the account is idle. `account` may be
     /// a full JID.
     pub fn submit(self: &Arc<Self>, account: &Jid, mut work: AccountEvent) -> Result<(), SubmitError> {
-        // The bounce of an entity's own message holds one of its credits, and must not keep that while the entity
-        // waits.
+        // When one of an entity's own messages bounces, the error's guard still holds one of the entity's credits. The
+        // guard is released here, because the error may itself have to wait in the queue for a credit.
         if let AccountEvent::Inbound(RoutedStanza { stanza, ingress: None, guard }) = &mut work
             && stanza.kind == StanzaType::Message(MessageType::Error)
             && self.is_entity(account)
         {
             std::mem::take(guard).mark_done();
         }
-        match self
-            .queues
-            .push_from_sender(account, work, |sender| self.router.engine().routes().sender_quota_key(sender).to_owned())
-        {
+        let outcome = self.queues.push_from_sender(account, work, |sender| {
+            self.router.engine().routes().sender_quota_key(sender).to_owned()
+        });
+        match outcome {
             PushOutcome::Queued => {}
             PushOutcome::Full(work) => return Err(SubmitError::QueueFull(work)),
             PushOutcome::Forward(work) => return Err(SubmitError::LeadershipEnded(work)),
@@ -108,6 +108,8 @@ impl ShardLeader {
         self.queues.clear_cache_of(account);
     }
 
+    /// Runs an account's events, starting with `first` if given. They run on this thread until one has to wait, and
+    /// then continue in a task.
     pub(super) fn start_account_task(self: &Arc<Self>, caches: Box<Account>, first: Option<NextStep>) {
         if let Some(remaining) = run_inline(Box::pin(run_account_events(self.clone(), caches, first))) {
             self.spawn(remaining);
@@ -136,16 +138,20 @@ impl ShardLeader {
         let Some(follow_up) = self.delivery.deliver(targets, stanza, guard) else { return false };
         if self.router.inspection.stanza_tracer.is_active() {
             for session in targets.iter().filter_map(|key| self.state.session(*key)) {
-                self.router.inspection.stanza_tracer.record(&session.jid, false, stanza);
+                let is_from_client = false;
+                self.router.inspection.stanza_tracer.record(&session.jid, is_from_client, stanza);
             }
         }
         if !follow_up.hibernating_sessions.is_empty() {
             self.failover.replicate_hibernating_messages(&follow_up.hibernating_sessions);
         }
-        let over_account_limit =
-            follow_up.backlogged_sessions.into_iter().filter(|key| self.exceeds_account_outbox_limit(*key));
-        for key in follow_up.overflowing_sessions.into_iter().chain(over_account_limit) {
+        for key in follow_up.overflowing_sessions {
             self.give_up_on(key);
+        }
+        for key in follow_up.backlogged_sessions {
+            if self.exceeds_account_outbox_limit(key) {
+                self.give_up_on(key);
+            }
         }
         true
     }
@@ -154,6 +160,7 @@ impl ShardLeader {
 /// Runs an account's events until its queue is empty.
 async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut first: Option<NextStep>) {
     let jid = account.jid.clone();
+    // `next_step` takes the caches back when the queue is empty.
     let mut account = Some(account);
     let mut slice = TimeSlice::default();
     let keeps_caches = || leader.state.read(|state| state.is_connected(&jid) || state.entities().contains(&jid));
@@ -162,9 +169,10 @@ async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut
             NextStep::Forward(work) => leader.forward_to_next_leader(work),
             NextStep::Process(mut work) => {
                 let is_early = leader.awaits_retransmissions(&jid, &work);
-                if is_early || !leader.try_take_credit(&jid, &mut work) {
+                // An event that is too early takes no credit.
+                let lacks_credit = !is_early && !leader.try_take_credit(&jid, &mut work);
+                if is_early || lacks_credit {
                     leader.queues.put_back(&jid, work);
-                    let lacks_credit = !is_early;
                     leader.router.metrics.backpressure_waits.inc_by(lacks_credit.into());
                     tokio::time::sleep(CREDIT_POLL_INTERVAL).await;
                     continue;
@@ -195,6 +203,39 @@ async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut
     }
 }
 
+impl ShardLeader {
+    /// Delivers the answer to a session's frame. Returns `true` if the frame must not be accepted yet. It then has a
+    /// new ack guard, which calls `on_frame_done` again once the manager has the answer.
+    fn deliver_answer(self: &Arc<Self>, key: SessionKey, ingress: IngressId, mut answer: Arc<Envelope>) -> bool {
+        let must_wait = !self.delivery.can_deliver_now(key) && self.state.session(key).is_some();
+        // A deduplication key lets the shard replicate the answer. If the error for an acked message were lost, the
+        // message would vanish without notice (P1).
+        let is_kept = must_wait || matches!(answer.kind, StanzaType::Message(_));
+        if let Some(dedup_key) = self.router.dedup_key(ingress)
+            && is_kept
+        {
+            Arc::make_mut(&mut answer).set_dedup_key(dedup_key);
+        }
+        if must_wait {
+            let guard = AckGuard::for_session(self, ingress, Trace::NONE);
+            self.deliver(&[key], &answer, &guard);
+            guard.mark_done();
+            return true;
+        }
+        // The answer is sent without a guard. If the frame waited for the manager's receipt, and the leader changed
+        // meanwhile, the new leader would answer the frame a second time.
+        self.deliver(&[key], &answer, &AckGuard::none());
+        if self.delivery.can_deliver_now(key) {
+            return false;
+        }
+        // The answer may have found the link full, and the `Accepted` frame must not overtake it.
+        let guard = AckGuard::for_session(self, ingress, Trace::NONE);
+        self.delivery.set_unsent_guard(key.number, &answer, &guard);
+        guard.mark_done();
+        true
+    }
+}
+
 impl FrameOwner for ShardLeader {
     fn has_ended(&self) -> bool {
         self.state.leadership_ended.is_cancelled()
@@ -211,29 +252,10 @@ impl FrameOwner for ShardLeader {
     /// Delivers the answer before it accepts the frame, because an accepted frame is never retransmitted.
     fn on_frame_done(self: Arc<Self>, ingress: IngressId, answer: Option<Arc<Envelope>>) {
         let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
-        if let Some(mut answer) = answer {
-            let must_wait = !self.delivery.can_deliver_now(key) && self.state.session(key).is_some();
-            // A deduplication key lets the shard replicate the answer. If the error for an acked message were lost, the
-            // message would vanish without notice (P1).
-            let is_kept = must_wait || matches!(answer.kind, StanzaType::Message(_));
-            if let Some(dedup_key) = self.router.dedup_key(ingress)
-                && is_kept
-            {
-                Arc::make_mut(&mut answer).set_dedup_key(dedup_key);
-            }
-            // A new guard keeps the frame unaccepted until the manager has the answer. This method then runs again.
-            if must_wait {
-                let guard = AckGuard::for_session(&self, ingress, Trace::NONE);
-                self.deliver(&[key], &answer, &guard);
-                return guard.mark_done();
-            }
-            // No guard: while the frame awaited the manager's receipt, a new leader would answer it a second time.
-            self.deliver(&[key], &answer, &AckGuard::none());
-            // `Accepted` would overtake an answer that has found the link full.
-            if !self.delivery.can_deliver_now(key) {
-                let guard = AckGuard::for_session(&self, ingress, Trace::NONE);
-                self.delivery.set_unsent_guard(key.number, &answer, &guard);
-                return guard.mark_done();
+        if let Some(answer) = answer {
+            let is_frame_deferred = self.deliver_answer(key, ingress, answer);
+            if is_frame_deferred {
+                return;
             }
         }
         self.delivery.finish_frame(key.number, ingress.epoch, ingress.sequence);
@@ -250,17 +272,18 @@ impl failover::Leader for ShardLeader {
     }
 
     fn spawn_task(self: Arc<Self>, task: BoxFuture<'static, ()>) {
+        // The closure owns `self`, which keeps the leader alive until the task ends.
         self.clone().spawn(task.map(move |()| drop(self)));
     }
 
     fn end_session(self: Arc<Self>, account: &BareJid, key: SessionKey, error: Option<StreamError>) {
         let session_number = key.number;
         let epoch = Epoch(key.epoch);
-        let lost = AccountEvent::StreamEnded { session_number, epoch, reason: EndReason::Lost, reported_by: None };
-        self.submit_or_refuse(
-            account,
-            error.map_or(lost, |error| AccountEvent::Close { session_number, epoch, error }),
-        );
+        let event = match error {
+            Some(error) => AccountEvent::Close { session_number, epoch, error },
+            None => AccountEvent::StreamEnded { session_number, epoch, reason: EndReason::Lost, reported_by: None },
+        };
+        self.submit_or_refuse(account, event);
     }
 
     fn redeliver(self: Arc<Self>, key: SessionKey, stanza: &Arc<Envelope>) {
@@ -269,7 +292,9 @@ impl failover::Leader for ShardLeader {
 
     fn replay_frame(self: Arc<Self>, key: SessionKey, sequence: Sequence, frame: InboundEvent) {
         if let Some(sender) = self.state.session(key) {
-            self.process_frame(&sender, sequence, frame, true, None);
+            let is_repeated = true;
+            let manager = None;
+            self.process_frame(&sender, sequence, frame, is_repeated, manager);
         }
     }
 

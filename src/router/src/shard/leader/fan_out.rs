@@ -54,17 +54,33 @@ impl ShardLeader {
             self.submit_requests(broadcast);
             return Ok(());
         }
-        // A gap shows only once the sessions' marks are known. The lane retransmits the message until then.
-        let has_unknown_marks = |key| !self.delivery.is_announced(key) && !self.state.is_detached(key);
-        if direct_previous_id(stanza).is_some()
-            && self.sessions_of(recipients).into_iter().flatten().any(has_unknown_marks)
-        {
+        // A gap before a room's message shows only once the sessions' high-water marks are known. Until then the
+        // message is refused, so that its lane retransmits it.
+        if direct_previous_id(stanza).is_some() && self.has_session_with_unknown_marks(recipients) {
             return Err(NotLeading);
         }
         let recipients = &self.resolve_recipients(stanza, recipients);
-        let Some(sender) = self.stale_sender(stanza, *term) else {
-            return self.deliver_broadcast(stanza, recipients, guard);
-        };
+        match self.stale_sender(stanza, *term) {
+            Some(sender) => self.handle_stale_broadcast(stanza, sender, recipients, guard),
+            None => self.deliver_broadcast(stanza, recipients, guard),
+        }
+    }
+
+    /// Whether a recipient's session is neither detached nor announced to this leader yet.
+    fn has_session_with_unknown_marks(&self, recipients: &[Jid]) -> bool {
+        let mut sessions = self.sessions_of(recipients).into_iter().flatten();
+        sessions.any(|key| !self.delivery.is_announced(key) && !self.state.is_detached(key))
+    }
+
+    /// Handles a presence or join response that an earlier leader of the sender's shard has sent. For a presence, the
+    /// recipients probe `sender` instead of getting the stanza. A join response is always delivered.
+    fn handle_stale_broadcast(
+        self: &Arc<Self>,
+        stanza: &Arc<Envelope>,
+        sender: &Jid,
+        recipients: &[Jid],
+        guard: &AckGuard,
+    ) -> Result<(), NotLeading> {
         // If there is no capacity to probe the sender, deliver its possibly stale presence, which is usually still
         // correct.
         let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
@@ -74,13 +90,16 @@ impl ShardLeader {
         } else if should_probe {
             // Hold this stanza's ack until the sessions' earlier stanzas have arrived. Otherwise a join could be
             // retransmitted without the leave that followed it.
-            let sessions = self.sessions_of(recipients).into_iter().flatten();
-            sessions.for_each(|key| self.delivery.join_guard_to_last_stanza(key.number, guard));
+            for key in self.sessions_of(recipients).into_iter().flatten() {
+                self.delivery.join_guard_to_last_stanza(key.number, guard);
+            }
         } else {
             self.deliver_broadcast(stanza, recipients, guard)?;
         }
         if should_probe {
-            recipients.iter().for_each(|recipient| self.router.send_presence_probe(recipient.clone(), sender.clone()));
+            for recipient in recipients {
+                self.router.send_presence_probe(recipient.clone(), sender.clone());
+            }
         }
         Ok(())
     }
@@ -90,6 +109,7 @@ impl ShardLeader {
         if !stanza.flags.has(Flags::TO_DOMAIN) {
             return recipients.clone();
         }
+        // The list has the domain, followed by the accounts to leave out.
         let Some((domain, except)) = recipients.split_first() else {
             return recipients.clone();
         };
@@ -128,17 +148,21 @@ impl ShardLeader {
         let mut queued: SmallVec<[Jid; 4]> = SmallVec::new();
         let needs_gap_check = self.needs_gap_check(stanza);
         for (recipient, targets) in recipients.iter().zip(self.delivery_targets(stanza, recipients)) {
-            match targets {
-                DeliveryTargets::None => {}
-                _ if needs_gap_check => queued.push(recipient.clone()),
-                _ if !recipient.is_full() && self.is_catching_up(recipient) => queued.push(recipient.clone()),
-                DeliveryTargets::Sessions(keys) if self.may_bypass_queue(recipient, &keys, stanza) => {
-                    direct.extend(keys)
-                }
-                DeliveryTargets::Sessions(_) | DeliveryTargets::Account => queued.push(recipient.clone()),
+            if matches!(targets, DeliveryTargets::None) {
+                continue;
+            }
+            let needs_queue = needs_gap_check || (!recipient.is_full() && self.is_catching_up(recipient));
+            if !needs_queue
+                && let DeliveryTargets::Sessions(keys) = targets
+                && self.may_bypass_queue(recipient, &keys, stanza)
+            {
+                direct.extend(keys);
+            } else {
+                queued.push(recipient.clone());
             }
         }
-        if !self.deliver(&direct, stanza, guard) {
+        let is_leading = self.deliver(&direct, stanza, guard);
+        if !is_leading {
             return Err(NotLeading);
         }
         for recipient in &queued {
@@ -157,7 +181,7 @@ impl ShardLeader {
             && stanza.from.as_ref().is_some_and(|from| !self.router.engine().replays_messages(from.domain()))
     }
 
-    /// Has that service deliver the messages that a session lacks before this one.
+    /// Has the service that sent `stanza` deliver the messages that the recipient's session lacks before this one.
     pub(super) async fn fill_gap(
         self: &Arc<Self>,
         account: &mut Account,
@@ -169,14 +193,15 @@ impl ShardLeader {
         self.router.engine().fill_gap(account, key, after, stanza, ports).await
     }
 
+    /// Decides for each recipient, in order, where the broadcast goes.
     fn delivery_targets(&self, stanza: &Envelope, recipients: &[Jid]) -> Vec<DeliveryTargets> {
         // Selects the sessions that get a stanza for a bare JID. With `None`, the engine chooses them.
-        let accepts: Option<fn(&Session) -> bool> = match stanza.kind {
+        let accepts_stanza: Option<fn(&Session) -> bool> = match stanza.kind {
             StanzaType::Message(MessageType::Headline) => Some(Session::accepts_messages),
             StanzaType::Presence(_) if stanza.is_ephemeral() => Some(|session| session.available.is_some()),
             _ => None,
         };
-        let targets = |state: &ShardState, recipient: &Jid| match (recipient.as_bare(), accepts) {
+        let targets = |state: &ShardState, recipient: &Jid| match (recipient.as_bare(), accepts_stanza) {
             // The recipient is a full JID.
             (None, _) => state
                 .record_by_jid(recipient)
@@ -194,7 +219,9 @@ impl ShardLeader {
     /// no module has to see it.
     fn may_bypass_queue(&self, recipient: &Jid, sessions: &[SessionKey], stanza: &Envelope) -> bool {
         // The outbox skips a duplicate, whereas a watcher would send a push notification for it.
-        if matches!(sessions, [key] if self.delivery.is_known_duplicate(*key, stanza)) {
+        if let [only_session] = sessions
+            && self.delivery.is_known_duplicate(*only_session, stanza)
+        {
             return true;
         }
         if self.ends_uncommitted_presence(recipient, stanza) {
@@ -215,8 +242,11 @@ impl ShardLeader {
             is_watched = engine.watches_broadcast(account, stanza);
             engine.admits_broadcast(account, stanza)
         });
-        is_admitted
-            && (!is_watched || sessions.iter().all(|key| self.failover.session_activity(*key) == Activity::Active))
+        if !is_admitted {
+            return false;
+        }
+        // A module that watches the account has to see the stanza unless all the target sessions are active.
+        !is_watched || sessions.iter().all(|key| self.failover.session_activity(*key) == Activity::Active)
     }
 
     /// For each recipient, the session that is bound to exactly that JID.

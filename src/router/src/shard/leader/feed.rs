@@ -33,13 +33,16 @@ impl Default for WatcherPermits {
 }
 
 impl ShardLeader {
+    /// Delivers a feed message to the subscribers' sessions, directly or through their accounts' queues, and then
+    /// notifies the modules that watch those accounts.
     pub(super) fn deliver_feed(self: &Arc<Self>, broadcast: &Broadcast) -> Result<(), NotLeading> {
         let Broadcast { stanza, recipients, guard, .. } = broadcast;
         // The list has the subscribers' bare JIDs, followed by the full JIDs of the sessions to leave out.
         let (accounts, except) = recipients.split_at(recipients.partition_point(|it| !it.is_full()));
         let mut direct = SmallVec::<[SessionKey; 16]>::new();
         let mut queued = Vec::new();
-        // The watchers of these accounts see the unwrapped message.
+        // The accounts with an excepted session that is not active. Their watchers see the unwrapped message, and so
+        // are not notified of the feed message too.
         let mut notified = Vec::new();
         for session in self.sessions_of_accounts(accounts) {
             if except.contains(&session.jid) {
@@ -54,8 +57,11 @@ impl ShardLeader {
                 }
             }
         }
-        if !direct.is_empty() && !self.deliver(&direct, stanza, guard) {
-            return Err(NotLeading);
+        if !direct.is_empty() {
+            let is_leading = self.deliver(&direct, stanza, guard);
+            if !is_leading {
+                return Err(NotLeading);
+            }
         }
         for session in queued {
             // No sender waits for a detached session, which catches up when it is resumed.
@@ -89,6 +95,8 @@ impl ShardLeader {
         })
     }
 
+    /// Whether a feed message may skip the account's queue: the queue and the account's filters allow it, and the
+    /// session keeps up and has the feed's previous message.
     fn may_deliver_directly(&self, session: &Session, stanza: &Envelope) -> bool {
         let engine = self.router.engine();
         self.queues.may_bypass_queue(session.jid.bare_str(), |account| engine.admits_broadcast(account, stanza))
@@ -103,9 +111,9 @@ impl ShardLeader {
         is_notified: impl Fn(&Jid) -> bool,
     ) {
         let engine = self.router.engine();
-        for account in
-            self.queues.select_by_cache(accounts, |jid, cache| engine.may_be_watched(jid, cache) && !is_notified(jid))
-        {
+        let watched =
+            self.queues.select_by_cache(accounts, |jid, cache| engine.may_be_watched(jid, cache) && !is_notified(jid));
+        for account in watched {
             // Without a free permit, the event holds a clone of the ack guard instead, so that the sender waits.
             let permit = self.watcher_permits.0.clone().try_acquire_owned().map_err(|_| guard.clone());
             self.submit_or_refuse(account, AccountEvent::FeedWatched { stanza: stanza.clone(), permit });

@@ -55,20 +55,8 @@ impl ShardLeader {
             | AccountEvent::Register { manager, request, .. } => {
                 self.router.redirect_to_leader(self.shard, &manager, request);
             }
-            // The next leader finds the ended session in the replicated state and notifies its contacts. Messages that
-            // other sessions also hold are not forwarded.
-            AccountEvent::SessionDeparted { undelivered, .. } => {
-                let is_message = |it: &UnconfirmedStanza| matches!(it.stanza.kind, StanzaType::Message(_));
-                for UnconfirmedStanza { stanza, guard, other_recipient_count } in
-                    undelivered.into_iter().filter(is_message)
-                {
-                    if guard.is_awaited() {
-                        self.router.requeue_unconfirmed(self.shard, stanza, guard);
-                    } else if other_recipient_count == 0 && stanza.to.is_some() {
-                        self.forward_stanza(RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: None, guard });
-                    }
-                }
-            }
+            // The next leader finds the ended session in the replicated state and notifies its contacts.
+            AccountEvent::SessionDeparted { undelivered, .. } => self.forward_undelivered_messages(undelivered),
             // The stream must end (T20). The next leader then finds the session unannounced.
             AccountEvent::Close { session_number, epoch, error } => {
                 let key = SessionKey { number: session_number, epoch: epoch.0 };
@@ -79,6 +67,19 @@ impl ShardLeader {
             }
             // Dropping the reply channel reports the failure to the administrator.
             AccountEvent::Administer { .. } => {}
+        }
+    }
+
+    /// Forwards the messages that an ended session has not received. A message that no sender waits for is forwarded
+    /// only if no other session holds it.
+    fn forward_undelivered_messages(&self, undelivered: Vec<UnconfirmedStanza>) {
+        let is_message = |it: &UnconfirmedStanza| matches!(it.stanza.kind, StanzaType::Message(_));
+        for UnconfirmedStanza { stanza, guard, other_recipient_count } in undelivered.into_iter().filter(is_message) {
+            if guard.is_awaited() {
+                self.router.requeue_unconfirmed(self.shard, stanza, guard);
+            } else if other_recipient_count == 0 && stanza.to.is_some() {
+                self.forward_stanza(RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: None, guard });
+            }
         }
     }
 
@@ -123,7 +124,8 @@ impl ShardLeader {
         self.router.metrics.count_refused_event(event_label);
     }
 
-    /// Sends a session's unsent stanzas to the next leader, addressed to its full JID because other sessions have them.
+    /// Sends a session's unsent stanzas to the next leader. They are addressed to the session's full JID, because the
+    /// account's other sessions already have them. Presence is not sent on; its senders are probed instead.
     pub(super) fn forward_unsent(&self, key: SessionKey, stanzas: Vec<UnconfirmedStanza>) {
         let Some(session) = self.state.session(key) else { return };
         let mut to_probe = BTreeSet::new();
@@ -154,12 +156,13 @@ impl ShardLeader {
             let guard = if guard.session_ingress_id().is_some() { guard } else { AckGuard::none() };
             // Flag the stanza as a possible duplicate, because it may have reached the manager before the link was
             // lost.
-            self.router
-                .lanes
-                .push_returned(self.shard, RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: None, guard });
+            let routed = RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: None, guard };
+            self.router.lanes.push_returned(self.shard, routed);
         }
         // Presence may be out of date, so its senders are probed (RFC 6121 §4.3).
-        to_probe.into_iter().for_each(|sender| self.router.send_presence_probe(session.jid.clone(), sender));
+        for sender in to_probe {
+            self.router.send_presence_probe(session.jid.clone(), sender);
+        }
     }
 
     /// Discards a partitioned leader's unsent presence, which the next leader may have superseded. Dropping the guards
@@ -168,9 +171,11 @@ impl ShardLeader {
         let shards = self.router.shard_count();
         self.router.lanes.discard_if(|RoutedStanza { stanza, guard, .. }| {
             let StanzaType::Presence(kind) = stanza.kind else { return false };
-            let is_own = stanza.from.as_ref().is_some_and(|from| shard_of(from.bare_str(), shards) == self.shard);
+            let is_from_this_shard =
+                stanza.from.as_ref().is_some_and(|from| shard_of(from.bare_str(), shards) == self.shard);
             // The next leader sends the unavailable presence of ended sessions itself.
-            guard.has_origin_leader_ended() || (is_own && (guard.is_awaited() || kind == PresenceType::Unavailable))
+            guard.has_origin_leader_ended()
+                || (is_from_this_shard && (guard.is_awaited() || kind == PresenceType::Unavailable))
         });
     }
 

@@ -31,30 +31,21 @@ impl ShardLeader {
         let session = SessionId { shard: self.shard, number: key.number };
         let epoch = Epoch(key.epoch);
         let ingress = IngressId { session, epoch, sequence, stanza_index: 0 };
-        let guard = || AckGuard::for_session(self, ingress, Trace::NONE);
+        let new_guard = || AckGuard::for_session(self, ingress, Trace::NONE);
         let work = match frame {
-            // The stanza stays unacknowledged, so its client can send it again in a new session.
+            // After a database rollback or during a drain, the session is about to end. Its stanza stays
+            // unacknowledged, so that the client can send it again in a new session.
             InboundEvent::Stanza(..) if self.failover.is_invalidated(key) || self.is_paused(key) => return,
             InboundEvent::Stanza(mut stanza, trace) => {
                 if is_repeated {
                     Arc::make_mut(&mut stanza).flags.set(Flags::MAYBE_APPLIED);
                 }
                 let guard = AckGuard::for_session(self, ingress, trace);
-                return self.inspect_stanza(&sender.jid, stanza, move |leader, sender, decision| {
-                    let work = match decision {
-                        Decision::Pass(stanza) => AccountEvent::Outbound {
-                            ingress,
-                            stanza: with_dedup_key(&leader.router, stanza, ingress),
-                            guard,
-                        },
-                        Decision::Stop(answer) => AccountEvent::Rejected { session: key, answer, guard },
-                    };
-                    leader.submit_or_refuse(sender, work);
-                });
+                return self.submit_once_inspected(sender, stanza, ingress, guard);
             }
-            InboundEvent::Rejected(answer) => AccountEvent::Rejected { session: key, answer, guard: guard() },
+            InboundEvent::Rejected(answer) => AccountEvent::Rejected { session: key, answer, guard: new_guard() },
             InboundEvent::Resumable(resumable) => {
-                AccountEvent::MakeResumable { session: key, sequence, resumable, guard: guard() }
+                AccountEvent::MakeResumable { session: key, sequence, resumable, guard: new_guard() }
             }
             InboundEvent::Ended(reason) => {
                 let reported_by = manager.map(|manager| (manager.clone(), sequence));
@@ -65,6 +56,28 @@ impl ShardLeader {
             }
         };
         self.submit_or_refuse(&sender.jid, work);
+    }
+
+    /// Lets the plug-ins inspect a client's stanza, and then queues the stanza or its rejection for the sender's
+    /// account.
+    fn submit_once_inspected(
+        self: &Arc<Self>,
+        sender: &Session,
+        stanza: Arc<Envelope>,
+        ingress: IngressId,
+        guard: AckGuard,
+    ) {
+        let key = sender.key;
+        self.inspect_stanza(&sender.jid, stanza, move |leader, sender_jid, decision| {
+            let work = match decision {
+                Decision::Pass(stanza) => {
+                    let stanza = with_dedup_key(&leader.router, stanza, ingress);
+                    AccountEvent::Outbound { ingress, stanza, guard }
+                }
+                Decision::Stop(answer) => AccountEvent::Rejected { session: key, answer, guard },
+            };
+            leader.submit_or_refuse(sender_jid, work);
+        });
     }
 }
 

@@ -33,12 +33,14 @@ impl PendingInspections {
             return Vec::new();
         }
         let release_tokens = self.release_tokens.lock();
-        let Some(release_tokens) = release_tokens.get(sender) else { return Vec::new() };
+        let Some(by_recipient) = release_tokens.get(sender) else { return Vec::new() };
         // Unavailable presence without `to` leaves all rooms, so it waits for the stanzas to every recipient.
         let is_leaving = |it: &&Envelope| it.to.is_none() && it.kind == StanzaType::Presence(PresenceType::Unavailable);
-        match stanza.filter(|it| !is_leaving(it)) {
-            Some(stanza) => release_tokens.get(&stanza.to.as_ref().map(Jid::to_bare)).into_iter().cloned().collect(),
-            None => release_tokens.values().cloned().collect(),
+        let Some(stanza) = stanza.filter(|it| !is_leaving(it)) else { return by_recipient.values().cloned().collect() };
+        let recipient = stanza.to.as_ref().map(Jid::to_bare);
+        match by_recipient.get(&recipient) {
+            Some(token) => vec![token.clone()],
+            None => Vec::new(),
         }
     }
 
@@ -54,11 +56,11 @@ impl PendingInspections {
     /// Lets the stanzas that wait for `token` proceed. Unregisters the token, unless a newer one has replaced it.
     fn release(&self, sender: &Jid, to: &Option<BareJid>, token: &Arc<CancellationToken>) {
         let mut release_tokens = self.release_tokens.lock();
-        if let Some(own) =
-            release_tokens.get_mut(sender).filter(|own| own.get(to).is_some_and(|it| Arc::ptr_eq(it, token)))
+        if let Some(by_recipient) = release_tokens.get_mut(sender)
+            && by_recipient.get(to).is_some_and(|newest| Arc::ptr_eq(newest, token))
         {
-            own.remove(to);
-            if own.is_empty() {
+            by_recipient.remove(to);
+            if by_recipient.is_empty() {
                 release_tokens.remove(sender);
             }
         }
@@ -94,7 +96,8 @@ impl ShardLeader {
             return self.submit_or_refuse(sender, work);
         }
         let ready_work = std::future::ready(work);
-        self.run_after_predecessors(sender.clone(), None, predecessors, ready_work, Self::submit_or_refuse);
+        let no_recipient = None;
+        self.run_after_predecessors(sender.clone(), no_recipient, predecessors, ready_work, Self::submit_or_refuse);
     }
 
     /// Calls `proceed` with the result of `pending` once all `predecessors` are released, unless the leadership ends.

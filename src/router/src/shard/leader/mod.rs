@@ -65,7 +65,7 @@ use crate::federation::PeerQueues;
 use crate::raft::Group;
 use crate::routing::RouterCore;
 use crate::routing::credits::Credits;
-use crate::shard::delivery::{SendWindow, ShardDelivery};
+use crate::shard::delivery::{MailboxSnapshot, SendWindow, ShardDelivery};
 use crate::shard::failover::Failover;
 use crate::shard::state::{ReplicatedState, ShardMachine, session_number_offset};
 
@@ -120,23 +120,32 @@ struct Lifecycle {
     sessions_handed_over: CancellationToken,
 }
 
+/// A new leadership's access to its shard's Raft group.
+fn replicated_state(router: &RouterCore, fence: Fence, group: Group<ShardMachine>) -> ReplicatedState {
+    let bootstrap_generation = match router.meta_group() {
+        Some(meta) => meta.read(|machine| machine.0.bootstrap_generation()),
+        None => fence.generation,
+    };
+    let session_number_offset = match router.cluster_and_node_id() {
+        Some((cluster, _)) => session_number_offset(cluster, clock::now()),
+        None => 0,
+    };
+    ReplicatedState {
+        shard: ShardId(fence.shard),
+        fence,
+        bootstrap_generation,
+        session_number_offset,
+        group,
+        leadership_ended: CancellationToken::new(),
+    }
+}
+
 impl ShardLeader {
     /// Begins to lead. Redeliveries are queued first, so that no new stanza overtakes them (P3).
     pub fn begin_leadership(router: Arc<RouterCore>, fence: Fence, group: Group<ShardMachine>) -> Arc<Self> {
         let shard = ShardId(fence.shard);
         let dedup_table = Arc::<DedupTable>::default();
-        let bootstrap_generation =
-            router.meta_group().map_or(fence.generation, |meta| meta.read(|meta| meta.0.bootstrap_generation()));
-        let state = Arc::new(ReplicatedState {
-            shard,
-            fence,
-            bootstrap_generation,
-            session_number_offset: router
-                .cluster_and_node_id()
-                .map_or(0, |(cluster, _)| session_number_offset(cluster, clock::now())),
-            group,
-            leadership_ended: CancellationToken::new(),
-        });
+        let state = Arc::new(replicated_state(&router, fence, group));
         let window = SendWindow(router.config.queue_limits.send_window);
         let delivery = Arc::new(ShardDelivery::new(shard, state.term(), dedup_table.clone(), window, router.clone()));
         let has_quorum_since = Mutex::new(clock::monotonic_now());
@@ -174,15 +183,21 @@ impl ShardLeader {
             state,
             delivery,
         });
-        leader.resize_cache(leader.router.config.cache_bytes / leader.router.shard_count().max(1) as usize);
-        leader.failover.inherit_hibernating_sessions();
-        leader.start_catching_up();
-        leader.failover.redeliver_all();
-        if !leader.is_draining() {
-            leader.flush_all_offline_messages();
-        }
-        leader.as_federation_leadership().recover_stored_queues();
+        let cache_share = leader.router.config.cache_bytes / leader.router.shard_count().max(1) as usize;
+        leader.resize_cache(cache_share);
+        leader.continue_inherited_work();
         leader
+    }
+
+    /// Continues the work that earlier leaders have left in the replicated state and in the store.
+    fn continue_inherited_work(self: &Arc<Self>) {
+        self.failover.inherit_hibernating_sessions();
+        self.start_catching_up();
+        self.failover.redeliver_all();
+        if !self.is_draining() {
+            self.flush_all_offline_messages();
+        }
+        self.as_federation_leadership().recover_stored_queues();
     }
 
     /// Spawns a task that is cancelled when the router stops.
@@ -199,8 +214,9 @@ impl ShardLeader {
         self.queues.set_phase(LeadershipPhase::Suspended);
         let leader = self.clone();
         self.spawn(async move {
-            if leader.state.leadership_ended.run_until_cancelled(tokio::time::sleep(SUSPENSION_TIMEOUT)).await.is_some()
-            {
+            let timeout = tokio::time::sleep(SUSPENSION_TIMEOUT);
+            let is_still_leading = leader.state.leadership_ended.run_until_cancelled(timeout).await.is_some();
+            if is_still_leading {
                 leader.set_phase(LeadershipPhase::SuspendedTooLong);
             }
         });
@@ -234,13 +250,7 @@ impl ShardLeader {
         self.state.leadership_ended.cancel();
         let is_resumable = |key| self.state.read(|state| state.record(key).is_some_and(|it| it.resumption.is_some()));
         let (all_orphaned, snapshots) = self.delivery.close(|key| is_transfer && is_resumable(key));
-        // Runs in a separate router task, so that the router can meanwhile learn who leads next.
-        let failover = self.failover.clone();
-        let handed_over = self.lifecycle.sessions_handed_over.clone();
-        self.router.spawn(async move {
-            failover.hand_over_sessions(snapshots).await;
-            handed_over.cancel();
-        });
+        self.spawn_hand_over(snapshots);
         for mut orphaned in all_orphaned {
             if may_be_deposed {
                 self.failover.extract_reordered_messages(&mut orphaned);
@@ -257,6 +267,17 @@ impl ShardLeader {
         self.lifecycle.events_forwarded.cancel();
     }
 
+    /// Sends the sessions to the next leader in a separate router task, so that the router can meanwhile learn who
+    /// leads next.
+    fn spawn_hand_over(&self, snapshots: Vec<MailboxSnapshot>) {
+        let failover = self.failover.clone();
+        let handed_over = self.lifecycle.sessions_handed_over.clone();
+        self.router.spawn(async move {
+            failover.hand_over_sessions(snapshots).await;
+            handed_over.cancel();
+        });
+    }
+
     /// Waits until the leadership has ended, and its queued work and sessions have been forwarded to the next leader.
     pub async fn wait_until_forwarded(&self) {
         let Lifecycle { events_forwarded, sessions_handed_over, .. } = &self.lifecycle;
@@ -267,9 +288,11 @@ impl ShardLeader {
         .await;
     }
 
+    /// Sets the leadership's phase, and restarts the accounts whose queues can run in the new phase.
     fn set_phase(self: &Arc<Self>, phase: LeadershipPhase) {
         for caches in self.queues.set_phase(phase) {
-            self.start_account_task(caches, None);
+            let first_step = None;
+            self.start_account_task(caches, first_step);
         }
     }
 }

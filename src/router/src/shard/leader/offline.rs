@@ -15,6 +15,7 @@ use vesta_xmpp::BareJid;
 use super::events::RETRY_DELAY;
 use super::{AccountEvent, ShardLeader};
 
+// A manager must remember the ids of a whole flush, so that its session can skip them all as duplicates.
 const _: () = assert!(OFFLINE_FLUSH_MESSAGES_MAX as usize <= OFFLINE_IDS_MAX);
 
 /// The most accounts in one query for offline messages.
@@ -26,6 +27,16 @@ const ACCOUNTS_PER_QUERY: usize = 1_024;
 pub(super) struct DeferredFlushes {
     awaiting_store: Mutex<BTreeSet<BareJid>>,
     awaiting_resumption: Mutex<BTreeSet<BareJid>>,
+}
+
+impl DeferredFlushes {
+    /// Adds an account to those that wait for the database. Returns `true` if no account was waiting before.
+    fn defer_until_store_recovers(&self, account: &BareJid) -> bool {
+        let mut deferred = self.awaiting_store.lock();
+        let was_empty = deferred.is_empty();
+        deferred.insert(account.clone());
+        was_empty
+    }
 }
 
 impl ShardLeader {
@@ -56,27 +67,28 @@ impl ShardLeader {
     /// Handles a failed flush. If the database is unavailable, the flush continues when it recovers.
     pub fn on_offline_flush_failed(self: &Arc<Self>, account: &BareJid, error: &StoreError) {
         let is_outage = matches!(error, StoreError::Unavailable(_));
-        let is_first = is_outage && {
-            let mut deferred = self.deferred_flushes.awaiting_store.lock();
-            deferred.insert(account.clone()) && deferred.len() == 1
-        };
+        let is_first = is_outage && self.deferred_flushes.defer_until_store_recovers(account);
         tracing::warn!(%account, %error, "offline message delivery failed; will retry");
         // One task waits for the database on behalf of all deferred accounts.
         if is_first {
             let leader = self.clone();
-            self.spawn(async move {
-                while leader.state.leadership_ended.run_until_cancelled(tokio::time::sleep(RETRY_DELAY)).await.is_some()
-                {
-                    let answer = leader.state.leadership_ended.run_until_cancelled(leader.router.store.ping()).await;
-                    if matches!(answer, Some(Ok(()))) {
-                        let deferred = std::mem::take(&mut *leader.deferred_flushes.awaiting_store.lock());
-                        for account in &deferred {
-                            leader.submit_or_refuse(account, AccountEvent::FlushOffline);
-                        }
-                        return;
-                    }
+            self.spawn(async move { leader.flush_when_store_recovers().await });
+        }
+    }
+
+    /// Pings the database until it answers, and then queues the flushes that have waited for it. Stops if the
+    /// leadership ends.
+    async fn flush_when_store_recovers(self: &Arc<Self>) {
+        let leadership_ended = &self.state.leadership_ended;
+        while leadership_ended.run_until_cancelled(tokio::time::sleep(RETRY_DELAY)).await.is_some() {
+            let answer = leadership_ended.run_until_cancelled(self.router.store.ping()).await;
+            if matches!(answer, Some(Ok(()))) {
+                let deferred = std::mem::take(&mut *self.deferred_flushes.awaiting_store.lock());
+                for account in &deferred {
+                    self.submit_or_refuse(account, AccountEvent::FlushOffline);
                 }
-            });
+                return;
+            }
         }
     }
 
@@ -94,6 +106,7 @@ impl ShardLeader {
             return false;
         }
         self.deferred_flushes.awaiting_resumption.lock().insert(account.clone());
+        // Check again, because a resumption just before the insertion would not have seen the entry.
         if are_detached() {
             return true;
         }
@@ -104,7 +117,8 @@ impl ShardLeader {
 
     /// Continues a deferred flush, because a session was resumed, has ended or has changed its presence.
     pub fn resume_offline_flush(self: &Arc<Self>, account: &BareJid) {
-        if self.deferred_flushes.awaiting_resumption.lock().remove(account) {
+        let was_deferred = self.deferred_flushes.awaiting_resumption.lock().remove(account);
+        if was_deferred {
             self.submit_or_refuse(account, AccountEvent::FlushOffline);
         }
     }

@@ -57,6 +57,8 @@ impl OfflineAccountCache {
         self.evict_excess();
     }
 
+    /// Lets an account keep its cached module state of unknown size. If too many accounts have such state, the least
+    /// recently used one loses it.
     fn keep_values_of_unknown_size(&mut self, jid: BareJid) {
         self.accounts_with_unknown_size.insert(jid);
         if self.accounts_with_unknown_size.len() > ACCOUNTS_WITH_UNKNOWN_SIZE_MAX
@@ -79,10 +81,10 @@ impl OfflineAccountCache {
         std::mem::replace(self, Self { bytes_max: self.bytes_max, ..Self::default() })
     }
 
+    /// Evicts the least recently used accounts until the cache is within its limit.
     fn evict_excess(&mut self) {
-        while self.total_bytes > self.bytes_max
-            && let Some((_, (_, bytes))) = self.accounts.pop_front()
-        {
+        while self.total_bytes > self.bytes_max {
+            let Some((_jid, (_account, bytes))) = self.accounts.pop_front() else { break };
             self.total_bytes -= bytes;
             CACHE_METRICS.evictions.inc();
         }

@@ -22,7 +22,8 @@ const ACK_DELAY_MAX: Duration = Duration::from_secs(5);
 const ACK_DELAY_STEP: Duration = Duration::from_millis(100);
 
 impl ShardLeader {
-    /// The sessions that are behind, and whose outboxes a stanza would enter all the same.
+    /// The account's slow readers whose outboxes the stanza would enter, because it can wait neither in their backlogs
+    /// nor in the message store.
     fn slow_recipients(&self, account: &BareJid, stanza: &Envelope) -> Vec<SessionKey> {
         if !self.delivery.has_slow_readers() || is_state(stanza) || stanza.flags.has(Flags::BULK) {
             return Vec::new();
@@ -55,7 +56,7 @@ impl ShardLeader {
         ingress: Option<IngressId>,
         guard: &AckGuard,
     ) -> Result<(), StanzaError> {
-        // A retransmitted stanza may have been delivered already.
+        // A retransmitted stanza may have been delivered already, so it must not be refused.
         if stanza.flags.has(Flags::MAYBE_APPLIED) || stanza.flags.has(Flags::MAYBE_DELIVERED) {
             return Ok(());
         }
@@ -76,7 +77,8 @@ impl ShardLeader {
             return Err(StanzaError::new(Condition::ResourceConstraint)
                 .with_text("The recipient has not read its earlier stanzas yet. Try again later."));
         }
-        // A peer's stream and a congested router's lanes also carry the stanzas of other senders.
+        // Only a client's ack is delayed. A peer's stream and a congested router's lanes also carry the stanzas of
+        // other senders, which a delay would slow too.
         let is_from_client = ingress.is_some_and(|ingress| ingress.session.shard != PEER_SHARD);
         if is_request && is_from_client && guard.is_awaited() && !guard.is_from_congested_router() {
             self.delay_ack(sessions, guard.clone_for_routing());
@@ -100,7 +102,8 @@ impl ShardLeader {
         });
     }
 
-    /// Whether a session must end, because its account's sessions together have too many unconfirmed stanzas.
+    /// Checks whether the account's sessions together have too many unconfirmed stanzas. If so, marks this session as
+    /// overflowing, and returns `true` unless it was marked already. The caller must then end it.
     pub(super) fn exceeds_account_outbox_limit(&self, key: SessionKey) -> bool {
         let Some(account) = self.state.account_of(key) else { return false };
         let sessions: Vec<_> =
@@ -111,7 +114,8 @@ impl ShardLeader {
     /// Ends the stream of a client that does not take its stanzas. Its session hibernates if it can, and otherwise
     /// ends.
     pub(super) fn give_up_on(self: &Arc<Self>, key: SessionKey) {
-        if self.failover.begin_hibernation(key) {
+        let has_begun_hibernation = self.failover.begin_hibernation(key);
+        if has_begun_hibernation {
             return;
         }
         let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");

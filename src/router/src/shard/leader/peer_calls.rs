@@ -71,6 +71,22 @@ impl ShardLeader {
         }
     }
 
+    /// Acts on the plug-ins' decision about a peer's stanza: routes the stanza, or else the plug-in's answer, if any.
+    fn route_inspected_peer_stanza(&self, decision: Decision, ingress: IngressId, guard: AckGuard) {
+        match decision {
+            Decision::Pass(stanza) => {
+                let stanza = with_dedup_key(&self.router, stanza, ingress);
+                self.router.route(RoutedStanza { stanza, ingress: Some(ingress), guard });
+            }
+            Decision::Stop(answer) => {
+                if let Some(answer) = answer {
+                    self.router.send_generated(answer);
+                }
+                guard.mark_done();
+            }
+        }
+    }
+
     /// Routes a batch of stanzas from another server or a component, and replies when all of them are processed.
     fn receive_from_peer(self: &Arc<Self>, caller: PendingManagerCall, stanzas: Batch) {
         if self.is_draining() {
@@ -96,17 +112,8 @@ impl ShardLeader {
                 continue;
             };
             let stanza_guard = batch_guard.clone();
-            self.inspect_stanza(&sender, stanza, move |leader, _, decision| match decision {
-                Decision::Pass(stanza) => {
-                    let stanza = with_dedup_key(&leader.router, stanza, ingress);
-                    leader.router.route(RoutedStanza { stanza, ingress: Some(ingress), guard: stanza_guard });
-                }
-                Decision::Stop(answer) => {
-                    if let Some(answer) = answer {
-                        leader.router.send_generated(answer);
-                    }
-                    stanza_guard.mark_done();
-                }
+            self.inspect_stanza(&sender, stanza, move |leader, _, decision| {
+                leader.route_inspected_peer_stanza(decision, ingress, stanza_guard);
             });
         }
         // This ends only the work of the loop above. The stanzas' clones keep the batch pending.

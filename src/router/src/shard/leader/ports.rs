@@ -63,7 +63,9 @@ pub struct ShardPorts<'a> {
 impl<'a> ShardPorts<'a> {
     /// Creates the ports for an event that has no ack guard.
     pub fn new(leader: &'a Arc<ShardLeader>) -> Self {
-        Self::from_parts(leader, AckGuard::none(), None, None)
+        let client_frame_id = None;
+        let ingress = None;
+        Self::from_parts(leader, AckGuard::none(), client_frame_id, ingress)
     }
 
     /// Creates the ports for processing a stanza from a client.
@@ -78,12 +80,14 @@ impl<'a> ShardPorts<'a> {
         let session = SessionId { shard: leader.shard, number: key.number };
         let last_frame =
             IngressId { session, epoch: Epoch(key.epoch), sequence: SESSION_END_SEQUENCE, stanza_index: 0 };
-        Self::from_parts(leader, AckGuard::none(), Some(last_frame), None)
+        let ingress = None;
+        Self::from_parts(leader, AckGuard::none(), Some(last_frame), ingress)
     }
 
     /// Creates the ports for processing a stanza addressed to the account.
     pub fn for_stanza(leader: &'a Arc<ShardLeader>, guard: &AckGuard, ingress: Option<IngressId>) -> Self {
-        Self::from_parts(leader, guard.clone(), None, ingress)
+        let client_frame_id = None;
+        Self::from_parts(leader, guard.clone(), client_frame_id, ingress)
     }
 
     fn from_parts(
@@ -126,8 +130,12 @@ impl<'a> ShardPorts<'a> {
         !self.has_lost_leadership.into_inner()
     }
 
-    fn check_leadership<T>(&self, commit: Result<T, OutcomeUnknown>) -> Result<T, OutcomeUnknown> {
-        commit.inspect_err(|_| self.has_lost_leadership.store(true, Ordering::Relaxed))
+    /// Returns `commit` unchanged. If it has failed, records that the leadership is lost.
+    fn record_if_leadership_lost<T>(&self, commit: Result<T, OutcomeUnknown>) -> Result<T, OutcomeUnknown> {
+        if commit.is_err() {
+            self.has_lost_leadership.store(true, Ordering::Relaxed);
+        }
+        commit
     }
 
     fn receiving_sessions(&self, account: &BareJid) -> Vec<SessionKey> {
@@ -189,16 +197,17 @@ impl SessionPorts for ShardPorts<'_> {
         change: SessionChange,
     ) -> Result<Option<Arc<Session>>, OutcomeUnknown> {
         // A change that an older router could not read is ignored.
-        if matches!(change, SessionChange::Slot(slot, _) if slot != LEGACY_FLAG_SLOT)
-            && self.leader.router.feature_level() < levels::SESSION_SLOTS
-        {
+        let needs_slot_support = matches!(change, SessionChange::Slot(slot, _) if slot != LEGACY_FLAG_SLOT);
+        if needs_slot_support && self.leader.router.feature_level() < levels::SESSION_SLOTS {
             return Ok(self.leader.state.session(key));
         }
         let is_presence = matches!(change, SessionChange::Presence(_));
-        // The session's own frame that causes the change. A session's end has a frame id but no `ingress`.
-        let frame = self.ingress.and(self.client_frame_id).filter(|it| it.session.number == key.number);
-        let session =
-            self.check_leadership(self.leader.change_session(key, change, frame.map(|it| it.sequence)).await)?;
+        // The session's own frame that causes the change, if any. A session's end has a frame id but no `ingress`, and
+        // does not count as such a frame.
+        let frame = if self.ingress.is_some() { self.client_frame_id } else { None };
+        let own_frame = frame.filter(|it| it.session.number == key.number);
+        let commit = self.leader.change_session(key, change, own_frame.map(|it| it.sequence)).await;
+        let session = self.record_if_leadership_lost(commit)?;
         if is_presence && session.is_some() {
             self.leader.resume_offline_flush(account);
         }
@@ -206,14 +215,20 @@ impl SessionPorts for ShardPorts<'_> {
     }
 
     fn deliver(&self, _account: &BareJid, targets: &[SessionKey], stanza: Arc<Envelope>) {
-        if self.has_newer_leader.load(Ordering::Relaxed) || !self.leader.deliver(targets, &stanza, &self.guard) {
+        if self.has_newer_leader.load(Ordering::Relaxed) {
+            self.has_lost_leadership.store(true, Ordering::Relaxed);
+            return;
+        }
+        let is_leading = self.leader.deliver(targets, &stanza, &self.guard);
+        if !is_leading {
             self.has_lost_leadership.store(true, Ordering::Relaxed);
         }
     }
 
     fn answer(&self, account: &BareJid, session: SessionKey, answer: Arc<Envelope>) {
         self.guard.record_if_error(&answer);
-        if !self.guard.defer_response(session, &answer) {
+        let is_deferred = self.guard.defer_response(session, &answer);
+        if !is_deferred {
             self.deliver(account, &[session], answer);
         }
     }
@@ -243,7 +258,7 @@ impl SessionPorts for ShardPorts<'_> {
 
     async fn change_records(&self, entity: &BareJid, changes: Vec<RecordChange>) -> Result<(), OutcomeUnknown> {
         for changes in split_into_chunks(changes) {
-            self.check_leadership(self.leader.change_records(entity, changes, &self.guard).await)?;
+            self.record_if_leadership_lost(self.leader.change_records(entity, changes, &self.guard).await)?;
         }
         Ok(())
     }
@@ -288,25 +303,28 @@ impl RoutingPorts for ShardPorts<'_> {
         if class == DeliveryClass::OrderedBroadcast && !self.has_newer_leader.load(Ordering::Relaxed) {
             return self.fan_out(stanza.clone(), to);
         }
-        to.iter().for_each(|to| self.route(class, Arc::new(Envelope::clone(stanza).with_to(to.clone()))));
+        for recipient in to {
+            self.route(class, Arc::new(Envelope::clone(stanza).with_to(recipient.clone())));
+        }
     }
 
     fn fan_out(&self, stanza: Arc<Envelope>, to: &[Jid]) {
-        if !self.has_newer_leader.load(Ordering::Relaxed) {
-            let term = self.leader.state.term();
-            let Some(entity) = self.leader.sender_awaiting_commit(&stanza) else {
-                return self.leader.router.broadcast(&stanza, to, term, self.guard.clone_for_routing());
-            };
-            let to = to.to_vec();
-            self.leader.send_after_commit(entity, &self.guard, move |router, guard| {
-                router.broadcast(&stanza, &to, term, guard)
-            });
+        if self.has_newer_leader.load(Ordering::Relaxed) {
+            return;
         }
+        let term = self.leader.state.term();
+        let Some(entity) = self.leader.sender_awaiting_commit(&stanza) else {
+            return self.leader.router.broadcast(&stanza, to, term, self.guard.clone_for_routing());
+        };
+        let to = to.to_vec();
+        self.leader
+            .send_after_commit(entity, &self.guard, move |router, guard| router.broadcast(&stanza, &to, term, guard));
     }
 
     fn fan_out_request(&self, mut stanza: Envelope, mut to: Vec<Jid>) {
         let may_share = to.len() > 1 && self.leader.router.feature_level() >= levels::SHARED_REQUESTS;
         let is_account = |to: &Jid| !to.is_full() && self.domain_kind(to.domain()) == Some(DomainKind::Host);
+        // Only local accounts can share one broadcast. Every other recipient gets a stanza of its own.
         for single in to.extract_if(.., |to| !(may_share && is_account(to))) {
             self.route(DeliveryClass::StateUpdate, Arc::new(stanza.clone().with_to(single)));
         }
@@ -338,14 +356,15 @@ impl RoutingPorts for ShardPorts<'_> {
     }
 
     fn publish(&self, broadcast: &FeedBroadcast) {
-        if !self.has_newer_leader.load(Ordering::Relaxed) {
-            let term = self.leader.state.term();
-            let Some(entity) = self.leader.sender_awaiting_commit(&broadcast.stanza) else {
-                return self.leader.router.publish(broadcast, term, self.guard.clone_for_routing());
-            };
-            let feed = FeedBroadcast::clone(broadcast);
-            self.leader.send_after_commit(entity, &self.guard, move |router, guard| router.publish(&feed, term, guard));
+        if self.has_newer_leader.load(Ordering::Relaxed) {
+            return;
         }
+        let term = self.leader.state.term();
+        let Some(entity) = self.leader.sender_awaiting_commit(&broadcast.stanza) else {
+            return self.leader.router.publish(broadcast, term, self.guard.clone_for_routing());
+        };
+        let feed = FeedBroadcast::clone(broadcast);
+        self.leader.send_after_commit(entity, &self.guard, move |router, guard| router.publish(&feed, term, guard));
     }
 
     fn supports_account_ids(&self) -> bool {
@@ -371,19 +390,15 @@ impl RoutingPorts for ShardPorts<'_> {
 
     fn led_shards(&self) -> Vec<u32> {
         let router = &self.leader.router;
-        (0..router.shard_count()).filter(|shard| router.local_leader(ShardId(*shard), true).is_some()).collect()
+        let active_only = true;
+        (0..router.shard_count()).filter(|shard| router.local_leader(ShardId(*shard), active_only).is_some()).collect()
     }
 
     async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
         let command =
             AccountCommand { account: entity.clone(), action: AccountAction::SendIq { is_set: true, payload } };
-        match self
-            .leader
-            .state
-            .leadership_ended
-            .run_until_cancelled(self.leader.router.run_account_command(command))
-            .await
-        {
+        let leadership_ended = &self.leader.state.leadership_ended;
+        match leadership_ended.run_until_cancelled(self.leader.router.run_account_command(command)).await {
             Some(Ok(AdminOutcome::Answered(answer))) => Ok(Some(answer)),
             Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(None),
             Some(Err(error)) => {
@@ -408,7 +423,8 @@ impl RoutingPorts for ShardPorts<'_> {
     }
 
     fn await_entry(&self, account: &BareJid, entry: StoredId) {
-        if entry != StoredId(0) && self.guard.is_awaited() {
+        let has_stored_id = entry != StoredId(0);
+        if has_stored_id && self.guard.is_awaited() {
             // Mark this duplicate as stored, so that a further duplicate also waits for the first copy's delivery.
             self.is_stored.store(true, Ordering::Relaxed);
             self.join_guard_to_message(account, MessageId::Stored(entry.0));
@@ -473,14 +489,10 @@ impl OfflinePorts for ShardPorts<'_> {
         let sessions_before = self.receiving_sessions(account);
         let account = account.clone();
         self.leader.spawn(async move {
-            while leader
-                .state
-                .leadership_ended
-                .run_until_cancelled(tokio::time::sleep(CAPACITY_POLL_INTERVAL))
-                .await
-                .is_some()
-            {
-                if leader.defer_flush_while_detached(&account) {
+            let leadership_ended = &leader.state.leadership_ended;
+            while leadership_ended.run_until_cancelled(tokio::time::sleep(CAPACITY_POLL_INTERVAL)).await.is_some() {
+                let is_deferred = leader.defer_flush_while_detached(&account);
+                if is_deferred {
                     return;
                 }
                 let ports = ShardPorts::new(&leader);

@@ -1,8 +1,9 @@
 //! The shard leader's handlers for account events.
 //!
-//! A room responds to every copy of a presence stanza, because it keeps no record of its responses for a duplicate to
-//! wait on. An outdated copy is skipped, and a later one does not complete before it. Otherwise a repeated join without
-//! its departure would leave an occupant that has no session.
+//! Retransmitted presence for a room is a special case. The room responds to every copy, because it keeps no record of
+//! its responses that a duplicate could wait on. A copy that a newer presence has superseded is skipped, and the newer
+//! presence is not acked before it. Otherwise a join could be retransmitted without the departure that followed it,
+//! which would leave an occupant that has no session.
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use vesta_engine::extension::EventKind;
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::ports::{OutcomeUnknown, RoutingPorts, SessionPorts};
 use vesta_engine::submission::Step;
-use vesta_engine::{Account, DomainKind, Session, SessionChange, SessionKey, Slot};
+use vesta_engine::{Account, DomainKind, Engine, Session, SessionChange, SessionKey, Slot};
 use vesta_telemetry::{AttributeValue, Span};
 use vesta_wire::attach::{AnnounceOutcome, BoundSession, EndReason, RequestId, StreamDetails, ToManager};
 use vesta_wire::forward::IngressId;
@@ -30,6 +31,7 @@ use crate::shard::delivery::UnconfirmedStanza;
 use crate::shard::failover::{ExpiryAction, FailoverEvent, make_resumable_command};
 use crate::shard::state::{COMMIT_DELAY, Command, Outcome};
 
+/// Runs the handler of one of an account's events.
 pub async fn process_event(leader: &Arc<ShardLeader>, account: &mut Account, work: AccountEvent) {
     match work {
         AccountEvent::Outbound { ingress, stanza, guard } => {
@@ -50,11 +52,14 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
         // `process_event` handles these.
         AccountEvent::Outbound { .. } | AccountEvent::Inbound(_) | AccountEvent::WriteCompleted(_) => {}
         AccountEvent::Rejected { session, answer, guard } => {
-            let is_answered = |answer: &Arc<Envelope>| leader.deliver(&[session], answer, &guard);
-            // If the answer cannot be delivered, the leadership has ended, and the frame is retransmitted.
-            if answer.as_ref().is_none_or(is_answered) {
-                guard.mark_done();
+            if let Some(answer) = &answer {
+                let is_leading = leader.deliver(&[session], answer, &guard);
+                if !is_leading {
+                    // The guard is dropped unfinished, so the manager retransmits the frame to the next leader.
+                    return;
+                }
             }
+            guard.mark_done();
         }
         // The manager has repeated the request over a newer link, and may already have the answer.
         AccountEvent::Bind { manager, .. } if !leader.router.managers.is_newest_link(&manager) => {}
@@ -72,13 +77,8 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
         AccountEvent::Bind { manager, request, resource, stream, details, trace } => {
             let span = Span::child_of(trace);
             let bound = process_bind(leader, account, &manager, resource, stream, *details).await;
-            if let Ok(Some(session)) = &bound
-                && !leader.router.inspection.is_probe(&session.jid)
-            {
-                engine.settings().emit(EventKind::Login, || {
-                    vec![("account", account.jid.to_string()), ("session", session.jid.to_string())]
-                });
-                leader.router.inspection.usage.count_login(leader.shard, &account.jid);
+            if let Ok(Some(session)) = &bound {
+                report_login(leader, &engine, &account.jid, session);
             }
             let shard = ("vesta.shard", AttributeValue::Number(leader.shard.0.into()));
             span.end("bind", bound.as_ref().err().map(|error| error.condition.name()), &[shard]);
@@ -119,7 +119,8 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
         AccountEvent::LostSessionAnnounced { session, manager } => {
             // Notify the contacts first: until the manager gets an answer, it announces the session to every new
             // leader.
-            if notify_contacts_of_session_end(leader, account, &session).await {
+            let is_notified = notify_contacts_of_session_end(leader, account, &session).await;
+            if is_notified {
                 let SessionKey { number, epoch } = session.key;
                 let session = SessionId { shard: leader.shard, number };
                 manager.send(ToManager::Announced { session, epoch: Epoch(epoch), outcome: AnnounceOutcome::Unknown });
@@ -132,12 +133,14 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
             let action =
                 if reported_by.is_some() { Some(ExpiryAction::End) } else { leader.failover.expiry_action(key) };
             match action {
-                // A session that cannot hibernate ends in the next arm.
-                Some(ExpiryAction::Hibernate)
-                    if leader.failover.begin_hibernation(key) || leader.delivery.is_hibernating(key) => {}
-                Some(ExpiryAction::End | ExpiryAction::Hibernate) => {
-                    process_stream_ended(leader, &account.jid, key, reason, reported_by).await
+                Some(ExpiryAction::Hibernate) => {
+                    let has_begun = leader.failover.begin_hibernation(key);
+                    // A session that cannot hibernate ends.
+                    if !has_begun && !leader.delivery.is_hibernating(key) {
+                        process_stream_ended(leader, &account.jid, key, reason, reported_by).await;
+                    }
                 }
+                Some(ExpiryAction::End) => process_stream_ended(leader, &account.jid, key, reason, reported_by).await,
                 Some(ExpiryAction::Detach) => leader.failover.detach(&account.jid, key).await,
                 None => {}
             }
@@ -174,6 +177,18 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
     }
 }
 
+/// Emits the login event and counts the login, unless the session belongs to a probe.
+fn report_login(leader: &ShardLeader, engine: &Engine, account: &BareJid, session: &BoundSession) {
+    if leader.router.inspection.is_probe(&session.jid) {
+        return;
+    }
+    engine
+        .settings()
+        .emit(EventKind::Login, || vec![("account", account.to_string()), ("session", session.jid.to_string())]);
+    leader.router.inspection.usage.count_login(leader.shard, account);
+}
+
+/// Handles the failover work that must be ordered with the account's stanzas.
 async fn process_failover(leader: &Arc<ShardLeader>, account: &mut Account, event: FailoverEvent) {
     let engine = leader.router.engine();
     let failover = &leader.failover;
@@ -214,6 +229,8 @@ async fn process_failover(leader: &Arc<ShardLeader>, account: &mut Account, even
     }
 }
 
+/// Handles a stanza from one of the account's own sessions. Returning without `mark_done` leaves the client's frame
+/// unacked.
 async fn process_outbound(
     leader: &Arc<ShardLeader>,
     account: &mut Account,
@@ -226,10 +243,13 @@ async fn process_outbound(
     if leader.failover.is_invalidated(key) {
         return;
     }
-    if leader.is_write_behind_change(key, &stanza) && !Box::pin(leader.commit_changes()).await {
-        return;
+    if leader.is_write_behind_change(key, &stanza) {
+        let is_committed = Box::pin(leader.commit_changes()).await;
+        if !is_committed {
+            return;
+        }
     }
-    // The session has ended meanwhile.
+    // If the session has ended meanwhile, its stanza is dropped.
     let Some(session) = leader.state.session(key) else { return guard.mark_done() };
     if stanza.flags.has(Flags::MAYBE_APPLIED) {
         leader.delivery.mark_replayed(key, ingress.sequence);
@@ -247,6 +267,8 @@ async fn process_outbound(
     }
 }
 
+/// Handles a stanza addressed to the account. Before the engine sees it, the stanza may be deferred, dropped as a
+/// duplicate, or refused because its recipient is behind.
 async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, routed: RoutedStanza) {
     if !leader.router.engine().routes().is_local(account.jid.domain()) {
         return leader.as_federation_leadership().send(&account.jid, routed);
@@ -256,10 +278,11 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
         leader.failover.bounce_reordered(&account.jid, &stanza);
         return guard.mark_done();
     }
-    if stanza.to.as_ref().is_some_and(|to| leader.ends_uncommitted_presence(to, &stanza))
-        && !Box::pin(leader.commit_changes()).await
-    {
-        return leader.forward_to_next_leader(AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard }));
+    if stanza.to.as_ref().is_some_and(|to| leader.ends_uncommitted_presence(to, &stanza)) {
+        let is_committed = Box::pin(leader.commit_changes()).await;
+        if !is_committed {
+            return leader.forward_to_next_leader(AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard }));
+        }
     }
     if leader.is_early_probe(&account.jid, &stanza) {
         let probe = Envelope { flags: stanza.flags | Flags::MAYBE_APPLIED, ..Arc::unwrap_or_clone(stanza) };
@@ -276,10 +299,11 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
         // copy.
         match stanza.unstored_dedup_key() {
             Some(key) => ports.await_unlogged(&account.jid, key),
-            None => ports
-                .sessions(&account.jid)
-                .iter()
-                .for_each(|it| leader.delivery.join_guard_to_last_stanza(it.key.number, &guard)),
+            None => {
+                for session in ports.sessions(&account.jid) {
+                    leader.delivery.join_guard_to_last_stanza(session.key.number, &guard);
+                }
+            }
         }
         ports.finish();
         return guard.mark_done();
@@ -298,7 +322,8 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
     }
     leader.router.engine().handle_inbound(account, stanza.clone(), &ports).await;
     let is_stored = ports.is_stored() && !is_presence_to_entity(leader, &account.jid, &stanza);
-    if !ports.finish() {
+    let is_leading = ports.finish();
+    if !is_leading {
         return leader.forward_to_next_leader(AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard }));
     }
     // The engine deduplicates the stanzas that it has stored or queued. A command that repeats a bounced message must
@@ -312,7 +337,7 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
     guard.mark_done();
 }
 
-/// Whether a stanza is a duplicate, or has been superseded.
+/// Whether this leader has already handled this frame's stanza, or a later one with the same deduplication key.
 fn is_duplicate_or_superseded(
     leader: &ShardLeader,
     account: &BareJid,
@@ -379,10 +404,12 @@ async fn process_bind(
         login_data: leader.router.replicable_login(details.login_description),
         sessions_max: limits.sessions,
     };
-    match propose_bind(leader, &account.jid, command, limits.newest_login_wins == Some(true)).await {
+    let newest_login_wins = limits.newest_login_wins == Some(true);
+    match propose_bind(leader, &account.jid, command, newest_login_wins).await {
         Ok(Outcome::Bound { session: key, replaced_session }) => {
             leader.delivery.on_bound(key, manager.clone());
             if let Some(replaced_session) = replaced_session {
+                // A replaced session's stream is closed with `conflict`, so no error is given.
                 leader.handle_departed_session(replaced_session, None);
             }
             leader.router.metrics.sessions_bound.inc();
@@ -411,10 +438,14 @@ async fn propose_bind(
     bind: Command,
     newest_login_wins: bool,
 ) -> Result<Outcome, OutcomeUnknown> {
+    // This repeats, because an account has more than one session too many if its limit was lowered.
     loop {
         let outcome = leader.state.propose(bind.clone()).await?;
-        // An account has more than one session too many if its limit was lowered.
-        if outcome != Outcome::TooManySessions || !leader.evict_session(account, newest_login_wins).await? {
+        if outcome != Outcome::TooManySessions {
+            return Ok(outcome);
+        }
+        let has_evicted = leader.evict_session(account, newest_login_wins).await?;
+        if !has_evicted {
             return Ok(outcome);
         }
     }
@@ -429,9 +460,10 @@ async fn process_stream_ended(
     reported_by: Option<(Arc<ManagerHandle>, Sequence)>,
 ) {
     let command = Command::End { key };
-    // The client is gone, so a busy router can defer the `End` command and batch it into the shard's next Raft entry.
-    // The account's queue keeps running meanwhile.
-    if reported_by.is_none() || !leader.state.group.is_busy() {
+    // If the manager has reported the end, the client is gone. A busy router can then defer the `End` command and batch
+    // it into the shard's next Raft entry. The account's queue keeps running meanwhile.
+    let may_defer = reported_by.is_some() && leader.state.group.is_busy();
+    if !may_defer {
         let outcome = leader.state.propose(command).await;
         return finish_stream(leader, account, key, reason, reported_by, outcome);
     }
@@ -466,7 +498,8 @@ fn finish_stream(
     }
     if let Some((manager, sequence)) = reported_by {
         let session = SessionId { shard: leader.shard, number: key.number };
-        manager.queue_accepted_ack(session, Epoch(key.epoch), sequence, 0);
+        let uncommitted_count = 0;
+        manager.queue_accepted_ack(session, Epoch(key.epoch), sequence, uncommitted_count);
     }
 }
 
@@ -513,23 +546,23 @@ async fn reroute_undelivered(
         .enumerate()
         .filter(|(_, it)| it.kind != StanzaType::Message(MessageType::Groupchat));
     let (indexes, messages): (Vec<_>, Vec<_>) = messages.unzip();
-    let withdrawn = Vec::from_iter(leader.find_withdrawn(account, &messages).await.into_iter().map(|it| indexes[it]));
-    for (index, UnconfirmedStanza { stanza, guard, other_recipient_count: other_holders }) in
-        undelivered.into_iter().enumerate()
-    {
+    let withdrawn_positions = leader.find_withdrawn(account, &messages).await;
+    let withdrawn = Vec::from_iter(withdrawn_positions.into_iter().map(|position| indexes[position]));
+
+    for (index, UnconfirmedStanza { stanza, guard, other_recipient_count }) in undelivered.into_iter().enumerate() {
         if withdrawn.contains(&index) || leader.drain.has_stored(&stanza) {
             guard.mark_done();
             continue;
         }
         let ports = ShardPorts::for_stanza(leader, &guard, None);
         // Flag the stanza as a possible duplicate, because a partitioned earlier leader may forward it too.
-        let returned = Undelivered { stanza: with_duplicate_flag(stanza.clone()), is_only: other_holders == 0 };
+        let returned = Undelivered { stanza: with_duplicate_flag(stanza.clone()), is_only: other_recipient_count == 0 };
         leader.router.engine().handle_undelivered(account, returned, &ports).await;
         if ports.finish() {
             leader.drain.record_stored(&stanza);
             guard.mark_done();
         } else {
-            let undelivered = vec![UnconfirmedStanza { stanza, guard, other_recipient_count: other_holders }];
+            let undelivered = vec![UnconfirmedStanza { stanza, guard, other_recipient_count }];
             leader.forward_to_next_leader(AccountEvent::SessionDeparted { session: session.clone(), undelivered });
         }
     }

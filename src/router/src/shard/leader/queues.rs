@@ -113,9 +113,7 @@ impl AccountQueues {
         let slot = match queues_by_account.get_mut(jid.bare_str()) {
             Some(slot) => slot,
             None => {
-                let account = offline_cache.take(jid.bare_str());
-                CACHE_METRICS.hits.inc_by(account.is_some().into());
-                let slot = AccountQueue { is_cache_miss: account.is_none(), account, ..AccountQueue::default() };
+                let slot = AccountQueue::take_from_cache(offline_cache, jid);
                 queues_by_account.entry(jid.to_bare()).or_insert(slot)
             }
         };
@@ -130,18 +128,13 @@ impl AccountQueues {
         {
             return PushOutcome::Full(Box::new(work));
         }
-        if work.has_top_priority() {
-            slot.queued_events.push_front(work)
-        } else if work.has_high_priority() {
-            slot.insert_behind_priority_events(work);
-        } else {
-            slot.queued_events.push_back(work)
-        }
+        slot.insert_by_priority(work);
         PushOutcome::Queued
     }
 
-    /// The next event for the task that runs the account's events. After `None` that task is done, and the account's
-    /// caches move to the offline cache unless they are in use or `keep` returns `true`.
+    /// The next event for the task that runs the account's events. `None` means that the task is done, and this call
+    /// has taken the caches out of `account`. They move to the offline cache, unless they are in use or `keep` returns
+    /// `true`.
     pub fn next_step(
         &self,
         jid: &BareJid,
@@ -187,7 +180,7 @@ impl AccountQueues {
         if inner.phase == LeadershipPhase::Ended {
             return Vec::new();
         }
-        // The quorum came back in time.
+        // The suspension's timer has fired, but the quorum came back in time.
         if phase == LeadershipPhase::SuspendedTooLong && inner.phase != LeadershipPhase::Suspended {
             return Vec::new();
         }
@@ -232,7 +225,9 @@ impl AccountQueues {
     /// Drops the caches of offline accounts now, and those of the other accounts when they go offline.
     pub fn clear_cache(&self) {
         let mut inner = self.inner.lock();
-        inner.queues_by_account.values_mut().for_each(|slot| slot.is_stale = true);
+        for slot in inner.queues_by_account.values_mut() {
+            slot.is_stale = true;
+        }
         let cached = inner.offline_cache.take_all();
         // Freeing thousands of accounts must not block the shard's events.
         drop(inner);
@@ -263,7 +258,8 @@ impl AccountQueues {
 }
 
 impl Inner {
-    /// Removes the queue of an idle account without sessions, and moves its caches to the offline cache.
+    /// Removes the queue of an idle account without sessions, and moves its caches to the offline cache. Stale caches
+    /// are dropped instead.
     fn move_to_offline_cache(&mut self, jid: &BareJid) {
         if let Some(AccountQueue { account: Some(account), is_stale: false, is_cache_miss, .. }) =
             self.queues_by_account.remove(jid)
@@ -290,6 +286,25 @@ impl LeadershipPhase {
 }
 
 impl AccountQueue {
+    /// An empty queue for an account. It takes the account's caches out of the offline cache, if they are there.
+    fn take_from_cache(offline_cache: &mut OfflineAccountCache, jid: &Jid) -> Self {
+        let account = offline_cache.take(jid.bare_str());
+        CACHE_METRICS.hits.inc_by(account.is_some().into());
+        Self { is_cache_miss: account.is_none(), account, ..Self::default() }
+    }
+
+    /// Queues an event: first if it has top priority, behind the other priority events if it has high priority, and
+    /// otherwise last.
+    fn insert_by_priority(&mut self, work: AccountEvent) {
+        if work.has_top_priority() {
+            self.queued_events.push_front(work);
+        } else if work.has_high_priority() {
+            self.insert_behind_priority_events(work);
+        } else {
+            self.queued_events.push_back(work);
+        }
+    }
+
     fn insert_behind_priority_events(&mut self, work: AccountEvent) {
         let ahead = self.queued_events.iter().take_while(|it| it.has_top_priority() || it.has_high_priority()).count();
         self.queued_events.insert(ahead, work);
@@ -321,6 +336,7 @@ impl AccountQueue {
         self.queued_events.remove(at)
     }
 
+    /// Marks the queue as running, and lends its caches to the task that runs it.
     fn start_processing(&mut self, jid: &Jid) -> Box<Account> {
         self.is_running = true;
         self.account.take().unwrap_or_else(|| Box::new(Account::new(jid.to_bare())))
@@ -339,19 +355,22 @@ pub fn run_inline<F: Future<Output = ()> + Unpin>(mut future: F) -> Option<F> {
 }
 
 /// Counts one level of nested `run_inline` calls, and restores the depth on drop, also after a panic.
-struct NestingGuard(u32);
+struct NestingGuard {
+    outer_depth: u32,
+}
 
 impl NestingGuard {
+    /// Enters one more level. Returns `None` if the calls are already nested too deeply.
     fn enter() -> Option<Self> {
         let depth = NESTING_DEPTH.get();
         NESTING_DEPTH.set((depth + 1).min(INLINE_RUN_DEPTH_MAX));
-        (depth < INLINE_RUN_DEPTH_MAX).then_some(Self(depth))
+        (depth < INLINE_RUN_DEPTH_MAX).then_some(Self { outer_depth: depth })
     }
 }
 
 impl Drop for NestingGuard {
     fn drop(&mut self) {
-        NESTING_DEPTH.set(self.0);
+        NESTING_DEPTH.set(self.outer_depth);
     }
 }
 

@@ -23,12 +23,15 @@ use crate::routing::{AckGuard, RouterCore};
 use crate::shard::state::Command;
 use crate::time_slice::TimeSlice;
 
+/// The pipeline of each entity that has steps to run, or whose commit has failed.
 #[derive(Default)]
 pub(super) struct Pipelines(Mutex<HashMap<BareJid, Pipeline>>);
 
 #[derive(Default)]
 struct Pipeline {
+    /// The changes that have been proposed but not yet committed, oldest first.
     uncommitted: VecDeque<RecordChange>,
+    /// The steps that have not started, in the order in which they must run.
     steps: VecDeque<Step>,
     /// Whether the leadership has ended before a commit. The event in progress must then send nothing either.
     has_failed: bool,
@@ -51,8 +54,10 @@ impl ShardLeader {
         records.into_iter().collect()
     }
 
-    /// Proposes changes to an entity's records. Waits for the commit only if nobody would retransmit the event, or if
-    /// the entity may have no committed record, because the entity's cache and its removal depend on having one.
+    /// Proposes changes to an entity's records, and usually returns before they are committed.
+    ///
+    /// It waits for the commit in two cases. One is that nobody would retransmit the event. The other is that the
+    /// entity may have no committed record, because the entity's cache and its removal depend on having one.
     pub(super) async fn change_records(
         self: &Arc<Self>,
         entity: &BareJid,
@@ -62,11 +67,12 @@ impl ShardLeader {
         // `None` if the entity has no pipeline.
         let pending_removals = self.pipelines.0.lock().get(entity).map(|it| count_removals(&it.uncommitted));
         let committed_count = self.state.read(|state| state.entities().record_count(entity));
+        let has_pipeline = pending_removals.is_some();
         let may_be_empty = committed_count <= pending_removals.unwrap_or(0) + count_removals(&changes);
         let must_wait = may_be_empty || !guard.is_awaited() || self.router.config.is_single_node();
         let command = Command::ChangeRecords { entity: entity.clone(), changes: changes.clone() };
         let committed = self.state.propose_within(Duration::ZERO, command).await;
-        if must_wait && pending_removals.is_none() {
+        if must_wait && !has_pipeline {
             return committed.await.map(drop);
         }
         let guard = guard.clone();
@@ -75,7 +81,7 @@ impl ShardLeader {
         let step = async move {
             committed.await?;
             guard.mark_done();
-            // Usually nobody waits.
+            // The receiver is gone unless the caller waits for the commit.
             let _ = sender.send(());
             Ok(count)
         };
@@ -125,6 +131,7 @@ impl ShardLeader {
         }
     }
 
+    /// Runs an entity's steps one after another, until its pipeline is empty.
     async fn run_steps(self: Arc<Self>, entity: BareJid) {
         let mut outcome = Ok(0);
         let mut slice = TimeSlice::default();
@@ -141,7 +148,8 @@ impl ShardLeader {
     fn next_step(&self, entity: &BareJid, previous: Result<usize, OutcomeUnknown>) -> Option<Step> {
         let mut pipelines = self.pipelines.0.lock();
         let pipeline = pipelines.get_mut(entity)?;
-        pipeline.uncommitted.drain(..previous.unwrap_or(0));
+        let committed_count = previous.unwrap_or(0);
+        pipeline.uncommitted.drain(..committed_count);
         pipeline.has_failed = previous.is_err();
         let step = pipeline.steps.pop_front();
         if step.is_none() && !pipeline.has_failed {

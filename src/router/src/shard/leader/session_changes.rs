@@ -27,21 +27,17 @@ use crate::shard::state::{COMMIT_DELAY, Command};
 const RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl ShardLeader {
-    /// Returns the changed session, if it exists. Waits for the commit, unless the session's own `frame` would repeat
-    /// the change.
+    /// Applies a change to a session, and returns the changed session if it exists.
+    ///
+    /// `frame` is the session's own frame that caused the change. If that frame can be held unaccepted, the manager
+    /// would retransmit it to a new leader, so this function returns before the commit. Otherwise it waits for it.
     pub(super) async fn change_session(
         self: &Arc<Self>,
         key: SessionKey,
         change: SessionChange,
         frame: Option<Sequence>,
     ) -> Result<Option<Arc<Session>>, OutcomeUnknown> {
-        // The commit may be deferred only if the frame stays unaccepted until then, which `await_commit` arranges.
-        let held_frame = match frame {
-            Some(sequence) if !self.router.config.is_single_node() && self.delivery.await_commit(key, sequence) => {
-                Some(sequence)
-            }
-            _ => None,
-        };
+        let held_frame = self.hold_frame_until_commit(key, frame);
         let delay = if held_frame.is_some() { COMMIT_DELAY } else { Duration::ZERO };
         let committed = self.state.propose_within(delay, Command::Change { key, change: change.clone() }).await;
         let held_frame = if self.state.leadership_ended.is_cancelled() { None } else { held_frame };
@@ -68,8 +64,19 @@ impl ShardLeader {
         Ok(changed)
     }
 
+    /// Keeps a session's frame unaccepted until its change is committed. Returns the frame if it is now held, and
+    /// `None` if the commit must not be deferred.
+    fn hold_frame_until_commit(&self, key: SessionKey, frame: Option<Sequence>) -> Option<Sequence> {
+        let sequence = frame?;
+        if self.router.config.is_single_node() {
+            return None;
+        }
+        let is_held = self.delivery.await_commit(key, sequence);
+        is_held.then_some(sequence)
+    }
+
     /// Whether a client's stanza must wait for the commit, because a new leader would repeat its write over a newer
-    /// one. Messages are deduplicated.
+    /// one. A message need not wait, because a repeated message is deduplicated.
     pub(super) fn is_write_behind_change(&self, key: SessionKey, stanza: &Envelope) -> bool {
         let is_write = match stanza.kind {
             StanzaType::Iq(IqType::Set) => !self.router.engine().stores_nothing(stanza),
@@ -98,7 +105,7 @@ impl ShardLeader {
     /// Commits the deferred changes. Returns `false` if the leadership has ended.
     pub(super) async fn commit_changes(&self) -> bool {
         let outcome = self.state.leadership_ended.run_until_cancelled(self.state.group.flush()).await;
-        // Let their frames be accepted first.
+        // Yield, so that the tasks that wait for this commit can accept their frames first.
         tokio::task::yield_now().await;
         outcome == Some(Ok(())) && !self.state.leadership_ended.is_cancelled()
     }
@@ -123,14 +130,15 @@ impl ShardLeader {
         self.may_lack_changes(&account.to_bare())
     }
 
-    /// Whether a stanza is a probe that must be answered later. A wrong answer would stay, because contacts drop a
-    /// retransmitted presence.
+    /// Whether a stanza is a presence probe that must be answered later, because this leader may lack the account's
+    /// latest presence. Contacts drop a retransmitted presence, so they would keep an outdated answer.
     pub(super) fn is_early_probe(&self, account: &BareJid, stanza: &Envelope) -> bool {
         stanza.kind == StanzaType::Presence(PresenceType::Probe)
             && !self.router.config.is_single_node()
             && self.may_lack_changes(account)
     }
 
+    /// Whether one of the account's attached sessions has frames that its manager has yet to retransmit.
     fn may_lack_changes(&self, account: &BareJid) -> bool {
         let attached: Vec<_> = self.state.read(|state| {
             let records = state.records_of_account(account).filter(|it| it.resumption_if_detached_or_lost().is_none());

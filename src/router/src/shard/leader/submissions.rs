@@ -8,6 +8,7 @@ use tokio::sync::oneshot;
 use vesta_engine::Account;
 use vesta_engine::ports::OutcomeUnknown;
 use vesta_engine::submission::{self, Step};
+use vesta_wire::forward::IngressId;
 use vesta_wire::peers::peer_ingress_id;
 use vesta_xmpp::Envelope;
 use vesta_xmpp::hash::digest128;
@@ -16,24 +17,48 @@ use super::frames::with_dedup_key;
 use super::{ShardLeader, ShardPorts};
 use crate::routing::{AckGuard, AdminReply, BounceSlot, RoutedStanza};
 
-/// Longer than the default `storage.retry_timeout`, and shorter than a router waits for another one's answer.
+/// How long a step may take. This is longer than the default `storage.retry_timeout`, and shorter than the time for
+/// which a router waits for another router's answer.
 const STEP_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// Starts a step, and replies when its work is complete. Returns the stanza that the caller must process as an inbound
-/// one.
+/// Starts a step, and replies to the command when the step's work is complete.
+///
+/// `Step::RecordSent` runs here and returns `None`. Any other step returns the stanza, which the caller must process as
+/// an inbound one.
 pub(super) async fn start_step(
     leader: &Arc<ShardLeader>,
     account: &mut Account,
     (step, message): (Step, Envelope),
     reply: AdminReply,
 ) -> Option<RoutedStanza> {
-    let id = message.id.as_deref().unwrap_or_default();
-    // The ingress id derives from the message's id, so that a repeated submission is deduplicated.
-    let ingress = peer_ingress_id(digest128(&[b"submission", id.as_bytes()]) as u64, 1);
+    let ingress = ingress_id_of(&message);
     let stanza = with_dedup_key(&leader.router, Arc::new(message), ingress);
     let (done, completion) = oneshot::channel();
     let slot = Arc::new(BounceSlot::new(stanza.clone()));
     let guard = AckGuard::for_command(leader, done, slot.clone());
+    spawn_reply(leader, completion, slot, reply);
+    let Step::RecordSent { is_archived } = step else {
+        return Some(RoutedStanza { stanza, ingress: Some(ingress), guard });
+    };
+    let ports = ShardPorts::for_stanza(leader, &guard, Some(ingress));
+    leader.router.engine().record_sent(account, &stanza, is_archived, &ports).await;
+    if ports.finish() {
+        guard.mark_done();
+    }
+    None
+}
+
+/// Derives the ingress id from the message's id, so that a repeated submission is deduplicated.
+fn ingress_id_of(message: &Envelope) -> IngressId {
+    let id = message.id.as_deref().unwrap_or_default();
+    let digest = digest128(&[b"submission", id.as_bytes()]) as u64;
+    let sequence = 1;
+    peer_ingress_id(digest, sequence)
+}
+
+/// Spawns a task that waits for `completion`, and then replies with the refusal that `slot` has received, if any. If
+/// the step times out or the leadership ends, the reply says that the outcome is unknown.
+fn spawn_reply(leader: &Arc<ShardLeader>, completion: oneshot::Receiver<()>, slot: Arc<BounceSlot>, reply: AdminReply) {
     let ended = leader.state.leadership_ended.clone();
     leader.spawn(async move {
         let completed = ended.run_until_cancelled(tokio::time::timeout(STEP_TIMEOUT, completion)).await;
@@ -44,16 +69,7 @@ pub(super) async fn start_step(
         } else {
             Err(OutcomeUnknown.into())
         };
-        // The command's router may have died.
+        // Sending fails if the command's router has died, and then nobody needs the reply.
         let _ = reply.send(outcome.map_err(|error| crate::routing::to_administration_error(error, None)));
     });
-    let Step::RecordSent { is_archived } = step else {
-        return Some(RoutedStanza { stanza, ingress: Some(ingress), guard });
-    };
-    let ports = ShardPorts::for_stanza(leader, &guard, Some(ingress));
-    leader.router.engine().record_sent(account, &stanza, is_archived, &ports).await;
-    if ports.finish() {
-        guard.mark_done();
-    }
-    None
 }

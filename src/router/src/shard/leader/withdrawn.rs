@@ -9,10 +9,11 @@ use vesta_xmpp::{Envelope, Flags, PresenceType, StanzaType};
 
 use super::{ShardLeader, ShardPorts};
 
-/// A resumption must succeed while the database hangs.
+/// Limits the database check, so that a resumption succeeds even while the database hangs.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 impl ShardLeader {
+    /// The indexes of the `stanzas` that have been retracted or deleted. Empty if the check times out.
     /// See [`Engine::find_withdrawn`](vesta_engine::Engine::find_withdrawn).
     pub(super) async fn find_withdrawn(
         self: &Arc<Self>,
@@ -42,7 +43,11 @@ impl ShardLeader {
 fn presence_of_departed(stanzas: &[Arc<Envelope>]) -> Vec<usize> {
     let mut departed = BTreeSet::new();
     let mut indexes = Vec::new();
-    for (index, stanza) in stanzas.iter().enumerate().rev().filter(|(_, it)| !it.flags.has(Flags::JOIN_RESPONSE)) {
+    // Go from the newest stanza to the oldest, so that `departed` holds the senders that went offline later.
+    for (index, stanza) in stanzas.iter().enumerate().rev() {
+        if stanza.flags.has(Flags::JOIN_RESPONSE) {
+            continue;
+        }
         match stanza.kind {
             StanzaType::Presence(PresenceType::Unavailable) => {
                 departed.insert(&stanza.from);

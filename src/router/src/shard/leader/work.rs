@@ -17,14 +17,11 @@ use crate::routing::{AckGuard, RoutedStanza};
 use crate::shard::delivery::UnconfirmedStanza;
 use crate::shard::failover::FailoverEvent;
 
+/// One unit of work in an account's queue. The leader processes an account's events one at a time.
 #[derive(Debug)]
 pub enum AccountEvent {
     /// A stanza from a session's client.
-    Outbound {
-        ingress: IngressId,
-        stanza: Arc<Envelope>,
-        guard: AckGuard,
-    },
+    Outbound { ingress: IngressId, stanza: Arc<Envelope>, guard: AckGuard },
     /// A client sent an invalid stanza, or one that a rule or plug-in has stopped.
     Rejected {
         session: SessionKey,
@@ -34,13 +31,14 @@ pub enum AccountEvent {
     },
     /// A module's timer has expired.
     Timer(u64),
+    /// An event that the `failover` layer handles, such as a resumption.
     Failover(FailoverEvent),
     /// A stanza for the account.
     Inbound(RoutedStanza),
     /// A feed message for the modules that watch the account.
     FeedWatched {
         stanza: Arc<Envelope>,
-        /// Without a permit, the sender waits for the event.
+        /// Either a permit, or the ack guard that makes the sender wait until the event is processed.
         permit: Result<OwnedSemaphorePermit, AckGuard>,
     },
     /// A session's client leaves an ack request unanswered.
@@ -72,10 +70,7 @@ pub enum AccountEvent {
         guard: AckGuard,
     },
     /// A manager announces a session that quorum recovery has lost. Its contacts are told first, then the manager.
-    LostSessionAnnounced {
-        session: Arc<Session>,
-        manager: Arc<ManagerHandle>,
-    },
+    LostSessionAnnounced { session: Arc<Session>, manager: Arc<ManagerHandle> },
     /// The session with this number is behind, and its catch-up can continue.
     CatchUp(u64),
     /// A flush of offline messages can continue.
@@ -90,27 +85,13 @@ pub enum AccountEvent {
         reported_by: Option<(Arc<ManagerHandle>, Sequence)>,
     },
     /// A session must end with an error.
-    Close {
-        session_number: u64,
-        epoch: Epoch,
-        error: StreamError,
-    },
+    Close { session_number: u64, epoch: Epoch, error: StreamError },
     /// A session has ended. Its contacts are notified, and its undelivered stanzas are rerouted.
-    SessionDeparted {
-        session: Arc<Session>,
-        undelivered: Vec<UnconfirmedStanza>,
-    },
+    SessionDeparted { session: Arc<Session>, undelivered: Vec<UnconfirmedStanza> },
     /// An administrator's command for the account.
-    Administer {
-        command: AdminCommand,
-        reply: crate::routing::AdminReply,
-    },
+    Administer { command: AdminCommand, reply: crate::routing::AdminReply },
     /// In-band registration before authentication.
-    Register {
-        manager: Arc<ManagerHandle>,
-        request: RequestId,
-        stanza: Arc<Envelope>,
-    },
+    Register { manager: Arc<ManagerHandle>, request: RequestId, stanza: Arc<Envelope> },
 }
 
 impl AccountEvent {
@@ -155,7 +136,7 @@ impl AccountEvent {
     /// Whether this event is queued ahead of ordinary events.
     pub fn has_high_priority(&self) -> bool {
         match self {
-            // Other events wait for a retransmitted frame.
+            // A frame that is retransmitted to a new leader goes first, because the account's other events wait for it.
             AccountEvent::Outbound { stanza, .. } => stanza.flags.has(Flags::MAYBE_APPLIED),
             other => matches!(other, AccountEvent::WriteCompleted(_)),
         }

@@ -58,15 +58,16 @@ impl ShardLeader {
     /// Waits until no write of an earlier leader can still arrive. A distributed store also needs a fence for each
     /// account's messages.
     pub async fn fence_earlier_leaders(&self) -> Result<(), StoreError> {
-        if !self.router.config.is_single_node() && !self.store_writes.has_fenced_earlier_leaders.load(Ordering::Acquire)
-        {
+        let is_clustered = !self.router.config.is_single_node();
+        if is_clustered && !self.store_writes.has_fenced_earlier_leaders.load(Ordering::Acquire) {
             self.router.store.advance_fence(self.state.fence).await?;
             self.store_writes.has_fenced_earlier_leaders.store(true, Ordering::Release);
         }
         Ok(())
     }
 
-    /// Submits changes to the store.
+    /// Submits changes to the store. When the write completes, `continuation` returns to the account's queue as
+    /// `AccountEvent::WriteCompleted`.
     pub fn store_messages(
         self: &Arc<Self>,
         account: &BareJid,
@@ -75,12 +76,7 @@ impl ShardLeader {
         ingress: Option<IngressId>,
         guard: &AckGuard,
     ) {
-        let sender = self.store_writes.completions.get_or_init(|| {
-            let (sender, receiver) = mpsc::unbounded_channel();
-            self.spawn(queue_completed_writes(self.clone(), receiver));
-            sender
-        });
-        let sender = sender.clone();
+        let sender = self.start_completion_task_once();
         // Weak, so that the store does not keep an ended leadership alive.
         let leader = Arc::downgrade(self);
         let runtime = Handle::current();
@@ -91,15 +87,11 @@ impl ShardLeader {
         let is_deferrable = continuation.is_deferrable();
         let repeatable_changes = self.drain.hides_sessions().then(|| changes.clone());
         let done = move |outcome: Result<(), StoreError>| {
-            let error = outcome.as_ref().err().map(|error| match error {
-                StoreError::Fenced => "fenced",
-                StoreError::Unavailable(_) => "unavailable",
-                StoreError::Broken(_) => "refused",
-            });
+            let error = outcome.as_ref().err().map(error_label);
             span.end("database write", error, &[]);
             let write = Box::new(CompletedWrite { continuation, outcome, ingress, guard });
             let completion = Completion { account: owner, write, repeatable_changes };
-            // The channel is closed once the leadership has ended.
+            // Sending fails once the leadership has ended. The write then goes to the next leader instead.
             if let Err(mpsc::error::SendError(Completion { write, .. })) = sender.send(completion)
                 && let Some(leader) = leader.upgrade()
             {
@@ -113,6 +105,25 @@ impl ShardLeader {
             self.router.store.submit(self.state.fence, account, changes, Box::new(done))
         }
     }
+
+    /// Returns the channel to `queue_completed_writes`. The first call spawns that task.
+    fn start_completion_task_once(self: &Arc<Self>) -> mpsc::UnboundedSender<Completion> {
+        let sender = self.store_writes.completions.get_or_init(|| {
+            let (sender, receiver) = mpsc::unbounded_channel();
+            self.spawn(queue_completed_writes(self.clone(), receiver));
+            sender
+        });
+        sender.clone()
+    }
+}
+
+/// The name of a store error in a tracing span.
+fn error_label(error: &StoreError) -> &'static str {
+    match error {
+        StoreError::Fenced => "fenced",
+        StoreError::Unavailable(_) => "unavailable",
+        StoreError::Broken(_) => "refused",
+    }
 }
 
 /// Queues completed writes until the leadership ends.
@@ -124,6 +135,7 @@ async fn queue_completed_writes(leader: Arc<ShardLeader>, mut receiver: mpsc::Un
         }
         leader.submit_or_refuse(&account, AccountEvent::WriteCompleted(write));
     }
+    // The leadership has ended. Accept no further completions, and pass on those that are still in the channel.
     receiver.close();
     while let Some(Completion { account, write, .. }) = receiver.recv().await {
         leader.submit_or_refuse(&account, AccountEvent::WriteCompleted(write));
@@ -137,8 +149,10 @@ pub async fn process_completed_write(leader: &Arc<ShardLeader>, account: &mut Ac
     let is_fenced = outcome == Err(StoreError::Fenced);
     let ports = ShardPorts::for_stanza(leader, &guard, ingress);
     leader.router.engine().handle_write_completed(account, continuation, outcome, &ports).await;
-    if ports.finish() && !is_fenced {
-        return guard.mark_done();
+    let is_finished = ports.finish();
+    if is_finished && !is_fenced {
+        guard.mark_done();
+        return;
     }
     // The stanza needs a newer leader. Retry it here if it was routed within this process, because no sender would
     // retransmit it.
