@@ -40,9 +40,9 @@ impl EntityRecords {
         let records = self.0.entry(entity.clone()).or_default();
         for RecordChange { name, value } in changes {
             match value {
-                Some(value) => drop(records.insert(name, value)),
-                None => drop(records.remove(&name)),
-            }
+                Some(value) => records.insert(name, value),
+                None => records.remove(&name),
+            };
         }
         if records.is_empty() {
             self.0.remove(&entity);
@@ -76,8 +76,8 @@ impl EntityRecords {
 
     /// The records of a service entity, such as a room's occupants, sorted by name.
     pub fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)> {
-        let records = self.0.get(entity).into_iter().flatten();
-        records.map(|(name, value)| (name.clone(), value.clone())).collect()
+        let Some(records) = self.0.get(entity) else { return Vec::new() };
+        records.iter().map(|(name, value)| (name.clone(), value.clone())).collect()
     }
 
     /// Each service entity, such as a room, with the changes that recreate its replicated state, for snapshots.

@@ -15,6 +15,7 @@ pub struct JidIndex(BTreeMap<String, DomainSessions>);
 pub struct DomainSessions {
     /// The session number of each bound JID.
     numbers: BTreeMap<FullJid, u64>,
+    /// The number of accounts that have at least one session.
     pub account_count: usize,
 }
 
@@ -34,8 +35,9 @@ impl JidIndex {
         }
     }
 
-    /// One domain, or all of them.
+    /// The sessions of the domain `only`, or those of every domain if it is `None`.
     pub fn domains(&self, only: Option<&str>) -> impl Iterator<Item = &DomainSessions> {
+        // The range from a name to itself holds only that domain. The unbounded range holds all domains.
         let bound = only.map_or(Unbounded, Included);
         self.0.range::<str, _>((bound, bound)).map(|(_, sessions)| sessions)
     }

@@ -125,6 +125,7 @@ fn set_login_slot(session: &mut Session, login: &[u8]) {
 }
 
 impl ShardState {
+    /// Applies a committed command. The result depends only on the state and the command, so all replicas agree.
     pub fn apply(&mut self, command: Command) -> Outcome {
         match command {
             Command::Drain => {
@@ -137,19 +138,15 @@ impl ShardState {
                 let sessions_max = sessions_max.map_or(SESSIONS_PER_ACCOUNT_MAX, |limit| limit as usize);
                 self.bind(jid, (manager, stream), at, &login_data, sessions_max)
             }
-            Command::MakeResumable { key, mut resumption } => self.update_record(key, |record| {
-                // Pending redeliveries may have been added since this was proposed.
-                if let Some(before) = record.resumption.take() {
-                    resumption.pending_redelivery_ids = before.pending_redelivery_ids;
-                    resumption.unacked_messages = before.unacked_messages;
-                }
-                record.resumption = Some(Box::new(resumption));
-            }),
+            Command::MakeResumable { key, resumption } => self.make_resumable(key, resumption),
             Command::Detach { key, detached_at: at } => self.update_resumption(key, |resumption| {
+                // A repeated command keeps the earlier time.
                 resumption.detached_at.get_or_insert(at);
             }),
             Command::TrackRedeliveries { redeliveries } => {
-                redeliveries.into_iter().for_each(|redelivery| self.track_redelivery(redelivery));
+                for redelivery in redeliveries {
+                    self.track_redelivery(redelivery);
+                }
                 Outcome::Changed
             }
             Command::SetUnacked { sessions } => {
@@ -185,9 +182,7 @@ impl ShardState {
             Command::End { key } => self.end_session(key),
             Command::ForgetDeparted { keys } => {
                 for key in keys {
-                    if let Some(departed) = self.departed_sessions.remove(&key.number) {
-                        self.departed_by_account.remove(&departed_index_key(&departed));
-                    }
+                    self.forget_departed(key.number);
                 }
                 Outcome::Changed
             }
@@ -202,7 +197,9 @@ impl ShardState {
             }
             Command::Inherit { last_session_number, window_start, records, departed_sessions } => {
                 self.restore_recovered_state(last_session_number, window_start, records);
-                departed_sessions.into_iter().for_each(|departed| self.insert_departed(departed));
+                for departed in departed_sessions {
+                    self.insert_departed(departed);
+                }
                 Outcome::Changed
             }
         }
@@ -213,6 +210,24 @@ impl ShardState {
         Self { entities: EntityRecords::default(), ..self }
     }
 
+    fn make_resumable(&mut self, key: SessionKey, mut resumption: Resumption) -> Outcome {
+        self.update_record(key, |record| {
+            // Keep the redeliveries and unacked messages that may have been added since this command was proposed.
+            if let Some(before) = record.resumption.take() {
+                resumption.pending_redelivery_ids = before.pending_redelivery_ids;
+                resumption.unacked_messages = before.unacked_messages;
+            }
+            record.resumption = Some(Box::new(resumption));
+        })
+    }
+
+    fn forget_departed(&mut self, number: u64) {
+        if let Some(departed) = self.departed_sessions.remove(&number) {
+            self.departed_by_account.remove(&departed_index_key(&departed));
+        }
+    }
+
+    /// Changes a session's record. Returns `Outcome::Unknown` if the session does not exist in this epoch.
     fn update_record(&mut self, key: SessionKey, change: impl FnOnce(&mut ReplicatedSession)) -> Outcome {
         match self.sessions.get_mut(&key.number).filter(|record| record.session.key == key) {
             Some(record) => {
@@ -236,19 +251,22 @@ impl ShardState {
         to_remove.sort_unstable();
         self.update_resumption(key, |resumption| {
             resumption.pending_redelivery_ids.extend(to_add);
-            resumption.pending_redelivery_ids.retain(|entry| to_remove.binary_search(entry).is_err());
+            let is_delivered = |id: &StoredId| to_remove.binary_search(id).is_ok();
+            resumption.pending_redelivery_ids.retain(|id| !is_delivered(id));
             resumption.pending_redelivery_ids.sort_unstable();
             resumption.pending_redelivery_ids.dedup();
         });
     }
 
+    /// Merges a part of an earlier generation's state into this one. Sessions that already exist are kept.
     fn restore_recovered_state(
         &mut self,
         last_session: u64,
         window_start: DedupWindowStart,
         records: Vec<ReplicatedSession>,
     ) {
-        if window_start != DedupWindowStart::default() {
+        let has_window_start = window_start != DedupWindowStart::default();
+        if has_window_start {
             self.dedup_window_start = window_start;
         }
         self.last_session_number = self.last_session_number.max(last_session);
@@ -259,6 +277,7 @@ impl ShardState {
         }
     }
 
+    /// Moves a resumable session to a new stream, and starts its next epoch.
     fn resume(
         &mut self,
         key: SessionKey,
@@ -306,6 +325,7 @@ impl ShardState {
         }
     }
 
+    /// Creates a session for `jid`, unless the account has too many. A session that holds the resource is ended.
     fn bind(
         &mut self,
         jid: FullJid,
@@ -326,7 +346,8 @@ impl ShardState {
             return Outcome::TooManySessions;
         }
         if let Some(key) = replaced_session {
-            self.mark_departed(key.number, true);
+            let was_replaced = true;
+            self.mark_departed(key.number, was_replaced);
         }
         self.last_session_number += 1;
         let key = SessionKey { number: self.last_session_number, epoch: 1 };
@@ -338,8 +359,10 @@ impl ShardState {
 
     fn end_session(&mut self, key: SessionKey) -> Outcome {
         if self.record(key).is_some() {
-            self.mark_departed(key.number, false);
+            let was_replaced = false;
+            self.mark_departed(key.number, was_replaced);
         }
+        // A repeated command finds the session departed already, and gets the same outcome.
         if self.departed_session(key).is_some() { Outcome::Ended } else { Outcome::Unknown }
     }
 
@@ -357,7 +380,8 @@ impl ShardState {
     fn insert(&mut self, record: ReplicatedSession) {
         *self.session_counts_by_manager.entry(record.manager.clone()).or_default() += 1;
         let numbers = self.session_numbers_by_account.entry(record.session.jid.to_bare()).or_default();
-        self.jid_index.insert(&record.session.jid, record.session.key.number, numbers.is_empty());
+        let is_first_of_account = numbers.is_empty();
+        self.jid_index.insert(&record.session.jid, record.session.key.number, is_first_of_account);
         numbers.push(record.session.key.number);
         self.sessions.insert(record.session.key.number, record);
     }
@@ -368,8 +392,9 @@ impl ShardState {
         let account = record.session.jid.bare_str();
         if let Some(numbers) = self.session_numbers_by_account.get_mut(account) {
             numbers.retain(|it| *it != number);
-            self.jid_index.remove(&record.session.jid, numbers.is_empty());
-            if numbers.is_empty() {
+            let is_last_of_account = numbers.is_empty();
+            self.jid_index.remove(&record.session.jid, is_last_of_account);
+            if is_last_of_account {
                 self.session_numbers_by_account.remove(account);
             }
         }
@@ -475,7 +500,9 @@ impl ShardState {
         for record in records {
             state.insert(record);
         }
-        departed.into_iter().for_each(|departed| state.insert_departed(departed));
+        for session in departed {
+            state.insert_departed(session);
+        }
         state
     }
 }

@@ -22,6 +22,7 @@ const SESSIONS_PER_GENERATION: u64 = 1 << 32;
 /// How long a command that no client waits for may be deferred.
 pub const COMMIT_DELAY: Duration = Duration::from_millis(250);
 
+/// Lets Raft apply commands to a [`ShardState`], and take and restore its snapshots.
 #[derive(Debug, Default)]
 pub struct ShardMachine(pub ShardState);
 
@@ -101,11 +102,14 @@ impl ReplicatedState {
         delay: Duration,
         command: Command,
     ) -> impl Future<Output = Result<Outcome, OutcomeUnknown>> + use<> {
-        let reply = self.leadership_ended.run_until_cancelled(self.group.propose_within(delay, command.encode())).await;
+        let proposing = self.group.propose_within(delay, command.encode());
+        // `run_until_cancelled` yields `None` if the leadership ends first, here and below.
+        let pending_reply = self.leadership_ended.run_until_cancelled(proposing).await;
         let this = self.clone();
         async move {
-            let reply = this.leadership_ended.run_until_cancelled(reply.ok_or(OutcomeUnknown)?).await;
-            this.decode_outcome(reply.ok_or(OutcomeUnknown)?)
+            let pending_reply = pending_reply.ok_or(OutcomeUnknown)?;
+            let reply = this.leadership_ended.run_until_cancelled(pending_reply).await.ok_or(OutcomeUnknown)?;
+            this.decode_outcome(reply)
         }
     }
 

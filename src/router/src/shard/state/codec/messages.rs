@@ -62,6 +62,7 @@ pub(super) struct CommandMessage {
     pub(super) kind: Option<CommandKind>,
 }
 
+/// A `Command`. `Command::Change` has one case for each kind of `SessionChange`.
 #[derive(Clone, PartialEq, prost::Oneof)]
 pub(super) enum CommandKind {
     #[prost(message, tag = "1")]
@@ -252,6 +253,7 @@ pub(super) struct SessionSlotMessage {
     pub(super) value: Option<Bytes>,
 }
 
+/// Sets or clears `LEGACY_FLAG_SLOT`, in the form that older routers can read.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct LegacyFlagMessage {
     #[prost(message, optional, tag = "1")]
@@ -330,6 +332,7 @@ pub(super) struct OutcomeMessage {
     pub(super) kind: Option<OutcomeKind>,
 }
 
+/// An `Outcome`. A protobuf `oneof` needs a value in each case, so those without data carry a `bool` that is ignored.
 #[derive(Clone, PartialEq, prost::Oneof)]
 pub(super) enum OutcomeKind {
     #[prost(message, tag = "1")]
@@ -418,8 +421,11 @@ impl From<&DepartedSession> for DepartedSessionMessage {
 impl SessionRecordMessage {
     pub(super) fn decode(self) -> Result<ReplicatedSession, CodecError> {
         let mut slots = Slots::default();
+        // The legacy slot is encoded as a flag. If the flag is set, the slot holds an empty value.
         slots.set(LEGACY_FLAG_SLOT, self.legacy_flag.then(Bytes::new));
-        self.slots.into_iter().for_each(|it| slots.set(Slot(it.slot as u16), it.value));
+        for message in self.slots {
+            slots.set(Slot(message.slot as u16), message.value);
+        }
         let session = Session {
             key: decode_session_key(self.key)?,
             jid: parse_full_jid(&self.jid)?,
@@ -485,7 +491,8 @@ impl AvailablePresenceMessage {
 
 impl From<&AvailablePresence> for AvailablePresenceMessage {
     fn from(available: &AvailablePresence) -> Self {
-        let mut stanza = Vec::with_capacity(available.stanza.content.len() + 128);
+        const TAG_BYTES_ESTIMATE: usize = 128;
+        let mut stanza = Vec::with_capacity(available.stanza.content.len() + TAG_BYTES_ESTIMATE);
         available.stanza.write_standalone(&mut stanza);
         Self { priority: available.priority.into(), stanza: stanza.into(), since_ms: available.since.0 }
     }

@@ -62,16 +62,9 @@ impl Command {
             Command::Detach { key, detached_at: at } => {
                 CommandKind::Detach(DetachMessage { key: Some((*key).into()), detached_at_ms: at.0 })
             }
-            Command::TrackRedeliveries { redeliveries } => {
-                let message = |redelivery: &Redelivery| RedeliveryMessage {
-                    key: Some(redelivery.key.into()),
-                    to_add: ids_to_numbers(&redelivery.to_add),
-                    to_remove: ids_to_numbers(&redelivery.to_remove),
-                };
-                CommandKind::TrackRedeliveries(RedeliveriesMessage {
-                    redeliveries: redeliveries.iter().map(message).collect(),
-                })
-            }
+            Command::TrackRedeliveries { redeliveries } => CommandKind::TrackRedeliveries(RedeliveriesMessage {
+                redeliveries: redeliveries.iter().map(encode_redelivery).collect(),
+            }),
             Command::Resume { key, manager, stream, pending_redelivery_ids, checkpoint, login_data } => {
                 CommandKind::Resume(ResumeMessage {
                     key: Some((*key).into()),
@@ -90,17 +83,11 @@ impl Command {
                 CommandKind::ChangeRecords(EntityChangesMessage::new(entity, changes.clone()))
             }
             Command::SetUnacked { sessions } => {
-                let message = |it: &UnackedMessages| SessionUnackedMessage {
-                    key: Some(it.key.into()),
-                    messages: it.messages.clone(),
-                };
-                CommandKind::Unacked(UnackedListMessage { sessions: sessions.iter().map(message).collect() })
+                CommandKind::Unacked(UnackedListMessage { sessions: sessions.iter().map(encode_unacked).collect() })
             }
-            Command::SaveCheckpoints { checkpoints } => {
-                let message =
-                    |it: &Checkpoint| CheckpointMessage { key: Some(it.key.into()), frames: it.frames.clone() };
-                CommandKind::Checkpoints(CheckpointsMessage { checkpoints: checkpoints.iter().map(message).collect() })
-            }
+            Command::SaveCheckpoints { checkpoints } => CommandKind::Checkpoints(CheckpointsMessage {
+                checkpoints: checkpoints.iter().map(encode_checkpoint).collect(),
+            }),
             Command::AdvanceWindow { at } => CommandKind::AdvanceWindow(at.0),
             Command::EraseUnacked { session_number, erased } => CommandKind::EraseUnacked(EraseUnackedMessage {
                 session_number: *session_number,
@@ -145,14 +132,7 @@ impl Command {
                 detached_at: Timestamp(message.detached_at_ms),
             }),
             CommandKind::TrackRedeliveries(message) => {
-                let redelivery = |it: RedeliveryMessage| {
-                    Ok(Redelivery {
-                        key: decode_session_key(it.key)?,
-                        to_add: numbers_to_ids(it.to_add),
-                        to_remove: numbers_to_ids(it.to_remove),
-                    })
-                };
-                Ok(Command::TrackRedeliveries { redeliveries: decode_all(message.redeliveries, redelivery)? })
+                Ok(Command::TrackRedeliveries { redeliveries: decode_all(message.redeliveries, decode_redelivery)? })
             }
             CommandKind::Resume(message) => Ok(Command::Resume {
                 key: decode_session_key(message.key)?,
@@ -174,15 +154,10 @@ impl Command {
                 Ok(Command::ChangeRecords { entity, changes })
             }
             CommandKind::Unacked(message) => {
-                let unacked = |it: SessionUnackedMessage| {
-                    Ok(UnackedMessages { key: decode_session_key(it.key)?, messages: it.messages })
-                };
-                Ok(Command::SetUnacked { sessions: decode_all(message.sessions, unacked)? })
+                Ok(Command::SetUnacked { sessions: decode_all(message.sessions, decode_unacked)? })
             }
             CommandKind::Checkpoints(message) => {
-                let checkpoint =
-                    |it: CheckpointMessage| Ok(Checkpoint { key: decode_session_key(it.key)?, frames: it.frames });
-                Ok(Command::SaveCheckpoints { checkpoints: decode_all(message.checkpoints, checkpoint)? })
+                Ok(Command::SaveCheckpoints { checkpoints: decode_all(message.checkpoints, decode_checkpoint)? })
             }
             CommandKind::AdvanceWindow(at) => Ok(Command::AdvanceWindow { at: Timestamp(at) }),
             CommandKind::EraseUnacked(EraseUnackedMessage { session_number, digests }) => {
@@ -200,11 +175,14 @@ impl Command {
             CommandKind::ReadsArchive(ArchiveReadPositionMessage { session_number: number, epoch, newest_read_id }) => {
                 change(SessionKey { number, epoch }, SessionChange::ReadsArchive(StoredId(newest_read_id)))
             }
-            CommandKind::Flag(it) => {
-                change(decode_session_key(it.key)?, SessionChange::Slot(LEGACY_FLAG_SLOT, it.is_set.then(Bytes::new)))
+            CommandKind::Flag(message) => {
+                let key = decode_session_key(message.key)?;
+                // A set flag stands for a slot with an empty value.
+                let value = message.is_set.then(Bytes::new);
+                change(key, SessionChange::Slot(LEGACY_FLAG_SLOT, value))
             }
-            CommandKind::Slot(it) => {
-                change(decode_session_key(it.key)?, SessionChange::Slot(Slot(it.slot as u16), it.value))
+            CommandKind::Slot(message) => {
+                change(decode_session_key(message.key)?, SessionChange::Slot(Slot(message.slot as u16), message.value))
             }
             CommandKind::Available(message) => {
                 let available = message.available.ok_or_else(|| missing_field_error("the presence"))?;
@@ -228,6 +206,39 @@ fn encode_keys(keys: &[SessionKey]) -> SessionKeysMessage {
     SessionKeysMessage { keys: keys.iter().copied().map(SessionKeyMessage::from).collect() }
 }
 
+fn encode_redelivery(redelivery: &Redelivery) -> RedeliveryMessage {
+    RedeliveryMessage {
+        key: Some(redelivery.key.into()),
+        to_add: ids_to_numbers(&redelivery.to_add),
+        to_remove: ids_to_numbers(&redelivery.to_remove),
+    }
+}
+
+fn decode_redelivery(message: RedeliveryMessage) -> Result<Redelivery, CodecError> {
+    Ok(Redelivery {
+        key: decode_session_key(message.key)?,
+        to_add: numbers_to_ids(message.to_add),
+        to_remove: numbers_to_ids(message.to_remove),
+    })
+}
+
+fn encode_unacked(unacked: &UnackedMessages) -> SessionUnackedMessage {
+    SessionUnackedMessage { key: Some(unacked.key.into()), messages: unacked.messages.clone() }
+}
+
+fn decode_unacked(message: SessionUnackedMessage) -> Result<UnackedMessages, CodecError> {
+    Ok(UnackedMessages { key: decode_session_key(message.key)?, messages: message.messages })
+}
+
+fn encode_checkpoint(checkpoint: &Checkpoint) -> CheckpointMessage {
+    CheckpointMessage { key: Some(checkpoint.key.into()), frames: checkpoint.frames.clone() }
+}
+
+fn decode_checkpoint(message: CheckpointMessage) -> Result<Checkpoint, CodecError> {
+    Ok(Checkpoint { key: decode_session_key(message.key)?, frames: message.frames })
+}
+
+/// Encodes a `Command::Change`. Each kind of change is a command of its own in the log.
 fn encode_change(session: SessionKey, change: &SessionChange) -> CommandKind {
     let key = || Some(session.into());
     let directed = |to: &Jid| SessionChangeMessage { key: key(), available: None, jid: to.to_string() };
@@ -288,7 +299,7 @@ impl Outcome {
 
 impl ShardState {
     pub fn encode(&self) -> Bytes {
-        // A snapshot holds the committed version of each session.
+        // A snapshot must not hold uncommitted changes. `committed_record` is `None` for a session that has none.
         let records = self
             .all_records()
             .map(|it| SessionRecordMessage::from(self.committed_record(it).as_ref().unwrap_or(it)))
