@@ -58,24 +58,39 @@ impl Release {
         if hex::encode(hash.as_ref()) != self.sha512 {
             return Err(io::Error::other(format!("the archive is not {}: its checksum differs", self.url)));
         }
-        let mut files = Vec::new();
-        for entry in tar::Archive::new(flate2::read::GzDecoder::new(archive)).entries()? {
-            let mut entry = entry?;
-            if let Some(path) = install_path(&entry.path()?)
-                && entry.header().entry_type().is_file()
-            {
-                let mut content = Vec::new();
-                entry.read_to_end(&mut content)?;
-                files.push((directory.join(path), content));
-            }
-        }
+        let mut files = unpack(archive, directory)?;
         // `false` sorts first, so the main script comes last.
-        files.sort_by_key(|(path, _)| path.ends_with("converse.min.js"));
-        files.into_iter().try_for_each(|(path, content)| {
-            path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
-            std::fs::write(path, content)
-        })
+        files.sort_by_key(|file| file.path.ends_with("converse.min.js"));
+        for file in files {
+            if let Some(parent) = file.path.parent() {
+                std::fs::create_dir_all(parent)?;
+            }
+            std::fs::write(file.path, file.content)?;
+        }
+        Ok(())
     }
+}
+
+/// A file of the archive, and the path at which it is installed.
+struct UnpackedFile {
+    path: PathBuf,
+    content: Vec<u8>,
+}
+
+/// Reads the files that belong in `directory` from a `.tar.gz` archive into memory.
+fn unpack(archive: &[u8], directory: &Path) -> io::Result<Vec<UnpackedFile>> {
+    let mut files = Vec::new();
+    for entry in tar::Archive::new(flate2::read::GzDecoder::new(archive)).entries()? {
+        let mut entry = entry?;
+        if let Some(path) = install_path(&entry.path()?)
+            && entry.header().entry_type().is_file()
+        {
+            let mut content = Vec::new();
+            entry.read_to_end(&mut content)?;
+            files.push(UnpackedFile { path: directory.join(path), content });
+        }
+    }
+    Ok(files)
 }
 
 /// Where an entry of the archive is installed. Source maps, type declarations and unminified bundles are left out.

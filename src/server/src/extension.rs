@@ -26,9 +26,9 @@ impl Builder {
 
     /// Runs the command that the process's arguments name. Call it once, from `main`.
     pub fn run(self) -> ExitCode {
-        if INSTALLED_EXTENSIONS.set(self.0).is_err()
-            || rustls::crypto::aws_lc_rs::default_provider().install_default().is_err()
-        {
+        let is_first_set_up = INSTALLED_EXTENSIONS.set(self.0).is_ok()
+            && rustls::crypto::aws_lc_rs::default_provider().install_default().is_ok();
+        if !is_first_set_up {
             eprintln!("vesta: the server, or a TLS provider, was set up twice in this process");
             return ExitCode::FAILURE;
         }
