@@ -105,10 +105,11 @@ impl Command {
     pub fn run_from_arguments() -> Result<(), Failure> {
         let matches = short_names::parse_arguments(Self::clap_definition)?;
         let Self { action } = Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
-        if matches!(
+        let shows_database_warnings = matches!(
             action,
             Action::Config(_) | Action::Migrate(_) | Action::Database(_) | Action::Import(_) | Action::Export(_)
-        ) {
+        );
+        if shows_database_warnings {
             crate::telemetry::print_database_warnings();
         }
         match action {
@@ -135,17 +136,24 @@ impl Command {
             Action::Idle(arguments) => idle::run(&arguments),
             Action::Kubernetes(action) => action.run(),
             Action::Completions { shell } => {
-                let mut script = Vec::new();
-                clap_complete::generate(shell, &mut Self::clap_definition(), "vesta", &mut script);
-                output::print_text(String::from_utf8_lossy(&script));
+                print_completions(shell);
                 Ok(())
             }
         }
     }
 }
 
+/// Prints the completion script for a shell.
+fn print_completions(shell: clap_complete::Shell) {
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut Command::clap_definition(), "vesta", &mut script);
+    output::print_text(String::from_utf8_lossy(&script));
+}
+
+/// Creates or updates the database schema.
 fn migrate(arguments: &RunArguments) -> Result<(), Failure> {
-    // The chart's Job has only a variable, and a migration needs no more than the database.
+    // The Helm chart's Job has no configuration file, only the database's URL in an environment variable. That is
+    // enough for a migration.
     let has_only_variable = arguments.config.is_none()
         && !arguments.data.exists()
         && environment().any(|(name, _)| name.starts_with("VESTA_STORAGE_URL"));
@@ -154,7 +162,8 @@ fn migrate(arguments: &RunArguments) -> Result<(), Failure> {
     } else {
         load_settings(arguments.config.as_deref(), &arguments.data, FileAccess::None)?
     };
-    build_runtime(1)?.block_on(crate::compose::migrate(&settings, &arguments.data))?;
+    let thread_count = 1;
+    build_runtime(thread_count)?.block_on(crate::compose::migrate(&settings, &arguments.data))?;
     output::print_line("The database schema is up to date.");
     Ok(())
 }

@@ -42,9 +42,11 @@ struct SettingsSource {
 }
 
 impl SettingsSource {
+    /// Loads the configuration, with the values of `--domain` as its hosts.
     fn load(&self) -> Result<Settings, ConfigError> {
         let settings = load(self.file.as_deref(), environment())?;
-        if self.domains.is_empty() || settings.hosts.iter().map(|host| &host.domain).eq(&self.domains) {
+        let has_same_domains = settings.hosts.iter().map(|host| &host.domain).eq(&self.domains);
+        if self.domains.is_empty() || has_same_domains {
             return Ok(settings);
         }
         // Replacing the hosts would drop their certificates and login policies.
@@ -84,6 +86,7 @@ fn exclude_restores(data: &Path) -> Result<Option<File>, Failure> {
     Ok(directory)
 }
 
+/// Starts telemetry and the node, and runs them until a stop signal or a fatal error.
 async fn serve(settings: Settings, source: SettingsSource, data: &Path, roles: Roles) -> Result<(), Failure> {
     let hangups =
         signals::sighup_stream().map_err(|reason| Failure::Io { what: "cannot handle SIGHUP".into(), reason })?;
@@ -94,17 +97,12 @@ async fn serve(settings: Settings, source: SettingsSource, data: &Path, roles: R
     let live = LiveSettings::new(settings.clone());
     let mut reloading = JoinSet::new();
     reloading.spawn(telemetry.watch_settings(&live));
-    let record_in = (roles != Roles::ConnectionManager).then(|| data.to_owned());
+    let record_in = if roles == Roles::ConnectionManager { None } else { Some(data.to_owned()) };
     reloading.spawn(reload_on_sighup(hangups, source, record_in, live.clone()));
     super::common::spool::remove_abandoned(data);
     let is_first_start = !data.exists();
-    tracing::info!(version = env!("CARGO_PKG_VERSION"), ?roles, data = %data.display(), "Vesta is starting");
-    if roles == Roles::All {
-        warn_of_dropped_domains(&settings, data);
-    }
-    if let Ok(values) = crate::config::runtime::list_settings(&settings, &settings, &[], None) {
-        crate::config::descriptions::warn_of_bad_values(&values);
-    }
+    log_start(&settings, data, roles);
+
     // Startup may block on other routers, so a stop signal must be able to interrupt it. The same future listens
     // afterwards, because a signal that arrives while none listens is lost.
     let mut stop_signal = std::pin::pin!(signals::wait_for_stop());
@@ -115,12 +113,7 @@ async fn serve(settings: Settings, source: SettingsSource, data: &Path, roles: R
     let outcome = match started {
         Ok(Some(node)) => {
             telemetry = telemetry.with_metrics(node.registry());
-            log_listeners(&node);
-            if roles == Roles::All {
-                welcome::print(&settings, data, &node, is_first_start).await;
-            } else if cfg!(debug_assertions) {
-                tracing::info!("{}", welcome::DEBUG_BUILD_NOTICE);
-            }
+            announce_ready(&node, &settings, data, roles, is_first_start).await;
             telemetry::set_quiet(false);
             run_until_stopped(node, stop_signal).await
         }
@@ -133,7 +126,29 @@ async fn serve(settings: Settings, source: SettingsSource, data: &Path, roles: R
     outcome
 }
 
-/// Reloads the configuration at each SIGHUP. An invalid configuration is ignored.
+/// Logs the start, and warns of likely mistakes in the configuration.
+fn log_start(settings: &Settings, data: &Path, roles: Roles) {
+    tracing::info!(version = env!("CARGO_PKG_VERSION"), ?roles, data = %data.display(), "Vesta is starting");
+    if roles == Roles::All {
+        warn_of_dropped_domains(settings, data);
+    }
+    if let Ok(values) = crate::config::runtime::list_settings(settings, settings, &[], None) {
+        crate::config::descriptions::warn_of_bad_values(&values);
+    }
+}
+
+/// Logs where clients can connect. A single process also prints the welcome text.
+async fn announce_ready(node: &Node, settings: &Settings, data: &Path, roles: Roles, is_first_start: bool) {
+    log_listeners(node);
+    if roles == Roles::All {
+        welcome::print(settings, data, node, is_first_start).await;
+    } else if cfg!(debug_assertions) {
+        tracing::info!("{}", welcome::DEBUG_BUILD_NOTICE);
+    }
+}
+
+/// Reloads the configuration at each SIGHUP, and records it in the data directory `record_in`. An invalid configuration
+/// is ignored.
 async fn reload_on_sighup(mut hangups: Signal, source: SettingsSource, record_in: Option<PathBuf>, live: LiveSettings) {
     let running = live.get();
     while hangups.recv().await.is_some() {
@@ -158,6 +173,7 @@ async fn reload_on_sighup(mut hangups: Signal, source: SettingsSource, record_in
     }
 }
 
+/// Waits for a stop signal or for the node to end itself, and then stops the node gracefully.
 async fn run_until_stopped(node: Node, stop_signal: impl Future<Output = ()>) -> Result<(), Failure> {
     let failed = node.self_shutdown_token();
     let outcome = tokio::select! {
