@@ -35,31 +35,35 @@ impl BridgeArguments {
     pub(crate) fn run(self) -> Result<(), Failure> {
         let mut settings = load(Some(&self.config), environment())?;
         if self.registration {
-            if self.protocol != "matrix" || settings.bridges.matrix.len() != 1 {
-                return Err(Failure::Usage(
-                    "--registration needs the protocol matrix, and a file with one [[bridges.matrix]]".into(),
-                ));
-            }
-            output::print_text(settings.bridges.matrix[0].registration_file().map_err(config_error)? + "\n");
-            return Ok(());
+            return self.print_registration(&settings);
         }
         if let Some(local) = settings.bridges.components().find(|it| bridges::is_local(it)) {
-            return Err(config_error(format!(
-                "set component.server and component.secret_file for {}, or run `vesta serve`",
-                local.domain
-            ))
-            .into());
+            let reason =
+                format!("set component.server and component.secret_file for {}, or run `vesta serve`", local.domain);
+            return Err(config_error(reason).into());
         }
         let bridges = settings.bridges.build_bridges(Some(&self.protocol)).map_err(config_error)?;
         if bridges.is_empty() {
-            return Err(
-                config_error(format!("{} has no table [[bridges.{}]]", self.config.display(), self.protocol)).into()
-            );
+            let reason = format!("{} has no table [[bridges.{}]]", self.config.display(), self.protocol);
+            return Err(config_error(reason).into());
         }
         build_runtime(settings.threads.max(1))?.block_on(serve(&settings, bridges))
     }
+
+    /// Prints the registration file of the only Matrix bridge.
+    fn print_registration(&self, settings: &Settings) -> Result<(), Failure> {
+        if self.protocol != "matrix" || settings.bridges.matrix.len() != 1 {
+            return Err(Failure::Usage(
+                "--registration needs the protocol matrix, and a file with one [[bridges.matrix]]".into(),
+            ));
+        }
+        let registration = settings.bridges.matrix[0].registration_file().map_err(config_error)?;
+        output::print_text(registration + "\n");
+        Ok(())
+    }
 }
 
+/// Runs the bridges and the metrics listener until a signal arrives or one of them fails.
 async fn serve(settings: &Settings, bridges: Vec<BridgeFuture>) -> Result<(), Failure> {
     let telemetry = telemetry::start(settings, Roles::All)?;
     let mut registry = Registry::default();

@@ -12,10 +12,11 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Jid, MessageType};
 
 use crate::command::common::received::Received;
-use crate::command::common::{DEFAULT_DATA_DIRECTORY, Failure, build_runtime, stdio};
+use crate::command::common::{DEFAULT_DATA_DIRECTORY, Failure, build_runtime, io_failure, stdio};
 
 /// Servers refuse much larger stanzas.
 const TEXT_BYTES_MAX: u64 = 64 * 1024;
+const BYTE_ORDER_MARK: char = '\u{feff}';
 const PASSWORD_VARIABLE: &str = "XMPP_PASSWORD";
 
 /// The options of `vesta send`.
@@ -52,9 +53,17 @@ impl SendArguments {
     fn receive_files(&mut self) -> Result<Option<Received>, Failure> {
         let reads_text = self.text.is_none() && self.file.is_none();
         let options = [("file", &mut self.file), ("password", &mut self.password_file), ("ca", &mut self.ca)];
-        let paths = options.into_iter().filter_map(|(name, path)| Some((name, path.as_mut()?)));
-        let (mut dashes, named): (Vec<_>, Vec<_>) = paths.partition(|(_, path)| stdio::is_dash(path));
-        let Some((_, dash)) = dashes.pop() else { return Ok(None) };
+        let mut dashes = Vec::new();
+        let mut named = Vec::new();
+        for (name, path) in options {
+            let Some(path) = path else { continue };
+            if stdio::is_dash(path) {
+                dashes.push(path);
+            } else {
+                named.push((name, path));
+            }
+        }
+        let Some(dash) = dashes.pop() else { return Ok(None) };
         if reads_text || !dashes.is_empty() {
             return Err(Failure::Usage("only the text or one option can use standard input".into()));
         }
@@ -70,32 +79,42 @@ impl SendArguments {
     }
 
     pub(crate) fn run(mut self) -> Result<(), Failure> {
+        // The received files are deleted when this value is dropped.
         let _received = self.receive_files()?;
         let to = Jid::parse(&self.to)
             .map_err(|error| Failure::Usage(format!("{:?} is not an address: {error}", self.to)))?;
         let config = self.config().map_err(Failure::Usage)?;
         let text = self.read_message_text().map_err(Failure::Usage)?;
         build_runtime(1)?.block_on(async {
-            let mut file = None;
-            if let Some(path) = &self.file {
-                file = Some(
-                    OutgoingFile::open(path)
-                        .await
-                        .map_err(|reason| Failure::Io { what: path.display().to_string(), reason })?,
-                );
-            }
-            let sent = async {
-                let (client, events) = Client::connect(config).await?;
-                let work = async {
-                    let outcome = Box::pin(self.send(&client, to, text, file)).await;
-                    client.close().await;
-                    outcome
-                };
-                let (outcome, _) = tokio::join!(work, events.discard());
-                outcome
-            };
-            sent.await.map_err(|error| Failure::Unreachable(format!("cannot send: {error}")))
+            let file = self.open_file().await?;
+            let outcome = self.connect_and_send(config, to, text, file).await;
+            outcome.map_err(|error| Failure::Unreachable(format!("cannot send: {error}")))
         })
+    }
+
+    /// Opens the file that `--file` names, if any.
+    async fn open_file(&self) -> Result<Option<OutgoingFile>, Failure> {
+        let Some(path) = &self.file else { return Ok(None) };
+        let file = OutgoingFile::open(path).await.map_err(io_failure(path))?;
+        Ok(Some(file))
+    }
+
+    /// Logs in, sends the text and the file, and closes the stream.
+    async fn connect_and_send(
+        &self,
+        config: Config,
+        to: Jid,
+        text: Option<String>,
+        file: Option<OutgoingFile>,
+    ) -> Result<(), Box<dyn std::error::Error>> {
+        let (client, events) = Client::connect(config).await?;
+        let work = async {
+            let outcome = Box::pin(self.send(&client, to, text, file)).await;
+            client.close().await;
+            outcome
+        };
+        let (outcome, _) = tokio::join!(work, events.discard());
+        outcome
     }
 
     fn config(&self) -> Result<Config, String> {
@@ -110,10 +129,7 @@ impl SendArguments {
         config.mechanisms = Mechanism::ALL.to_vec();
         config.reconnect = None;
         if let Some(server) = &self.server {
-            let parts = server
-                .rsplit_once(':')
-                .and_then(|(host, port)| Some((host.trim_matches(['[', ']']), port.parse().ok()?)));
-            let (host, port) = parts.ok_or_else(|| format!("{server:?} is not HOST:PORT"))?;
+            let (host, port) = split_host_and_port(server).ok_or_else(|| format!("{server:?} is not HOST:PORT"))?;
             config = config.with_server(host, port, Security::StartTls);
         }
         if let Some(ca) = &self.ca {
@@ -134,16 +150,19 @@ impl SendArguments {
         if bytes.len() as u64 > TEXT_BYTES_MAX {
             return Err("the text is longer than 64 KiB; send it with --file".into());
         }
-        let text = vesta_common::text::strip_invalid_xml_chars(
-            String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').replace("\r\n", "\n").trim_end(),
-        );
-        if text.is_empty() && self.file.is_none() {
-            Err("the text is empty".into())
-        } else {
-            Ok(Some(text).filter(|it| !it.is_empty()))
+        let text = String::from_utf8_lossy(&bytes);
+        let text = text.trim_start_matches(BYTE_ORDER_MARK).replace("\r\n", "\n");
+        let text = vesta_common::text::strip_invalid_xml_chars(text.trim_end());
+        if !text.is_empty() {
+            return Ok(Some(text));
         }
+        if self.file.is_none() {
+            return Err("the text is empty".into());
+        }
+        Ok(None)
     }
 
+    /// Sends the text and then the file. Fails if the recipient's server bounces one of them.
     async fn send(
         &self,
         client: &Client,
@@ -154,16 +173,7 @@ impl SendArguments {
         let mut errors = client.stanzas(|it| it.kind.is_error());
         let kind = if self.nick.is_some() { MessageType::Groupchat } else { MessageType::Chat };
         if let Some(nick) = &self.nick {
-            // Check that the room exists, because joining would create a mistyped one. A room that refuses discovery
-            // may still allow a join.
-            let is_missing = matches!(
-                client.info(to.to_bare(), None).await,
-                Err(Error::Refused(error)) if error.condition == Condition::ItemNotFound
-            );
-            if is_missing {
-                return Err(format!("the room {} does not exist", to.to_bare()).into());
-            }
-            client.join(&to.to_bare(), nick, Join::default()).await?;
+            join_existing_room(client, &to, nick).await?;
         }
         if let Some(text) = text {
             client.send(stanza::message(kind, to.clone(), &text)).await?;
@@ -188,4 +198,24 @@ impl SendArguments {
             None => Ok(()),
         }
     }
+}
+
+/// Joins a room, but fails if it does not exist, because joining would create a mistyped room.
+async fn join_existing_room(client: &Client, room: &Jid, nick: &str) -> Result<(), Box<dyn std::error::Error>> {
+    // Other errors are ignored: a room that refuses discovery may still allow a join.
+    let is_missing = matches!(
+        client.info(room.to_bare(), None).await,
+        Err(Error::Refused(error)) if error.condition == Condition::ItemNotFound
+    );
+    if is_missing {
+        return Err(format!("the room {} does not exist", room.to_bare()).into());
+    }
+    client.join(&room.to_bare(), nick, Join::default()).await?;
+    Ok(())
+}
+
+/// Splits `HOST:PORT`, and removes the brackets around an IPv6 address.
+fn split_host_and_port(address: &str) -> Option<(&str, u16)> {
+    let (host, port) = address.rsplit_once(':')?;
+    Some((host.trim_matches(['[', ']']), port.parse().ok()?))
 }
