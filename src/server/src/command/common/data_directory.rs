@@ -48,25 +48,35 @@ pub(crate) fn load_settings(config: Option<&Path>, data: &Path, access: FileAcce
 /// Checks the paths in a recorded configuration. The server's user can write the record, so a command that runs as root
 /// must not follow it to files that this user cannot access.
 pub(crate) fn check_recorded_paths(record: &Record, access: FileAccess) -> Result<(), Failure> {
-    let check =
-        |table, key, access| record.path(table, key).map_or(Ok(()), |path| check_reference(&record.file, path, access));
-    check("storage", "url_file", Access::Read)?;
-    check("storage", "replica_url_file", Access::Read)?;
-    check("storage", "password_file", Access::Read)?;
-    if access != FileAccess::None {
-        let beside_node_key =
-            record.path("cluster", "key").map(|it| it.with_file_name(vesta_storage::secrets::KEY_FILE_NAME));
-        if let Some(path) = record.path("storage", "secrets_key_file").or(beside_node_key.as_deref()) {
-            check_reference(&record.file, path, Access::Read)?;
-        }
-        check("files", "s3_secret_file", Access::Read)?;
-        check("files", "directory", if access == FileAccess::Write { Access::Write } else { Access::Read })?;
+    check_recorded_path(record, "storage", "url_file", Access::Read)?;
+    check_recorded_path(record, "storage", "replica_url_file", Access::Read)?;
+    check_recorded_path(record, "storage", "password_file", Access::Read)?;
+    let directory_access = match access {
+        FileAccess::None => return Ok(()),
+        FileAccess::Read => Access::Read,
+        FileAccess::Write => Access::Write,
+    };
+    // Unless the secrets key has a path of its own, it is next to the node's key.
+    let node_key = record.path("cluster", "key");
+    let beside_node_key = node_key.map(|it| it.with_file_name(vesta_storage::secrets::KEY_FILE_NAME));
+    if let Some(path) = record.path("storage", "secrets_key_file").or(beside_node_key.as_deref()) {
+        check_reference(&record.file, path, Access::Read)?;
+    }
+    check_recorded_path(record, "files", "s3_secret_file", Access::Read)?;
+    check_recorded_path(record, "files", "directory", directory_access)?;
+    Ok(())
+}
+
+/// Checks the path in the recorded setting `table.key`, if it is set.
+fn check_recorded_path(record: &Record, table: &str, key: &str, access: Access) -> Result<(), Failure> {
+    if let Some(path) = record.path(table, key) {
+        check_reference(&record.file, path, access)?;
     }
     Ok(())
 }
 
 /// Keeps a command on a copied directory from using the original's database, and from writing to the original's file
-/// storage.
+/// storage. `origin` says where the directory was copied from, for messages.
 fn guard_original(record: &Record, settings: &Settings, access: FileAccess, origin: &str) -> Result<(), Failure> {
     let refuse = |what: &str| {
         let remedy = "name this directory's configuration with --config";
@@ -81,8 +91,8 @@ fn guard_original(record: &Record, settings: &Settings, access: FileAccess, orig
     if uses_postgres && !is_set("VESTA_STORAGE_URL") {
         return refuse("PostgreSQL database");
     }
-    let is_outside =
-        files.s3_bucket.is_some() || files.directory.as_ref().is_some_and(|it| !it.starts_with(&record.data));
+    let has_outside_directory = files.directory.as_ref().is_some_and(|it| !it.starts_with(&record.data));
+    let is_outside = files.s3_bucket.is_some() || has_outside_directory;
     let is_overridden = is_set("VESTA_FILES_DIRECTORY") || is_set("VESTA_FILES_S3_BUCKET");
     if is_outside && !is_overridden {
         match access {
@@ -102,7 +112,8 @@ pub(crate) fn file_storage(settings: &Settings, data: &Path) -> FileStorage {
     let Some(bucket) = &files.s3_bucket else {
         return FileStorage::Directory(files.directory.clone().unwrap_or_else(|| data.join(UPLOADS)));
     };
-    let store = if environment().any(|(name, _)| name.starts_with("AWS_")) {
+    let has_aws_variables = environment().any(|(name, _)| name.starts_with("AWS_"));
+    let store = if has_aws_variables {
         compose::upload_storage(settings, data).map_err(|error| error.to_string()).and_then(|storage| storage.open())
     } else {
         compose::open_upload_storage(settings, data)

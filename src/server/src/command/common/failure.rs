@@ -9,6 +9,10 @@ use super::output;
 use crate::compose::ComposeError;
 use crate::config::ConfigError;
 
+// Exit codes from sysexits.h.
+const EX_USAGE: u8 = 64;
+const EX_CONFIG: u8 = 78;
+
 /// A command's error, worded for the person who ran the command.
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
@@ -84,14 +88,15 @@ impl Failure {
     pub fn exit_code(&self) -> ExitCode {
         match self {
             Failure::Config(_) | Failure::Compose(ComposeError::Setting { .. } | ComposeError::Config(_)) => {
-                ExitCode::from(78)
+                ExitCode::from(EX_CONFIG)
             }
-            Failure::Usage(_) | Failure::Refused(Error { kind: ErrorKind::Invalid, .. }) => ExitCode::from(64),
+            Failure::Usage(_) | Failure::Refused(Error { kind: ErrorKind::Invalid, .. }) => ExitCode::from(EX_USAGE),
             _ => ExitCode::FAILURE,
         }
     }
 }
 
+/// Returns a function for `map_err` that adds `path` to an I/O error.
 pub(crate) fn io_failure(path: &Path) -> impl Fn(std::io::Error) -> Failure + use<> {
     let what = path.display().to_string();
     move |reason| Failure::Io { what: what.clone(), reason }

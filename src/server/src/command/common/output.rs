@@ -1,5 +1,5 @@
-//! Prints all command output. Each function escapes the characters that could forge a row or control a terminal (T60),
-//! so callers pass users' text unescaped. Line breaks and tabs between values come only from this file.
+//! Prints all command output. Each function escapes the characters that could forge a row or control a terminal, so
+//! callers pass users' text unescaped. Line breaks and tabs between values come only from this file.
 
 use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal, Write};
@@ -27,28 +27,37 @@ pub fn print_heading(text: impl Display) {
 
 /// Prints tab-separated columns.
 pub fn print_row<'a>(columns: impl IntoIterator<Item = &'a str>) {
-    write_stdout(&(Vec::from_iter(columns.into_iter().map(escape_controls)).join("\t") + "\n"));
+    let escaped = Vec::from_iter(columns.into_iter().map(escape_controls));
+    write_stdout(&(escaped.join("\t") + "\n"));
 }
 
 /// Prints tab-separated rows. A terminal gets a header and aligned columns instead, with commas between a cell's lines.
 pub fn print_table<R: AsRef<[String]>>(header: &[&str], rows: impl IntoIterator<Item = R>) {
-    /// A longer cell shifts the rest of its own row only.
-    const COLUMN_WIDTH_MAX: usize = 60;
     if !std::io::stdout().is_terminal() {
-        return rows.into_iter().for_each(|row| print_row(row.as_ref().iter().map(String::as_str)));
+        for row in rows {
+            print_row(row.as_ref().iter().map(String::as_str));
+        }
+        return;
     }
     let mut lines = vec![Vec::from_iter(header.iter().map(|name| name.to_uppercase()))];
-    lines.extend(
-        rows.into_iter()
-            .map(|row| Vec::from_iter(row.as_ref().iter().map(|cell| escape_controls(&cell.replace('\n', ", "))))),
-    );
-    let mut widths = vec![0; header.len()];
-    for line in &lines {
+    for row in rows {
+        let cells = row.as_ref().iter().map(|cell| escape_controls(&cell.replace('\n', ", ")));
+        lines.push(cells.collect());
+    }
+    print_aligned(&lines, header.len());
+}
+
+/// Prints lines of escaped cells, and pads each cell to the width of its column.
+fn print_aligned(lines: &[Vec<String>], column_count: usize) {
+    /// A longer cell shifts the rest of its own row only.
+    const COLUMN_WIDTH_MAX: usize = 60;
+    let mut widths = vec![0; column_count];
+    for line in lines {
         for (width, cell) in widths.iter_mut().zip(line) {
             *width = cell.chars().count().clamp(*width, COLUMN_WIDTH_MAX);
         }
     }
-    for line in &lines {
+    for line in lines {
         let cells = Vec::from_iter(line.iter().zip(&widths).map(|(cell, &width)| format!("{cell:width$}")));
         write_stdout(&format!("{}\n", cells.join("  ").trim_end()));
     }
@@ -86,9 +95,14 @@ pub fn print_error_text(text: impl Display) {
     write_stderr(&escape_document(&text.to_string()));
 }
 
+/// Escapes all control characters except line breaks and tabs.
 fn escape_document(text: &str) -> String {
-    let line = |line: &str| Vec::from_iter(line.split('\t').map(escape_as_json)).join("\t");
-    Vec::from_iter(text.split('\n').map(line)).join("\n")
+    let mut lines = Vec::new();
+    for line in text.split('\n') {
+        let cells = Vec::from_iter(line.split('\t').map(escape_as_json));
+        lines.push(cells.join("\t"));
+    }
+    lines.join("\n")
 }
 
 /// Writes to standard output. If the pipe is closed (`vesta ctl … | head`), the process exits successfully.

@@ -21,6 +21,7 @@ pub(crate) struct Received {
 }
 
 impl Received {
+    /// Reads the whole stream into a new spool, preferably in the data directory `data`.
     pub(crate) fn new(mut stream: Stream, data: &Path) -> Result<Self, Failure> {
         let spool = Spool::new(data)?;
         let has_end_marker = stream.is_archive || stream.is_compressed;
@@ -36,7 +37,8 @@ impl Received {
 
     /// The file that an option names, if the archive has it.
     pub(crate) fn member(&self, name: &Path) -> Option<PathBuf> {
-        Some(self.spool.path().join(relative_name(name).ok()?)).filter(|path| self.files.contains(path))
+        let path = self.spool.path().join(relative_name(name).ok()?);
+        if self.files.contains(&path) { Some(path) } else { None }
     }
 
     /// Moves a file away from the others, so that it is not imported with them. Returns its new path.
@@ -71,10 +73,21 @@ impl Received {
 
     /// The directories with a file whose path has one of these endings, without those inside another such directory.
     pub(crate) fn directories_with(&self, endings: &[&str]) -> Vec<PathBuf> {
-        let is_match = |file: &&PathBuf| endings.iter().any(|it| file.to_string_lossy().to_lowercase().ends_with(it));
-        let all = BTreeSet::from_iter(self.files.iter().filter(is_match).filter_map(|file| file.parent()));
-        let outermost = all.iter().filter(|directory| !directory.ancestors().skip(1).any(|it| all.contains(it)));
-        outermost.map(|directory| directory.to_path_buf()).collect()
+        let mut directories: BTreeSet<&Path> = BTreeSet::new();
+        for file in &self.files {
+            let name = file.to_string_lossy().to_lowercase();
+            if endings.iter().any(|ending| name.ends_with(ending)) {
+                directories.extend(file.parent());
+            }
+        }
+        let mut outermost = Vec::new();
+        for directory in &directories {
+            let is_nested = directory.ancestors().skip(1).any(|ancestor| directories.contains(ancestor));
+            if !is_nested {
+                outermost.push(directory.to_path_buf());
+            }
+        }
+        outermost
     }
 
     /// Like [`Received::directories_with`], but several directories are an error.
@@ -103,7 +116,11 @@ impl Received {
         let Failure::Migration(vesta_import_export::Error::Input(text)) = failure else { return failure };
         let root = self.spool.path().display().to_string();
         // A single file is shown as `-`, and the files of an archive by their paths within it.
-        let text = self.only_file().map_or(text.clone(), |file| text.replace(&*file.to_string_lossy(), "-"));
-        vesta_import_export::Error::Input(text.replace(&format!("{root}/"), "").replace(&root, "-")).into()
+        let text = match self.only_file() {
+            Ok(file) => text.replace(&*file.to_string_lossy(), "-"),
+            Err(_) => text,
+        };
+        let text = text.replace(&format!("{root}/"), "").replace(&root, "-");
+        vesta_import_export::Error::Input(text).into()
     }
 }

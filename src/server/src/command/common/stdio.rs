@@ -47,7 +47,7 @@ pub(crate) fn open_input() -> Result<Stream, Failure> {
     })
 }
 
-/// Reads one small file. It has more than `limit` bytes if the input is too large.
+/// Reads one small file from standard input. The result has more than `limit` bytes if the input is too large.
 pub(crate) fn read_input(limit: usize, is_csv: bool) -> Result<Vec<u8>, Failure> {
     let mut stream = open_input()?;
     if stream.is_archive {
@@ -64,10 +64,11 @@ pub(crate) fn read_input(limit: usize, is_csv: bool) -> Result<Vec<u8>, Failure>
 /// Refuses piped CSV that does not end with a line break. CSV has no end marker, and a row that a broken pipe has cut
 /// short would give an account only a part of its password.
 pub(crate) fn check_last_line(text: &[u8]) -> Result<(), Failure> {
-    let is_file =
-        rustix::fs::fstat(io::stdin()).is_ok_and(|it| rustix::fs::FileType::from_raw_mode(it.st_mode).is_file());
+    let status = rustix::fs::fstat(io::stdin());
+    let is_file = status.is_ok_and(|it| rustix::fs::FileType::from_raw_mode(it.st_mode).is_file());
     // The zero is the second byte of a line break in UTF-16.
-    if is_file || matches!(text, [.., b'\n' | b'\r'] | [.., b'\n' | b'\r', 0]) {
+    let ends_with_line_break = matches!(text, [.., b'\n' | b'\r'] | [.., b'\n' | b'\r', 0]);
+    if is_file || ends_with_line_break {
         return Ok(());
     }
     Err(Failure::Usage(
@@ -97,7 +98,8 @@ pub(crate) fn write_output<T>(write: impl FnOnce(&mut dyn Write) -> Result<T, Fa
         scope.spawn(move || exit_on_stall(&receiver));
         let mut buffer = BufWriter::with_capacity(BUFFER_BYTES, WatchedOutput { file, events });
         let outcome = write(&mut buffer).and_then(|value| buffer.flush().map(|()| value).map_err(output_failure));
-        // After a failure, the buffer may hold the end marker that a dropped ZIP writer adds.
+        // Discard the buffer without flushing it. After a failure, it may hold the end marker that a dropped ZIP writer
+        // adds, which would make the incomplete output look complete.
         drop(buffer.into_parts());
         outcome
     })
@@ -107,7 +109,7 @@ pub(crate) fn copy_to_output(mut content: impl Read) -> Result<(), Failure> {
     write_output(|out| io::copy(&mut content, out).map(drop).map_err(output_failure))
 }
 
-/// Sends an event before and after each write.
+/// Standard output that sends an event before and after each write, so that `exit_on_stall` can time the write.
 struct WatchedOutput {
     file: File,
     events: SyncSender<()>,
