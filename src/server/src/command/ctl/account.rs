@@ -117,41 +117,46 @@ async fn list_users(server: &AdministrationClient, domain: &str) -> Result<(), F
 }
 
 pub(super) async fn run_session_action(server: &AdministrationClient, action: &SessionAction) -> Result<(), Failure> {
+    match action {
+        SessionAction::List { domain } => list_sessions(server, domain.as_deref()).await,
+        SessionAction::Close { jid } => close_sessions(server, jid).await,
+    }
+}
+
+/// Prints a table of the sessions of one domain, or of all domains.
+async fn list_sessions(server: &AdministrationClient, domain: Option<&str>) -> Result<(), Failure> {
     /// The maximum number of sessions shown. A cluster may have millions.
     const ROWS_MAX: u32 = 10_000;
-    match action {
-        SessionAction::List { domain } => {
-            let rows = with_wait_notice(server.sessions(domain.as_deref(), ROWS_MAX)).await?;
-            let lines = rows.iter().map(|row| {
-                let priority = row.priority.map_or_else(|| "-".to_owned(), |priority| priority.to_string());
-                [
-                    row.jid.to_string(),
-                    format!("manager {}", row.manager),
-                    format!("shard {}", row.shard),
-                    format!("priority {priority}"),
-                ]
-            });
-            output::print_table(&["session", "manager", "shard", "priority"], lines);
-            if let Some(domain) = domain.as_ref()
-                && rows.is_empty()
-                && std::io::stderr().is_terminal()
-            {
-                output::print_error_line(format_args!(
-                    "(the domain {domain} has no sessions; for a user's, use --account)"
-                ));
-            }
-            if rows.len() == ROWS_MAX as usize {
-                output::print_error_line(format_args!("(only the first {ROWS_MAX} are shown)"));
-            }
-        }
-        SessionAction::Close { jid: address } => {
-            let address = Jid::parse(address)
-                .map_err(|error| Failure::Usage(format!("{address:?} is not an address: {error}")))?;
-            parse_account(address.bare_str())?;
-            Change::CloseSessions(address.clone()).send(server).await?;
-            output::print_line(format_args!("{address} was closed."));
-        }
+    let rows = with_wait_notice(server.sessions(domain, ROWS_MAX)).await?;
+    let lines = rows.iter().map(|row| {
+        let priority = row.priority.map_or_else(|| "-".to_owned(), |priority| priority.to_string());
+        [
+            row.jid.to_string(),
+            format!("manager {}", row.manager),
+            format!("shard {}", row.shard),
+            format!("priority {priority}"),
+        ]
+    });
+    output::print_table(&["session", "manager", "shard", "priority"], lines);
+    if let Some(domain) = domain
+        && rows.is_empty()
+        && std::io::stderr().is_terminal()
+    {
+        output::print_error_line(format_args!("(the domain {domain} has no sessions; for a user's, use --account)"));
     }
+    if rows.len() == ROWS_MAX as usize {
+        output::print_error_line(format_args!("(only the first {ROWS_MAX} are shown)"));
+    }
+    Ok(())
+}
+
+/// Closes the session with a full address, or all sessions of a bare address.
+async fn close_sessions(server: &AdministrationClient, address: &str) -> Result<(), Failure> {
+    let jid = Jid::parse(address).map_err(|error| Failure::Usage(format!("{address:?} is not an address: {error}")))?;
+    // Refuse an address without a user name.
+    parse_account(jid.bare_str())?;
+    Change::CloseSessions(jid.clone()).send(server).await?;
+    output::print_line(format_args!("{jid} was closed."));
     Ok(())
 }
 

@@ -43,7 +43,10 @@ impl Change {
 
     /// The name and input of the registry's command.
     fn to_command(&self) -> (&'static str, Value) {
-        let with_password = |account: &BareJid, password: &Secret| json!({ "account": account.as_str(), "password": String::from_utf8_lossy(password.expose()) });
+        let with_password = |account: &BareJid, password: &Secret| {
+            let password = String::from_utf8_lossy(password.expose());
+            json!({ "account": account.as_str(), "password": password })
+        };
         match self {
             Self::AddUser { account, password } => ("user.add", with_password(account, password)),
             Self::SetPassword { account, password } => ("user.passwd", with_password(account, password)),

@@ -73,7 +73,8 @@ pub struct WaitOptions {
     timeout: Period,
 }
 
-/// Runs a subcommand that needs a running server.
+/// Runs a subcommand that needs a running server. With an `invocation`, it prints the result of the registry's command
+/// instead of its own text.
 pub(super) async fn run(
     server: &AdministrationClient,
     action: &Action,
@@ -86,6 +87,11 @@ pub(super) async fn run(
     } else {
         send_and_print(server, action).await?;
     }
+    wait_for_effect(server, action).await
+}
+
+/// With `--wait`, polls the status until the action has taken effect.
+async fn wait_for_effect(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
         Action::Decommission { router, wait } => {
             wait.wait_until(server, |status| status.routers.iter().all(|it| it.name != *router)).await
@@ -97,8 +103,7 @@ pub(super) async fn run(
             wait.wait_until(server, |status| status.max_routers == size && has_size(status)).await
         }
         Action::Reshard { shards, wait } => {
-            let count = |status: &ClusterStatus| status.groups.iter().filter(|group| group.shard.is_some()).count();
-            wait.wait_until(server, |status| count(status) == *shards as usize).await
+            wait.wait_until(server, |status| shard_groups(status).count() == *shards as usize).await
         }
         Action::Status { .. } | Action::Recover { .. } => Ok(()),
     }
@@ -122,12 +127,7 @@ async fn send_and_print(server: &AdministrationClient, action: &Action) -> Resul
             ));
         }
         Action::Size { routers, .. } => {
-            let size = match routers.as_str() {
-                "any" => None,
-                number => Some(
-                    number.parse().map_err(|_| Failure::Usage(format!("{number:?} is neither a number nor `any`")))?,
-                ),
-            };
+            let size = parse_size(routers)?;
             Change::Cluster(ClusterCommand::Resize { size }).send(server).await?;
             match size {
                 Some(size) => output::print_line(format_args!("The cluster is to have {size} routers at most.")),
@@ -144,6 +144,15 @@ async fn send_and_print(server: &AdministrationClient, action: &Action) -> Resul
     Ok(())
 }
 
+/// Parses the maximum number of routers. `any` means no maximum.
+fn parse_size(text: &str) -> Result<Option<u32>, Failure> {
+    if text == "any" {
+        return Ok(None);
+    }
+    let size = text.parse().map_err(|_| Failure::Usage(format!("{text:?} is neither a number nor `any`")))?;
+    Ok(Some(size))
+}
+
 /// The state of each connection manager that has rebalancing on, by its name.
 type RebalancingStates = BTreeMap<String, String>;
 
@@ -152,11 +161,19 @@ type RebalancingStates = BTreeMap<String, String>;
 async fn rebalancing_states(server: &AdministrationClient) -> RebalancingStates {
     let request = list_all_pages(server, "cluster.managers", json!({}));
     let Ok(Ok(managers)) = timeout(REBALANCING_STATES_TIMEOUT, request).await else { return BTreeMap::new() };
-    let entry = |it: &Value| Some((it["manager"].as_str()?.to_owned(), it["rebalancing"].as_str()?.to_owned()));
-    managers.iter().filter_map(entry).collect()
+    let mut states = BTreeMap::new();
+    for manager in &managers {
+        if let Some(name) = manager["manager"].as_str()
+            && let Some(state) = manager["rebalancing"].as_str()
+        {
+            states.insert(name.to_owned(), state.to_owned());
+        }
+    }
+    states
 }
 
 impl WaitOptions {
+    /// With `--wait`, prints the progress until the cluster is stable and `is_reached` holds.
     async fn wait_until(
         &self,
         server: &AdministrationClient,
@@ -233,17 +250,24 @@ fn print_status(status: &ClusterStatus, rebalancing: &RebalancingStates) {
     output::print_heading(format_args!("database {state}: {}", status.database.description));
 }
 
-/// How many shards a router has a replica of, and how many it leads.
-fn shard_counts(router: &RouterStatus, status: &ClusterStatus) -> (usize, usize) {
-    let shards = || status.groups.iter().filter(|group| group.shard.is_some());
-    (
-        shards().filter(|group| group.voters.contains(&router.node)).count(),
-        shards().filter(|group| group.leader == Some(router.node)).count(),
-    )
+/// The Raft groups of the shards: all groups except `meta`.
+fn shard_groups(status: &ClusterStatus) -> impl Iterator<Item = &GroupStatus> {
+    status.groups.iter().filter(|group| group.shard.is_some())
+}
+
+/// How many shards a router has a replica of.
+fn replica_count(router: &RouterStatus, status: &ClusterStatus) -> usize {
+    shard_groups(status).filter(|group| group.voters.contains(&router.node)).count()
+}
+
+/// How many shards a router leads.
+fn lead_count(router: &RouterStatus, status: &ClusterStatus) -> usize {
+    shard_groups(status).filter(|group| group.leader == Some(router.node)).count()
 }
 
 fn format_router_line(router: &RouterStatus, status: &ClusterStatus) -> String {
-    let (replicas, leads) = shard_counts(router, status);
+    let replicas = replica_count(router, status);
+    let leads = lead_count(router, status);
     let state = match (router.reachable, router.is_leaving) {
         (true, false) => "up",
         (false, false) => "unreachable",
@@ -265,24 +289,41 @@ fn format_group_line(group: &GroupStatus) -> String {
     format!("{name:<10} {leader} in term {}, voters {}{next}{sessions}", group.term.0, list(&group.voters))
 }
 
-fn to_json(status: &ClusterStatus, rebalancing: &RebalancingStates) -> Value {
+fn router_to_json(router: &RouterStatus, status: &ClusterStatus) -> Value {
+    json!({
+        "name": router.name,
+        "id": router.node.0,
+        "address": router.address,
+        "zone": router.zone,
+        "reachable": router.reachable,
+        "ready": router.problem.is_none(),
+        "problem": router.problem,
+        "leaving": router.is_leaving,
+        "replicas": replica_count(router, status),
+        "leads": lead_count(router, status),
+    })
+}
+
+fn group_to_json(group: &GroupStatus) -> Value {
     let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<_>>();
-    let router = |router: &RouterStatus| {
-        let (replicas, leads) = shard_counts(router, status);
-        json!({
-            "name": router.name, "id": router.node.0, "address": router.address, "zone": router.zone,
-            "reachable": router.reachable, "ready": router.problem.is_none(), "problem": router.problem, "leaving": router.is_leaving,
-            "replicas": replicas, "leads": leads,
-        })
-    };
-    let group = |group: &GroupStatus| {
-        json!({
-            "shard": group.shard.map(|shard| shard.0), "leader": group.leader.map(|node| node.0), "term": group.term.0,
-            "voters": ids(&group.voters), "next_voters": ids(&group.next_voters), "sessions": group.session_count,
-        })
-    };
-    let managers =
-        status.managers.iter().map(|manager| json!({ "name": manager.name, "sessions": manager.session_count, "rebalancing": rebalancing.get(&manager.name) }));
+    json!({
+        "shard": group.shard.map(|shard| shard.0),
+        "leader": group.leader.map(|node| node.0),
+        "term": group.term.0,
+        "voters": ids(&group.voters),
+        "next_voters": ids(&group.next_voters),
+        "sessions": group.session_count,
+    })
+}
+
+/// The output of `cluster status --json`.
+fn to_json(status: &ClusterStatus, rebalancing: &RebalancingStates) -> Value {
+    let routers = status.routers.iter().map(|router| router_to_json(router, status));
+    let managers = status.managers.iter().map(|manager| {
+        let state = rebalancing.get(&manager.name);
+        json!({ "name": manager.name, "sessions": manager.session_count, "rebalancing": state })
+    });
+    let meta = status.groups.iter().find(|group| group.shard.is_none());
     json!({
         "cluster": status.cluster,
         "version": status.version,
@@ -291,10 +332,10 @@ fn to_json(status: &ClusterStatus, rebalancing: &RebalancingStates) -> Value {
         "settled": status.is_stable(),
         "unsettled_shards": status.rebalancing_shards,
         "resharding": status.resharding.as_ref().map(|it| json!({ "shards": it.shards, "phase": it.phase })),
-        "routers": status.routers.iter().map(router).collect::<Vec<_>>(),
+        "routers": routers.collect::<Vec<_>>(),
         "connection_managers": managers.collect::<Vec<_>>(),
-        "meta": status.groups.iter().find(|it| it.shard.is_none()).map(group),
-        "shards": status.groups.iter().filter(|it| it.shard.is_some()).map(group).collect::<Vec<_>>(),
+        "meta": meta.map(group_to_json),
+        "shards": shard_groups(status).map(group_to_json).collect::<Vec<_>>(),
         "database": { "reachable": status.database.reachable, "durability": status.database.description },
     })
 }

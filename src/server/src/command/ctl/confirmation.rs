@@ -18,14 +18,7 @@ pub(super) fn confirm(ctl: &ArgMatches) -> Result<(), Failure> {
     }
     let Some((command, arguments)) = destructive_command(ctl) else { return Ok(()) };
     output::print_line(format!("{}. {}", command.title, command.details).trim_end());
-    for id in arguments.ids().map(|id| id.as_str()) {
-        let field_name = field_for_argument(command, id).map(|field| field.name.as_str());
-        // `--file` is not a field of the registry's command, but it names the affected accounts.
-        let file_option = (id == "file").then_some(id);
-        if let Some(name) = field_name.or(file_option) {
-            output::print_line(format_args!("  {name}: {}", values_of(arguments, id).join(", ")));
-        }
-    }
+    print_arguments(command, arguments);
     let unreadable = |reason| Failure::Io { what: "the answer can't be read".into(), reason };
     let mut answer = String::new();
     output::print_prompt("Continue? [y/N] ").and_then(|()| stdin().read_line(&mut answer)).map_err(unreadable)?;
@@ -35,10 +28,24 @@ pub(super) fn confirm(ctl: &ArgMatches) -> Result<(), Failure> {
     }
 }
 
+/// Prints the arguments that say what the command affects.
+fn print_arguments(command: &'static Command, arguments: &ArgMatches) {
+    for id in arguments.ids().map(|id| id.as_str()) {
+        let name = match field_for_argument(command, id) {
+            Some(field) => field.name.as_str(),
+            // `--file` is not a field of the registry's command, but it names the affected accounts.
+            None if id == "file" => id,
+            None => continue,
+        };
+        output::print_line(format_args!("  {name}: {}", values_of(arguments, id).join(", ")));
+    }
+}
+
+/// The selected command and its arguments, if the command is destructive.
 fn destructive_command(ctl: &ArgMatches) -> Option<(&'static Command, &ArgMatches)> {
     let (subject, verbs) = ctl.subcommand()?;
     let (verb, arguments) = verbs.subcommand()?;
     let command = command(&format!("{subject}.{verb}")).ok()?;
     let is_destructive = command.effect == Effect::Destructive || REMOVING_COMMANDS.contains(&command.name);
-    is_destructive.then_some((command, arguments))
+    if is_destructive { Some((command, arguments)) } else { None }
 }

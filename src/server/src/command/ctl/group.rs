@@ -108,67 +108,92 @@ impl MemberArguments {
         self.file.is_some() || self.accounts.join("\n").len() > INPUT_BYTES_MAX
     }
 
+    /// The accounts from the command line and from `--file`, sorted and deduplicated.
     fn accounts(&self) -> Result<Vec<BareJid>, Failure> {
-        let account = |text: &str| {
-            if text.contains('@') {
-                parse_account(text)
-            } else {
-                parse_account(&format!("{text}@{}", self.group.domain))
-            }
-        };
-        let mut accounts = self.accounts.iter().map(|text| account(text)).collect::<Result<Vec<_>, _>>()?;
+        let mut accounts = Vec::new();
+        for text in &self.accounts {
+            accounts.push(self.parse_member(text)?);
+        }
         if let Some(path) = &self.file {
-            let text = read_text(path).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
-            let text = text.trim_start_matches(BYTE_ORDER_MARK).replace("\r\n", "\n");
-            let lines = text.split(['\n', '\r']).map(str::trim);
-            for (line, number) in lines.zip(1..) {
-                if line.is_empty() || line.starts_with('#') {
-                    continue;
-                }
-                let parsed = account(line)
-                    .map_err(|error| Failure::Usage(format!("{}, line {number}: {error}", path.display())))?;
-                accounts.push(parsed);
-            }
+            accounts.extend(self.read_members(path)?);
         }
         accounts.sort();
         accounts.dedup();
         Ok(accounts)
     }
 
+    /// Parses `user@domain`, or a user name in the group's domain.
+    fn parse_member(&self, text: &str) -> Result<BareJid, Failure> {
+        if text.contains('@') { parse_account(text) } else { parse_account(&format!("{text}@{}", self.group.domain)) }
+    }
+
+    /// Reads a file with one account per line.
+    fn read_members(&self, path: &Path) -> Result<Vec<BareJid>, Failure> {
+        let text = read_text(path).map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
+        let text = text.trim_start_matches(BYTE_ORDER_MARK).replace("\r\n", "\n");
+        let mut members = Vec::new();
+        for (index, line) in text.split(['\n', '\r']).map(str::trim).enumerate() {
+            if line.is_empty() || line.starts_with('#') {
+                continue;
+            }
+            let member = self
+                .parse_member(line)
+                .map_err(|error| Failure::Usage(format!("{}, line {}: {error}", path.display(), index + 1)))?;
+            members.push(member);
+        }
+        Ok(members)
+    }
+
+    /// Runs `command` for each batch of accounts, and prints one result for all of them.
     async fn run_in_batches(&self, server: &AdministrationClient, command: &str, is_json: bool) -> Result<(), Failure> {
         let accounts = self.accounts()?;
-        let call = async |command: &str, input: Value| match input {
-            Value::Object(input) if is_json => registry::call(server, command, input, true).await,
-            input => call_command(server, command, input).await,
-        };
-        for (number, batch) in accounts.chunks(BATCH_SIZE).enumerate() {
+        let mut done_count = 0;
+        for batch in accounts.chunks(BATCH_SIZE) {
             let mut input = self.group.to_command_input();
             input["accounts"] = batch.iter().map(|account| account.as_str()).collect();
-            call(command, input).await.inspect_err(|_| {
-                if number > 0 {
+            if let Err(failure) = call(server, command, input, is_json).await {
+                if done_count > 0 {
                     output::print_error_line(format_args!(
-                        "vesta: {} of {} accounts are done; the command can be repeated",
-                        number * BATCH_SIZE,
+                        "vesta: {done_count} of {} accounts are done; the command can be repeated",
                         accounts.len()
                     ));
                 }
-            })?;
+                return Err(failure);
+            }
+            done_count += batch.len();
         }
+        // This call fails for a missing group even if there was no batch, as with an empty file.
+        let first_page = call(server, "group.show", self.group.to_command_input(), is_json).await?;
         if is_json {
-            // A missing group is an error even if the file is empty.
-            call("group.show", self.group.to_command_input()).await?;
-            let (verb, preposition) = if command == "group.add" { ("Added", "to") } else { ("Removed", "from") };
-            let message = format!("{verb} {} {preposition} {:?}.", accounts.len(), self.group.name);
-            output::print_json(&json!({ "message": message }));
+            self.print_json_result(command, accounts.len());
             return Ok(());
         }
-        let count = match call("group.show", self.group.to_command_input()).await?["total"].as_u64() {
+        let count = match first_page["total"].as_u64() {
             Some(total) => total,
             // Servers of earlier releases give no total.
             None => list_all_pages(server, "group.show", self.group.to_command_input()).await?.len() as u64,
         };
         output::print_line(format_args!("Members of {:?}: {count}", self.group.name));
         Ok(())
+    }
+
+    /// Prints how many accounts `command` has added or removed, as JSON.
+    fn print_json_result(&self, command: &str, count: usize) {
+        let name = &self.group.name;
+        let message = if command == "group.add" {
+            format!("Added {count} to {name:?}.")
+        } else {
+            format!("Removed {count} from {name:?}.")
+        };
+        output::print_json(&json!({ "message": message }));
+    }
+}
+
+/// Calls a command. With `is_json`, an error is also printed as JSON.
+async fn call(server: &AdministrationClient, command: &str, input: Value, is_json: bool) -> Result<Value, Failure> {
+    match input {
+        Value::Object(input) if is_json => registry::call(server, command, input, is_json).await,
+        input => call_command(server, command, input).await,
     }
 }
 
@@ -181,13 +206,17 @@ fn read_text(path: &Path) -> std::io::Result<String> {
     if length as u64 > FILE_BYTES_MAX {
         return Err(std::io::Error::other("the file is larger than 4 MiB"));
     }
-    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        String::from_utf16(&rest.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>()).ok()
-    };
     let text = match &bytes[..] {
-        [0xFF, 0xFE, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xFE, 0xFF, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        [0xFF, 0xFE, rest @ ..] => decode_utf16(rest, u16::from_le_bytes),
+        [0xFE, 0xFF, rest @ ..] => decode_utf16(rest, u16::from_be_bytes),
         _ => String::from_utf8(bytes).ok(),
     };
     text.ok_or_else(|| std::io::Error::other("the file is neither UTF-8 nor UTF-16 text"))
+}
+
+/// Decodes UTF-16 in the byte order of `to_unit`. An odd last byte is ignored.
+fn decode_utf16(bytes: &[u8], to_unit: fn([u8; 2]) -> u16) -> Option<String> {
+    let (pairs, _odd_byte) = bytes.as_chunks::<2>();
+    let units = Vec::from_iter(pairs.iter().copied().map(to_unit));
+    String::from_utf16(&units).ok()
 }

@@ -1,7 +1,7 @@
 //! `vesta ctl invite …`: links that let someone register an account (XEP-0401).
 
 use clap::Subcommand;
-use serde_json::json;
+use serde_json::{Value, json};
 use vesta_wire::grpc::AdministrationClient;
 
 use super::request::{call_command, list_all_pages, print_field};
@@ -34,29 +34,45 @@ pub enum Action {
 
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
-        Action::Create { invited, web: true } => {
-            let domain = invited.rsplit('@').next();
-            if call_command(server, "domain.account-page", json!({ "domain": domain })).await?["url"].is_null() {
-                return Err(Failure::Usage("--web needs web.public_url and account_pages.enabled".into()));
-            }
-            let invitation = call_command(server, "invite.create", json!({ "invited": invited })).await?;
-            output::print_line(invitation["url"].as_str().or(invitation["link"].as_str()).unwrap_or_default());
-        }
+        Action::Create { invited, web: true } => create_web_invitation(server, invited).await?,
         Action::Create { invited, web: false } => {
-            print_field(&call_command(server, "invite.create", json!({ "invited": invited })).await?, "link")
+            let invitation = call_command(server, "invite.create", json!({ "invited": invited })).await?;
+            print_field(&invitation, "link");
         }
-        Action::List { domain } => {
-            let invitations = list_all_pages(server, "invite.list", json!({ "domain": domain })).await?;
-            let fields = ["id", "expires", "creator", "user_name"];
-            let cell = |text: Option<&str>| text.filter(|text| !text.is_empty()).unwrap_or("-").to_owned();
-            output::print_table(&fields, invitations.iter().map(|it| fields.map(|name| cell(it[name].as_str()))));
-        }
+        Action::List { domain } => list_invitations(server, domain).await?,
         Action::Revoke { domain, id } => {
-            print_field(
-                &call_command(server, "invite.revoke", json!({ "domain": domain, "id": id })).await?,
-                "message",
-            );
+            let result = call_command(server, "invite.revoke", json!({ "domain": domain, "id": id })).await?;
+            print_field(&result, "message");
         }
     }
     Ok(())
+}
+
+/// Creates an invitation and prints the URL of its web page. Creates none if the domain has no account pages.
+async fn create_web_invitation(server: &AdministrationClient, invited: &str) -> Result<(), Failure> {
+    let domain = invited.rsplit('@').next();
+    let account_page = call_command(server, "domain.account-page", json!({ "domain": domain })).await?;
+    if account_page["url"].is_null() {
+        return Err(Failure::Usage("--web needs web.public_url and account_pages.enabled".into()));
+    }
+    let invitation = call_command(server, "invite.create", json!({ "invited": invited })).await?;
+    let url = invitation["url"].as_str().or(invitation["link"].as_str());
+    output::print_line(url.unwrap_or_default());
+    Ok(())
+}
+
+async fn list_invitations(server: &AdministrationClient, domain: &str) -> Result<(), Failure> {
+    let invitations = list_all_pages(server, "invite.list", json!({ "domain": domain })).await?;
+    let fields = ["id", "expires", "creator", "user_name"];
+    let rows = invitations.iter().map(|invitation| fields.map(|field| text_or_dash(&invitation[field])));
+    output::print_table(&fields, rows);
+    Ok(())
+}
+
+/// A table cell: the text, or `-` if it is missing or empty.
+fn text_or_dash(value: &Value) -> String {
+    match value.as_str() {
+        None | Some("") => "-".to_owned(),
+        Some(text) => text.to_owned(),
+    }
 }

@@ -41,36 +41,46 @@ pub(super) struct Options {
 
 impl Options {
     pub(super) async fn connect(&self) -> Result<AdministrationClient, Failure> {
-        let (address, security) = match (&self.address, &self.ca, &self.certificate, &self.key) {
-            (Some(address), Some(ca), Some(certificate), Some(key)) => {
-                let files = NodeTlsFiles { ca: ca.clone(), certificate: certificate.clone(), key: key.clone() };
-                let tls = NodeTls::load(files).map_err(|error| Failure::Usage(error.to_string()))?;
-                (AdministrationAddress::Network(address.clone()), Security::MutualTls(tls))
+        let connected = match &self.address {
+            Some(address) => {
+                let security = self.network_security()?;
+                AdministrationClient::connect(&AdministrationAddress::Network(address.clone()), &security).await
             }
-            (Some(address), ..) if self.insecure_plain_text => {
-                (AdministrationAddress::Network(address.clone()), Security::PlainText)
-            }
-            (Some(_), ..) => return Err(Failure::Usage("--address needs --ca, --certificate and --key".into())),
-            _ => {
-                let socket = self.data.join(crate::compose::ADMIN_SOCKET_FILE);
-                let exists = socket.try_exists().map_err(|error| {
-                    let directory = self.data.display();
-                    Failure::Unreachable(format!(
-                        "cannot read {directory}: {error}; run this as the server's user or as root"
-                    ))
-                })?;
-                if !exists {
-                    return Err(Failure::Unreachable(format!(
-                        "no server runs with the data directory {} (there is no {}): start it, or name its directory with \
-                         --data, or a router elsewhere with --address",
-                        self.data.display(),
-                        socket.display()
-                    )));
-                }
-                (AdministrationAddress::Socket(socket), Security::PlainText)
+            None => {
+                let socket = self.local_socket()?;
+                AdministrationClient::connect(&AdministrationAddress::Socket(socket), &Security::PlainText).await
             }
         };
-        let connected = AdministrationClient::connect(&address, &security).await;
         connected.map_err(|error| Failure::Unreachable(error.to_string()))
+    }
+
+    /// How to secure the connection to `--address`.
+    fn network_security(&self) -> Result<Security, Failure> {
+        match (&self.ca, &self.certificate, &self.key) {
+            (Some(ca), Some(certificate), Some(key)) => {
+                let files = NodeTlsFiles { ca: ca.clone(), certificate: certificate.clone(), key: key.clone() };
+                let tls = NodeTls::load(files).map_err(|error| Failure::Usage(error.to_string()))?;
+                Ok(Security::MutualTls(tls))
+            }
+            _ if self.insecure_plain_text => Ok(Security::PlainText),
+            _ => Err(Failure::Usage("--address needs --ca, --certificate and --key".into())),
+        }
+    }
+
+    /// The path of the admin socket in the data directory. Fails if there is no socket.
+    fn local_socket(&self) -> Result<PathBuf, Failure> {
+        let directory = self.data.display();
+        let socket = self.data.join(crate::compose::ADMIN_SOCKET_FILE);
+        let exists = socket.try_exists().map_err(|error| {
+            Failure::Unreachable(format!("cannot read {directory}: {error}; run this as the server's user or as root"))
+        })?;
+        if !exists {
+            return Err(Failure::Unreachable(format!(
+                "no server runs with the data directory {directory} (there is no {}): start it, or name its \
+                 directory with --data, or a router elsewhere with --address",
+                socket.display()
+            )));
+        }
+        Ok(socket)
     }
 }

@@ -55,25 +55,43 @@ pub struct Settings {
 }
 
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
-    let (node, command, mut input, verb) = match action {
+    match action {
         Action::List { service } => {
-            print_rows(&list_all_pages(server, "pubsub.list", json!({ "domain": service })).await?, ["node", "title"]);
-            return Ok(());
+            let nodes = list_all_pages(server, "pubsub.list", json!({ "domain": service })).await?;
+            print_rows(&nodes, ["node", "title"]);
+            Ok(())
         }
-        Action::Show(node) => return show_node(server, json!({ "domain": node.service, "node": node.node })).await,
-        Action::Create(it) => (&it.node, "pubsub.create", json!({ "settings": it.settings }), "Created"),
-        Action::Configure(it) => (&it.node, "pubsub.configure", json!({ "settings": it.settings }), "Configured"),
+        Action::Show(node) => show_node(server, json!({ "domain": node.service, "node": node.node })).await,
+        Action::Create(Settings { node, settings }) => {
+            node.change(server, "pubsub.create", json!({ "settings": settings }), "Created").await
+        }
+        Action::Configure(Settings { node, settings }) => {
+            node.change(server, "pubsub.configure", json!({ "settings": settings }), "Configured").await
+        }
         Action::Affiliation { node, account, affiliation } => {
-            (node, "pubsub.affiliation", json!({ "member": account, "affiliation": affiliation }), "Changed")
+            let input = json!({ "member": account, "affiliation": affiliation });
+            node.change(server, "pubsub.affiliation", input, "Changed").await
         }
-        Action::Purge(node) => (node, "pubsub.purge", json!({}), "Purged"),
-        Action::Delete(node) => (node, "pubsub.delete", json!({}), "Deleted"),
-    };
-    input["domain"] = node.service.as_str().into();
-    input["node"] = node.node.as_str().into();
-    call_command(server, command, input).await?;
-    output::print_line(format_args!("{verb} the node {:?}.", node.node));
-    Ok(())
+        Action::Purge(node) => node.change(server, "pubsub.purge", json!({}), "Purged").await,
+        Action::Delete(node) => node.change(server, "pubsub.delete", json!({}), "Deleted").await,
+    }
+}
+
+impl NodeArguments {
+    /// Runs `command` on this node, and prints a confirmation that starts with `verb`.
+    async fn change(
+        &self,
+        server: &AdministrationClient,
+        command: &str,
+        mut input: Value,
+        verb: &str,
+    ) -> Result<(), Failure> {
+        input["domain"] = self.service.as_str().into();
+        input["node"] = self.node.as_str().into();
+        call_command(server, command, input).await?;
+        output::print_line(format_args!("{verb} the node {:?}.", self.node));
+        Ok(())
+    }
 }
 
 async fn show_node(server: &AdministrationClient, node: Value) -> Result<(), Failure> {

@@ -27,16 +27,7 @@ All other routers must be stopped. Started after this one, they join as new memb
 /// Explains the consequences, asks for confirmation, and prepares the router's next start.
 pub async fn run(config: Option<&Path>, data: &Path, is_confirmed: bool) -> Result<(), Failure> {
     let settings = load_settings(config, data, FileAccess::None)?;
-    for name in &settings.cluster.join {
-        // A name may resolve to several addresses.
-        for address in tokio::net::lookup_host(name).await.into_iter().flatten() {
-            if matches!(tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await, Ok(Ok(_))) {
-                let text =
-                    format!("a router runs at {address}: stop all of them first, or see `vesta ctl cluster status`");
-                return Err(Failure::Usage(text));
-            }
-        }
-    }
+    check_routers_stopped(&settings.cluster.join).await?;
     output::print_text(format_args!("{RECOVERY_EXPLANATION}\n"));
     output::print_error_line(format_args!(
         "The new cluster gets {} shards. If the old one was resharded, check cluster.shards before you start this router.",
@@ -47,6 +38,22 @@ pub async fn run(config: Option<&Path>, data: &Path, is_confirmed: bool) -> Resu
     }
     forget_cluster(&settings, data).await?;
     output::print_line("Start this router now: it bootstraps a new cluster. Then start the others.");
+    Ok(())
+}
+
+/// Fails if a router accepts connections under one of `names`.
+async fn check_routers_stopped(names: &[String]) -> Result<(), Failure> {
+    for name in names {
+        let Ok(addresses) = tokio::net::lookup_host(name).await else { continue };
+        for address in addresses {
+            let attempt = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
+            if matches!(attempt, Ok(Ok(_))) {
+                let text =
+                    format!("a router runs at {address}: stop all of them first, or see `vesta ctl cluster status`");
+                return Err(Failure::Usage(text));
+            }
+        }
+    }
     Ok(())
 }
 

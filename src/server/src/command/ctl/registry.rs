@@ -20,19 +20,22 @@ const GENERATED_COMMAND_FLAG: &str = "generated-command";
 /// Maps argument names of the hand-written subcommands to the registry's field names.
 const LEGACY_ARGUMENT_NAMES: [(&str, &str); 4] =
     [("jid", "session"), ("service", "domain"), ("account", "member"), ("lasts", "duration")];
+/// The `limit` for a list whose pages are all fetched.
+const LARGE_PAGE_SIZE: u32 = 1000;
 /// The ids of the arguments that take a domain.
 pub(super) const DOMAIN_IDS: [&str; 4] = ["domain", "input.domain", "service", "invited"];
 
+/// The input field that the argument with this id fills.
 pub(super) fn field_for_argument<'a>(command: &'a Command, id: &str) -> Option<&'a Field> {
     // `--key` is the global option for the certificate's key, not a command's `key` field.
     if id == "key" {
         return None;
     }
-    let legacy = || {
-        let (_, field_name) = LEGACY_ARGUMENT_NAMES.iter().find(|(old, _)| *old == id)?;
-        command.input(field_name)
-    };
-    command.input(id.trim_start_matches(GENERATED_ID_PREFIX)).or_else(legacy)
+    if let Some(field) = command.input(id.trim_start_matches(GENERATED_ID_PREFIX)) {
+        return Some(field);
+    }
+    let (_, field_name) = LEGACY_ARGUMENT_NAMES.iter().find(|(legacy_name, _)| *legacy_name == id)?;
+    command.input(field_name)
 }
 
 /// An argument's values as text. If `short_names` has completed a value, this returns the whole address.
@@ -43,6 +46,7 @@ pub(super) fn values_of(matches: &ArgMatches, id: &str) -> Vec<String> {
     }
 }
 
+/// A positional argument for a required field, or an option for an optional one.
 fn argument_for_field(field: &Field) -> Arg {
     let argument = Arg::new(format!("{GENERATED_ID_PREFIX}{}", field.name))
         .help(field.description.trim_end_matches('.').to_owned());
@@ -84,16 +88,10 @@ fn add_verb(subject: clap::Command, verb: &'static str, command: &'static Comman
     // A required password gets no argument, because it is read from the terminal or from standard input.
     let fields = command.inputs.iter().filter(|field| field.format != "password" || !field.is_required);
     let Some(legacy) = subject.find_subcommand(verb) else {
-        let details_repeat_title = command.details.starts_with(&format!("{}s ", command.title));
-        let about = if details_repeat_title {
-            command.details.to_string()
-        } else {
-            format!("{}. {}", command.title, command.details)
-        };
-        let about = about.trim_end_matches(['.', ' ']).to_owned();
         let marker =
             Arg::new(GENERATED_COMMAND_FLAG).long(GENERATED_COMMAND_FLAG).hide(true).action(ArgAction::SetTrue);
-        let generated = clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument_for_field));
+        let generated =
+            clap::Command::new(verb).about(about_text(command)).arg(marker).args(fields.map(argument_for_field));
         return subject.subcommand(generated);
     };
     let known: Vec<_> = legacy
@@ -104,6 +102,17 @@ fn add_verb(subject: clap::Command, verb: &'static str, command: &'static Comman
     let added: Vec<_> =
         fields.filter(|field| !field.is_required && !known.contains(&&field.name)).map(argument_for_field).collect();
     subject.mut_subcommand(verb, |legacy| legacy.args(added))
+}
+
+/// The help text of a generated subcommand.
+fn about_text(command: &Command) -> String {
+    let details_repeat_title = command.details.starts_with(&format!("{}s ", command.title));
+    let about = if details_repeat_title {
+        command.details.to_string()
+    } else {
+        format!("{}. {}", command.title, command.details)
+    };
+    about.trim_end_matches(['.', ' ']).to_owned()
 }
 
 /// A parsed invocation of a registry command.
@@ -121,11 +130,10 @@ pub(super) fn parse_invocation(ctl: &ArgMatches, is_json: bool) -> Result<Option
     let Ok(command) = command(&format!("{subject}.{verb}")) else {
         // Of the subcommands without a command in the registry, only `status` and `cluster status` print JSON.
         let supports_json = [subject, verb].contains(&"status");
-        return if !is_json || supports_json {
-            Ok(None)
-        } else {
-            Err(Failure::Usage("this command has no --json".into()))
-        };
+        if is_json && !supports_json {
+            return Err(Failure::Usage("this command has no --json".into()));
+        }
+        return Ok(None);
     };
     // An omitted domain is supplied as a default value.
     let is_given = |id: &&str| matches.value_source(id) == Some(ValueSource::CommandLine) || DOMAIN_IDS.contains(id);
@@ -136,57 +144,94 @@ pub(super) fn parse_invocation(ctl: &ArgMatches, is_json: bool) -> Result<Option
         return Ok(None);
     }
     let mut pairs = Vec::new();
-    for (id, field) in given.iter().filter_map(|id| Some((id, field_for_argument(command, id)?))) {
-        pairs.extend(values_of(matches, id).into_iter().map(|value| match (command.name, *id) {
-            // The hand-written subcommands accept these spellings, and the registry does not.
-            ("cluster.size", "routers") if value == "any" => (&field.name, String::new()),
-            ("room.affiliation", "affiliation") => (&field.name, value.to_ascii_lowercase()),
-            _ => (&field.name, value),
-        }));
+    for id in given {
+        let Some(field) = field_for_argument(command, id) else { continue };
+        for value in values_of(matches, id) {
+            pairs.push((&field.name, to_registry_spelling(command, id, value)));
+        }
     }
     Ok(Some(CommandInvocation { command, input: command.input_from_text(pairs), is_json }))
+}
+
+/// Converts the spellings that the hand-written subcommands accept, and the registry does not.
+fn to_registry_spelling(command: &Command, id: &str, value: String) -> String {
+    match (command.name, id) {
+        ("cluster.size", "routers") if value == "any" => String::new(),
+        ("room.affiliation", "affiliation") => value.to_ascii_lowercase(),
+        _ => value,
+    }
 }
 
 impl CommandInvocation {
     /// Runs the command and prints its result. Without a `limit`, a list is printed with all its pages.
     pub(super) async fn run(self, server: &AdministrationClient) -> Result<(), Failure> {
         let Self { command, mut input, is_json } = self;
-        for field in command.inputs.iter().filter(|field| field.format == "password") {
-            if field.is_required || input.contains_key(&field.name) {
-                input.insert(field.name.clone(), String::from_utf8_lossy(ask_password()?.expose()).into());
-            }
-        }
+        ask_passwords(command, &mut input)?;
         read_files(command, &mut input)?;
-        let wants_all = !input.contains_key("limit");
-        let limit =
-            if wants_all { command.input("limit").map(|field| (field.name.clone(), Value::from(1000))) } else { None };
-        // Audited reads get large pages, because each page is an audit entry. For other lists, an older server may not
-        // know `limit`.
-        if command.effect == vesta_admin::registry::Effect::AuditedRead {
-            input.extend(limit.clone());
-        }
-        let mut result = call(server, command.name, input.clone(), is_json).await?;
-        while wants_all && command.is_list && !result["next"].is_null() {
-            input.insert("cursor".into(), result["next"].take());
-            input.extend(limit.clone());
-            let mut page = call(server, command.name, input.clone(), is_json).await?;
-            if let (Some(all), Some(more)) = (result["items"].as_array_mut(), page["items"].as_array_mut()) {
-                all.append(more);
-            }
-            result["next"] = page["next"].take();
-        }
+        let result = if input.contains_key("limit") {
+            call(server, command.name, input, is_json).await?
+        } else {
+            call_for_all_pages(server, command, input, is_json).await?
+        };
         if is_json {
             output::print_json(&result)
         } else {
             print_result(command, &result)
         }
-        let has_failed = |step: &Value| command.name.ends_with(".test") && step["outcome"] == "failed";
-        if result["items"].as_array().is_some_and(|steps| steps.iter().any(has_failed)) {
-            Err(Failure::Unreachable("the test has failed".into()))
-        } else {
-            Ok(())
+        if command.name.ends_with(".test") && has_failed_step(&result) {
+            return Err(Failure::Unreachable("the test has failed".into()));
+        }
+        Ok(())
+    }
+}
+
+/// Reads the passwords that the command requires, or that the user has asked to enter.
+fn ask_passwords(command: &Command, input: &mut Input) -> Result<(), Failure> {
+    for field in command.inputs.iter().filter(|field| field.format == "password") {
+        if field.is_required || input.contains_key(&field.name) {
+            let password = ask_password()?;
+            input.insert(field.name.clone(), String::from_utf8_lossy(password.expose()).into());
         }
     }
+    Ok(())
+}
+
+/// Sends a command. If its result is a list, fetches the further pages and appends their items.
+async fn call_for_all_pages(
+    server: &AdministrationClient,
+    command: &Command,
+    mut input: Input,
+    is_json: bool,
+) -> Result<Value, Failure> {
+    // Audited reads get a large first page, because each page is an audit entry. For other lists, an older server may
+    // not know `limit`.
+    if command.effect == vesta_admin::registry::Effect::AuditedRead {
+        request_large_page(command, &mut input);
+    }
+    let mut result = call(server, command.name, input.clone(), is_json).await?;
+    while command.is_list && !result["next"].is_null() {
+        input.insert("cursor".into(), result["next"].take());
+        request_large_page(command, &mut input);
+        let mut page = call(server, command.name, input.clone(), is_json).await?;
+        if let (Some(all), Some(more)) = (result["items"].as_array_mut(), page["items"].as_array_mut()) {
+            all.append(more);
+        }
+        result["next"] = page["next"].take();
+    }
+    Ok(result)
+}
+
+/// Sets `limit`, if the command has that field.
+fn request_large_page(command: &Command, input: &mut Input) {
+    if let Some(field) = command.input("limit") {
+        input.insert(field.name.clone(), Value::from(LARGE_PAGE_SIZE));
+    }
+}
+
+/// Whether the result of a `*.test` command lists a step that has failed.
+fn has_failed_step(result: &Value) -> bool {
+    let Some(steps) = result["items"].as_array() else { return false };
+    steps.iter().any(|step| step["outcome"] == "failed")
 }
 
 /// Sends one command. With `is_json`, a refusal is also printed as JSON.
@@ -196,7 +241,8 @@ pub(super) async fn call(
     input: Input,
     is_json: bool,
 ) -> Result<Value, Failure> {
-    let answer = send_command(server, name, input, false).await?;
+    let with_notices = false;
+    let answer = send_command(server, name, input, with_notices).await?;
     if let Some(error) = answer.as_ref().err()
         && is_json
     {
@@ -214,8 +260,9 @@ fn read_files(command: &Command, input: &mut Input) -> Result<(), Failure> {
     }
     for field in fields {
         let Some(value) = input.get_mut(&field.name) else { continue };
+        let is_csv = command.name == "user.import";
         let content = match text_of(value).as_str() {
-            "-" => stdio::read_input(FILE_BYTES_MAX, command.name == "user.import")?,
+            "-" => stdio::read_input(FILE_BYTES_MAX, is_csv)?,
             path => stdio::read_file(path.as_ref(), FILE_BYTES_MAX)?,
         };
         *value = vesta_xmpp::sasl::encode_base64(&content).into();
@@ -223,27 +270,34 @@ fn read_files(command: &Command, input: &mut Input) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Prints a list as a table, and any other result field by field.
 fn print_result(command: &Command, result: &Value) {
-    let names = command.outputs.iter().filter(|field| field.is_column()).map(|field| field.name.as_str());
-    let has_several = names.clone().count() > 1;
-    let row = |item: &Value| Vec::from_iter(names.clone().map(|name| text_of(&item[name])));
-    match result["items"].as_array() {
-        Some(items) => {
-            output::print_table(&Vec::from_iter(names.clone()), items.iter().map(row));
-            if let Some(time) = result["searched_since"].as_str() {
-                output::print_error_line(format_args!(
-                    "(the search stopped at its limit; continue with --until {time})"
-                ));
-            }
+    let columns = command.outputs.iter().filter(|field| field.is_column());
+    let names = Vec::from_iter(columns.map(|field| field.name.as_str()));
+    let Some(items) = result["items"].as_array() else { return print_fields(&names, result) };
+    let row = |item: &Value| Vec::from_iter(names.iter().map(|&name| text_of(&item[name])));
+    output::print_table(&names, items.iter().map(row));
+    if let Some(time) = result["searched_since"].as_str() {
+        output::print_error_line(format_args!("(the search stopped at its limit; continue with --until {time})"));
+    }
+}
+
+/// Prints each field's name and value. A single field is printed without its name.
+fn print_fields(names: &[&str], result: &Value) {
+    for &name in names {
+        let values = match &result[name] {
+            Value::Array(values) => values.as_slice(),
+            value => std::slice::from_ref(value),
+        };
+        let first = values.first().map(text_of).unwrap_or_default();
+        if names.len() > 1 {
+            output::print_row([name, first.as_str()]);
+        } else {
+            output::print_row([first.as_str()]);
         }
-        None => {
-            for name in names {
-                // A list continues on the next lines. Those have no tab, so they cannot be mistaken for another field.
-                let items = result[name].as_array().map_or(std::slice::from_ref(&result[name]), Vec::as_slice);
-                let first = items.first().map(text_of).unwrap_or_default();
-                output::print_row(has_several.then_some(name).into_iter().chain([first.as_str()]));
-                items.iter().skip(1).for_each(|item| output::print_line(text_of(item)));
-            }
+        // A list continues on the next lines. Those have no tab, so they cannot be mistaken for another field.
+        for value in values.iter().skip(1) {
+            output::print_line(text_of(value));
         }
     }
 }

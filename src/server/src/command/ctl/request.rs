@@ -12,6 +12,9 @@ use vesta_xmpp::BareJid;
 
 use crate::command::common::{Failure, output};
 
+/// The number of items requested per page of a list.
+const PAGE_SIZE: u32 = 1000;
+
 /// Sends a command to the server. The outer error is a transport failure, and the inner one is the command's own error.
 pub(super) async fn send_command(
     server: &AdministrationClient,
@@ -24,6 +27,7 @@ pub(super) async fn send_command(
     let reply = with_wait_notice(server.run_json_command(request.into())).await?;
     let outcome: Result<Value, Error> = serde_json::from_slice(&reply)
         .map_err(|error| Failure::Unreachable(format!("cannot read the server's answer: {error}")))?;
+    // If the notice has no code, derive the notice from its English text.
     Ok(outcome.map_err(|error| match error.notice.code() {
         Some(_) => error,
         None => error.kind.because(notice_from_text(error.notice.english())),
@@ -60,7 +64,7 @@ pub(super) async fn list_all_pages(
 ) -> Result<Vec<Value>, Failure> {
     let mut items = Vec::new();
     if command(name)?.input("limit").is_some() {
-        input["limit"] = 1000.into();
+        input["limit"] = PAGE_SIZE.into();
     }
     loop {
         let mut page = call_command(server, name, input.clone()).await?;
@@ -86,9 +90,12 @@ pub(super) fn print_field(result: &Value, field: &str) {
 
 /// Formats an item of `room.show` or `pubsub.show` as `NAME=VALUE`.
 pub(super) fn format_setting(item: &Value) -> String {
-    let values = item["values"].as_array().map(|values| Vec::from_iter(values.iter().map(text_of)).join(","));
-    // A server of release 0.1.1 returns only `value`, not `values`.
-    format!("{}={}", text_of(&item["name"]), values.unwrap_or_else(|| text_of(&item["value"]).replace('\n', ",")))
+    let value = match item["values"].as_array() {
+        Some(values) => Vec::from_iter(values.iter().map(text_of)).join(","),
+        // A server of release 0.1.1 returns only `value`, not `values`.
+        None => text_of(&item["value"]).replace('\n', ","),
+    };
+    format!("{}={value}", text_of(&item["name"]))
 }
 
 pub(super) fn parse_address(text: &str) -> Result<BareJid, Failure> {

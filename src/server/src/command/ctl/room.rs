@@ -14,7 +14,8 @@ use crate::command::common::{Failure, output, parse_account};
 /// The number of fields in a room's form in release 0.1.1. Later ones follow them.
 const FIELDS_OF_RELEASE_0_1_1: usize = 21;
 
-/// The lines for the defaults of the later settings. Piped output omits them, so that it stays the same for scripts.
+/// The `NAME=VALUE` lines of the settings added after release 0.1.1, with their default values. Piped output omits
+/// these lines, so that it stays the same for scripts.
 fn newer_default_lines() -> Vec<String> {
     let newer = vesta_modules::xep0045_muc::default_form_values().into_iter().skip(FIELDS_OF_RELEASE_0_1_1);
     newer.map(|(name, values)| format!("{}={}", name.trim_start_matches("muc#roomconfig_"), values.join(","))).collect()
@@ -90,28 +91,9 @@ pub enum Action {
 /// Runs a `vesta ctl room` subcommand.
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
-        Action::List { domain } => {
-            let input = json!({ "domain": domain });
-            let domain = parse_address(domain)?;
-            let mut rooms = list_all_pages(server, "room.list", input).await?;
-            // If the domain is a room service's rather than a host's, list only that service's rooms.
-            rooms.retain(|it| {
-                [format!("@{domain}"), format!(".{domain}")].iter().any(|end| text_of(&it["room"]).ends_with(end))
-            });
-            print_rows(&rooms, ["room", "title"]);
-        }
+        Action::List { domain } => list_rooms(server, domain).await?,
         Action::Show { room } => show_room(server, room).await?,
-        Action::Create { room, owner, settings } => {
-            owner.iter().try_for_each(|owner| parse_account(owner).map(drop))?;
-            let input = json!({ "room": room, "owner": owner, "settings": settings });
-            match call_command(server, "room.create", input).await {
-                Err(Failure::Refused(error)) if is_existing_room(server, room, error.code()).await => {
-                    return Err(Failure::Usage(format!("{} already exists", parse_address(room)?)));
-                }
-                outcome => drop(outcome?),
-            }
-            output::print_line(format_args!("{} was made.", parse_address(room)?));
-        }
+        Action::Create { room, owner, settings } => create_room(server, room, owner, settings).await?,
         Action::Configure { room, settings } => {
             let answer =
                 call_with_notices(server, "room.configure", json!({ "room": room, "settings": settings })).await?;
@@ -139,6 +121,40 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
     Ok(())
 }
 
+async fn list_rooms(server: &AdministrationClient, domain: &str) -> Result<(), Failure> {
+    let input = json!({ "domain": domain });
+    let domain = parse_address(domain)?;
+    let mut rooms = list_all_pages(server, "room.list", input).await?;
+    // If the domain is a room service's rather than a host's, list only that service's rooms.
+    rooms.retain(|room| {
+        let address = text_of(&room["room"]);
+        address.ends_with(&format!("@{domain}")) || address.ends_with(&format!(".{domain}"))
+    });
+    print_rows(&rooms, ["room", "title"]);
+    Ok(())
+}
+
+async fn create_room(
+    server: &AdministrationClient,
+    room: &str,
+    owners: &[String],
+    settings: &[String],
+) -> Result<(), Failure> {
+    for owner in owners {
+        parse_account(owner)?;
+    }
+    let input = json!({ "room": room, "owner": owners, "settings": settings });
+    let outcome = call_command(server, "room.create", input).await;
+    if let Err(Failure::Refused(error)) = &outcome
+        && is_existing_room(server, room, error.code()).await
+    {
+        return Err(Failure::Usage(format!("{} already exists", parse_address(room)?)));
+    }
+    outcome?;
+    output::print_line(format_args!("{} was made.", parse_address(room)?));
+    Ok(())
+}
+
 /// Whether `room.create` has failed because the room exists. An earlier release names only the kind of an error.
 async fn is_existing_room(server: &AdministrationClient, room: &str, code: &str) -> bool {
     code == "room-exists"
@@ -148,9 +164,10 @@ async fn is_existing_room(server: &AdministrationClient, room: &str, code: &str)
 /// Prints the notice that follows the server's confirmation to standard error.
 fn print_note(answer: &Value) {
     let message: Notice = serde_json::from_value(answer["message"].clone()).unwrap_or_default();
-    // Release 0.1.2 sends only text.
-    let text = answer["message"].as_str().and_then(|it| Some(it.split_once(". ")?.1));
-    if let Some(note) = message.argument("next").or(text) {
+    // Release 0.1.2 sends only text, in which the note follows the first sentence.
+    let sentences = answer["message"].as_str().and_then(|text| text.split_once(". "));
+    let note_in_text = sentences.map(|(_confirmation, note)| note);
+    if let Some(note) = message.argument("next").or(note_in_text) {
         output::print_error_line(note);
     }
 }
@@ -165,6 +182,20 @@ struct RankedList {
     ranks: &'static [&'static str],
 }
 
+const OCCUPANTS: RankedList = RankedList {
+    heading: "occupants",
+    command: "room.occupants",
+    columns: ["role", "nick", "address"],
+    ranks: &["moderator", "participant", "visitor"],
+};
+
+const AFFILIATIONS: RankedList = RankedList {
+    heading: "affiliations",
+    command: "room.affiliations",
+    columns: ["affiliation", "member", "nick"],
+    ranks: &["owner", "admin", "member", "outcast"],
+};
+
 async fn show_room(server: &AdministrationClient, room: &str) -> Result<(), Failure> {
     let settings = match list_all_pages(server, "room.show", json!({ "room": room, "with_password": true })).await {
         // A server of release 0.1.1 rejects `with_password`, so retry without it.
@@ -174,26 +205,26 @@ async fn show_room(server: &AdministrationClient, room: &str) -> Result<(), Fail
         settings => settings?,
     };
     let newer_defaults = newer_default_lines();
-    let is_shown = |line: &String| std::io::stdout().is_terminal() || !newer_defaults.contains(line);
-    settings.iter().map(format_setting).filter(is_shown).for_each(output::print_line);
-    let occupants = RankedList {
-        heading: "occupants",
-        command: "room.occupants",
-        columns: ["role", "nick", "address"],
-        ranks: &["moderator", "participant", "visitor"],
-    };
-    let affiliations = RankedList {
-        heading: "affiliations",
-        command: "room.affiliations",
-        columns: ["affiliation", "member", "nick"],
-        ranks: &["owner", "admin", "member", "outcast"],
-    };
-    for RankedList { heading, command, columns: [rank, first, second], ranks } in [occupants, affiliations] {
-        output::print_heading(heading);
-        let entries = list_all_pages(server, command, json!({ "room": room })).await?;
-        let ranked = ranks.iter().flat_map(|name| entries.iter().filter(move |it| it[rank] == *name));
-        let rows = ranked.map(|it| [format!("  {}", text_of(&it[rank])), text_of(&it[first]), text_of(&it[second])]);
-        output::print_table(&[&format!("  {rank}"), first, second], rows);
+    for line in settings.iter().map(format_setting) {
+        if std::io::stdout().is_terminal() || !newer_defaults.contains(&line) {
+            output::print_line(line);
+        }
     }
+    print_ranked_list(server, room, &OCCUPANTS).await?;
+    print_ranked_list(server, room, &AFFILIATIONS).await
+}
+
+/// Fetches one of a room's lists, and prints it as an indented table.
+async fn print_ranked_list(server: &AdministrationClient, room: &str, list: &RankedList) -> Result<(), Failure> {
+    output::print_heading(list.heading);
+    let entries = list_all_pages(server, list.command, json!({ "room": room })).await?;
+    let [rank_column, second_column, third_column] = list.columns;
+    let mut rows = Vec::new();
+    for &rank in list.ranks {
+        for entry in entries.iter().filter(|entry| entry[rank_column] == rank) {
+            rows.push([format!("  {rank}"), text_of(&entry[second_column]), text_of(&entry[third_column])]);
+        }
+    }
+    output::print_table(&[&format!("  {rank_column}"), second_column, third_column], rows);
     Ok(())
 }

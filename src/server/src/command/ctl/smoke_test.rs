@@ -97,6 +97,7 @@ impl SmokeTest {
         Ok(Trust::Pinned(vec![fingerprint]))
     }
 
+    /// Logs in with both accounts, exchanges messages, and resumes the second session.
     async fn run_checks(
         &self,
         server: &AdministrationClient,
@@ -108,39 +109,28 @@ impl SmokeTest {
         TcpStream::connect(&target).await.map_err(|error| step_failure(&format!("connecting to {target}"), error))?;
         let stable_relay = TcpRelay::start(&target).await?;
         let cuttable_relay = TcpRelay::start(&target).await?;
-        let log_in = async |account: &BareJid, relay: &TcpRelay| {
-            let config = Config::new(account.as_str(), password).map_err(|error| step_failure("logging in", error))?;
-            let config = config.with_server("127.0.0.1", relay.port, Security::StartTls).with_trust(trust.clone());
-            let stream = Box::pin(Stream::dial(&config)).await.map_err(dial_failure)?;
-            Box::pin(Session::log_in(stream, config)).await.map_err(|error| step_failure("logging in", error))
-        };
-        let mut first = log_in(&accounts[0], &stable_relay).await?;
-        let mut second = log_in(&accounts[1], &cuttable_relay).await?;
-        let attempts = if server.cluster_status().await?.managers.len() > 1 { DISTINCT_MANAGER_ATTEMPTS } else { 0 };
-        for _ in 0..attempts {
-            if self.manager_of(server, &first).await? != self.manager_of(server, &second).await? {
-                break;
+        let mut first = log_in(&accounts[0], password, trust, &stable_relay).await?;
+        let mut second = log_in(&accounts[1], password, trust, &cuttable_relay).await?;
+        let has_several_managers = server.cluster_status().await?.managers.len() > 1;
+        if has_several_managers {
+            for _ in 0..DISTINCT_MANAGER_ATTEMPTS {
+                if self.manager_of(server, &first).await? != self.manager_of(server, &second).await? {
+                    break;
+                }
+                second.client.close().await;
+                second = log_in(&accounts[1], password, trust, &cuttable_relay).await?;
             }
-            second.client.close().await;
-            second = log_in(&accounts[1], &cuttable_relay).await?;
         }
         let first_manager = self.manager_of(server, &first).await?;
         let second_manager = self.manager_of(server, &second).await?;
-        let name = |manager: &Option<String>| manager.clone().unwrap_or_else(|| "an unknown connection manager".into());
-        output::print_line(format_args!(
-            "Two accounts logged in, at {} and {}.",
-            name(&first_manager),
-            name(&second_manager)
-        ));
+        print_logins(first_manager.as_deref(), second_manager.as_deref());
+
         check_message_delivery(&mut first, &mut second).await?;
         check_message_delivery(&mut second, &mut first).await?;
         output::print_line("Messages arrived in both directions.");
 
         if self.delete_pod {
-            let pod = second_manager
-                .ok_or_else(|| step_failure("deleting a pod", "the session's connection manager is unknown"))?;
-            let deleted = async { Api::in_cluster()?.delete_pod(&pod).await };
-            deleted.await.map_err(|error| step_failure("deleting a pod", error))?;
+            delete_manager_pod(second_manager).await?;
         } else {
             cuttable_relay.disconnect_signal.notify_waiters();
         }
@@ -157,6 +147,28 @@ impl SmokeTest {
         let sessions = server.sessions(Some(user.jid.domain()), u32::MAX).await?;
         Ok(sessions.into_iter().find(|session| session.jid == user.jid).map(|session| session.manager))
     }
+}
+
+/// Logs in through `relay`.
+async fn log_in(account: &BareJid, password: &str, trust: &Trust, relay: &TcpRelay) -> Result<Session, Failure> {
+    let config = Config::new(account.as_str(), password).map_err(|error| step_failure("logging in", error))?;
+    let config = config.with_server("127.0.0.1", relay.port, Security::StartTls).with_trust(trust.clone());
+    let stream = Box::pin(Stream::dial(&config)).await.map_err(dial_failure)?;
+    Box::pin(Session::log_in(stream, config)).await.map_err(|error| step_failure("logging in", error))
+}
+
+fn print_logins(first_manager: Option<&str>, second_manager: Option<&str>) {
+    const UNKNOWN: &str = "an unknown connection manager";
+    let first = first_manager.unwrap_or(UNKNOWN);
+    let second = second_manager.unwrap_or(UNKNOWN);
+    output::print_line(format_args!("Two accounts logged in, at {first} and {second}."));
+}
+
+/// Deletes the pod of a connection manager. The pod has the manager's name.
+async fn delete_manager_pod(manager: Option<String>) -> Result<(), Failure> {
+    let pod = manager.ok_or_else(|| step_failure("deleting a pod", "the session's connection manager is unknown"))?;
+    let api = Api::in_cluster().map_err(|error| step_failure("deleting a pod", error))?;
+    api.delete_pod(&pod).await.map_err(|error| step_failure("deleting a pod", error))
 }
 
 async fn check_message_delivery(from: &mut Session, to: &mut Session) -> Result<(), Failure> {

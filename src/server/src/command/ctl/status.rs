@@ -8,28 +8,34 @@ use vesta_wire::grpc::AdministrationClient;
 use super::request::call_command;
 use crate::command::common::{Failure, output};
 
-/// Each part's name, its command, and the function that makes lines of the result.
-type Part = (&'static str, &'static str, fn(&Value) -> Vec<String>);
+/// One part of the status.
+struct Part {
+    name: &'static str,
+    /// The administration command that reports this part.
+    command: &'static str,
+    /// Turns the command's result into lines.
+    describe: fn(&Value) -> Vec<String>,
+}
 
 const PARTS: [Part; 4] = [
-    ("server", "cluster.health", describe_server),
-    ("domains", "domain.list", describe_domains),
-    ("sessions", "session.count", |count| vec![format!("{} (users: {})", count["sessions"], count["users"])]),
-    ("problems", "cluster.problems", describe_problems),
+    Part { name: "server", command: "cluster.health", describe: describe_server },
+    Part { name: "domains", command: "domain.list", describe: describe_domains },
+    Part { name: "sessions", command: "session.count", describe: describe_sessions },
+    Part { name: "problems", command: "cluster.problems", describe: describe_problems },
 ];
 
 /// Prints every part that the server can answer, also during an outage.
 pub(super) async fn run(server: &AdministrationClient, as_json: bool) -> Result<(), Failure> {
-    let results = join_all(PARTS.map(|(_, command, _)| call_command(server, command, json!({})))).await;
+    let results = join_all(PARTS.map(|part| call_command(server, part.command, json!({})))).await;
     let mut status = json!({});
     let is_complete = results.iter().all(Result::is_ok);
-    for ((name, ..), result) in PARTS.into_iter().zip(results) {
-        status[name] = result.unwrap_or_else(|error| json!({ "error": error.to_string() }));
+    for (part, result) in PARTS.into_iter().zip(results) {
+        status[part.name] = result.unwrap_or_else(|error| json!({ "error": error.to_string() }));
     }
     if items(&status["problems"]).iter().any(|problem| problem["severity"] == "critical") {
         status["server"]["status"] = "degraded".into();
     }
-    if status["server"]["shards_without_leader"].as_u64() > Some(0) {
+    if status["server"]["shards_without_leader"].as_u64().is_some_and(|count| count > 0) {
         status["sessions"] = json!({ "error": "some shards have no leader" });
     }
     if as_json {
@@ -44,9 +50,12 @@ pub(super) async fn run(server: &AdministrationClient, as_json: bool) -> Result<
 }
 
 fn print(status: &Value) {
-    for (name, _, describe) in PARTS {
-        let part = &status[name];
-        let lines = part["error"].as_str().map_or_else(|| describe(part), |error| vec![format!("unknown: {error}")]);
+    for Part { name, describe, .. } in PARTS {
+        let result = &status[name];
+        let lines = match result["error"].as_str() {
+            Some(error) => vec![format!("unknown: {error}")],
+            None => describe(result),
+        };
         for (index, line) in lines.iter().enumerate() {
             output::print_line(format_args!("{:<10}{line}", if index == 0 { name } else { "" }));
         }
@@ -65,6 +74,10 @@ fn describe_server(health: &Value) -> Vec<String> {
 fn describe_domains(page: &Value) -> Vec<String> {
     let names = Vec::from_iter(items(page).iter().map(|domain| text_of(&domain["name"]))).join(", ");
     vec![if page["next"].is_null() { names } else { format!("{names}, … ({} in all)", page["total"]) }]
+}
+
+fn describe_sessions(count: &Value) -> Vec<String> {
+    vec![format!("{} (users: {})", count["sessions"], count["users"])]
 }
 
 fn describe_problems(page: &Value) -> Vec<String> {

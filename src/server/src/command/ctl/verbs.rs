@@ -1,38 +1,55 @@
 //! Sorts the subjects and verbs of `vesta ctl`, and gives the verbs their usual synonyms.
 
+use std::collections::BTreeMap;
+
 use clap::Command;
 
-/// Words, and the verbs that they can stand for. A word that is not one of a subject's verbs becomes an alias of the
-/// first verb here that the subject has. `close` stands for nothing else, because `user close` must not delete an
-/// account.
-const SYNONYMS: [(&[&str], &[&str]); 9] = [
-    (&["add", "create", "new"], &["create", "add", "grant", "upload"]),
-    (&["remove", "delete", "del", "rm", "destroy"], &["delete", "remove", "close", "lift", "revoke", "reset"]),
-    (&["list", "ls"], &["list"]),
-    (&["show", "get", "info"], &["show", "get"]),
-    (&["update", "edit", "modify"], &["update", "configure"]),
-    (&["password", "set-password"], &["passwd"]),
-    (&["disable"], &["lock"]),
-    (&["enable"], &["unlock"]),
-    (&["kick"], &["close"]),
+/// Words with one meaning, and the verbs that they can stand for.
+struct Synonyms {
+    /// Each word that is not a verb of a subject becomes an alias there.
+    words: &'static [&'static str],
+    /// The aliases go to the first of these verbs that the subject has.
+    verbs: &'static [&'static str],
+}
+
+/// `close` is not among the words, because `user close` must not delete an account.
+const SYNONYMS: [Synonyms; 9] = [
+    Synonyms { words: &["add", "create", "new"], verbs: &["create", "add", "grant", "upload"] },
+    Synonyms {
+        words: &["remove", "delete", "del", "rm", "destroy"],
+        verbs: &["delete", "remove", "close", "lift", "revoke", "reset"],
+    },
+    Synonyms { words: &["list", "ls"], verbs: &["list"] },
+    Synonyms { words: &["show", "get", "info"], verbs: &["show", "get"] },
+    Synonyms { words: &["update", "edit", "modify"], verbs: &["update", "configure"] },
+    Synonyms { words: &["password", "set-password"], verbs: &["passwd"] },
+    Synonyms { words: &["disable"], verbs: &["lock"] },
+    Synonyms { words: &["enable"], verbs: &["unlock"] },
+    Synonyms { words: &["kick"], verbs: &["close"] },
 ];
 
-/// Applies to all levels below `command`.
+/// Adds the aliases and sorts the subcommands, at all levels below `command`.
 pub(super) fn arrange(command: Command) -> Command {
-    let is_verb = |word: &&&str| command.find_subcommand(word).is_some();
-    let mut aliases = Vec::new();
-    for (words, verbs) in SYNONYMS {
-        let Some(verb) = verbs.iter().find(is_verb) else { continue };
+    let mut aliases = aliases_by_verb(&command);
+    command.mut_subcommands(|subcommand| {
+        let own_aliases = aliases.remove(subcommand.get_name()).unwrap_or_default();
+        // Clap sorts commands of the same order by name.
+        arrange(subcommand.aliases(own_aliases).display_order(0))
+    })
+}
+
+/// The aliases for the verbs of `subject`.
+fn aliases_by_verb(subject: &Command) -> BTreeMap<&'static str, Vec<&'static str>> {
+    let is_verb = |word: &str| subject.find_subcommand(word).is_some();
+    let mut aliases: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for Synonyms { words, verbs } in SYNONYMS {
+        let Some(verb) = verbs.iter().copied().find(|verb| is_verb(verb)) else { continue };
+        let (taken, free): (Vec<&str>, Vec<&str>) = words.iter().copied().partition(|word| is_verb(word));
         // If two of the words are verbs already, an alias is ambiguous: `group rm` could be `remove` or `delete`.
-        let is_ambiguous = words.iter().filter(is_verb).count() >= 2;
+        let is_ambiguous = taken.len() >= 2;
         if !is_ambiguous {
-            aliases.extend(words.iter().filter(|word| !is_verb(word)).map(|word| (*verb, *word)));
+            aliases.entry(verb).or_default().extend(free);
         }
     }
-    command.mut_subcommands(|subcommand| {
-        let own = aliases.iter().filter(|(verb, _)| *verb == subcommand.get_name());
-        let own = Vec::from_iter(own.map(|(_, alias)| *alias));
-        // Clap sorts commands of the same order by name.
-        arrange(subcommand.aliases(own).display_order(0))
-    })
+    aliases
 }
