@@ -10,7 +10,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use vesta_admin::settings::Entry;
-use vesta_engine::{Store, StoreError};
+use vesta_engine::Store;
 use vesta_import_export::{HostServices, Progress};
 use vesta_storage::SqlStore;
 
@@ -27,6 +27,7 @@ pub(super) struct Database {
     /// The configuration, with the run-time settings.
     pub(super) settings: Settings,
     pub(super) runtime: Runtime,
+    /// Keeps the copy of a backup alive while the store uses it.
     _scratch: Option<Scratch>,
 }
 
@@ -42,11 +43,12 @@ impl Database {
         let RunArguments { data, config } = arguments;
         let settings = load_settings(config.as_deref(), data, FileAccess::Read)?;
         let is_backup = is_snapshot(&data.join(SQLITE_FILE_NAME)) && compose::uses_sqlite(&settings)?;
+        let create_if_missing = false;
         if !is_backup {
-            return Self::open_with(settings, data, false);
+            return Self::open_with(settings, data, create_if_missing);
         }
         let scratch = Scratch::new(&build_runtime(1)?, data)?;
-        let mut database = Self::open_with(settings, scratch.0.path(), false)?;
+        let mut database = Self::open_with(settings, scratch.directory.path(), create_if_missing)?;
         database._scratch = Some(scratch);
         Ok(database)
     }
@@ -62,7 +64,9 @@ impl Database {
         let entries = database.runtime.block_on(async {
             // Migrate explicitly first: unlike opening the store, this call fails if the database is unavailable.
             compose::migrate(&database.settings, data).await?;
-            let store = database.store.insert(compose::open_store(&database.settings, data, true).await?);
+            let is_single_process = true;
+            let store = compose::open_store(&database.settings, data, is_single_process).await?;
+            let store = database.store.insert(store);
             store.ping().await?;
             Ok::<_, ComposeError>(Entry::read_all(store).await?)
         })?;
@@ -76,18 +80,21 @@ impl Database {
     }
 
     pub(super) fn hosts(&self) -> Result<BTreeMap<String, HostServices>, Failure> {
-        let host = |host: &crate::config::settings::Host| {
-            Ok((host.domain.clone(), host_services(&host_modules_config(&self.settings.modules, host)?)))
-        };
-        self.settings.hosts.iter().map(host).collect()
+        let mut hosts = BTreeMap::new();
+        for host in &self.settings.hosts {
+            let modules = host_modules_config(&self.settings.modules, host)?;
+            hosts.insert(host.domain.clone(), host_services(&modules));
+        }
+        Ok(hosts)
     }
 
     /// Fails if a server is using the database. A server caches accounts, so their data must not be replaced while it
     /// runs.
     pub(super) fn check_not_in_use(&self, data: &Path, advice: &str) -> Result<(), Failure> {
-        let others =
-            self.store.as_ref().map_or(Ok(false), |store| self.runtime.block_on(store.is_used_by_other_processes()));
-        let has_other_processes = others.map_err(|error: StoreError| ComposeError::from(error))?;
+        let has_other_processes = match &self.store {
+            Some(store) => self.runtime.block_on(store.is_used_by_other_processes()).map_err(ComposeError::from)?,
+            None => false,
+        };
         let admin_socket_answers = || std::os::unix::net::UnixStream::connect(data.join(ADMIN_SOCKET_FILE)).is_ok();
         if has_other_processes || admin_socket_answers() {
             return Err(Failure::Usage(format!("a server is using this database; {advice}")));
@@ -113,19 +120,23 @@ fn is_snapshot(database: &Path) -> bool {
 }
 
 /// A temporary directory with a snapshot, so that schema migrations do not change the source database.
-pub(super) struct Scratch(TempDir);
+pub(super) struct Scratch {
+    directory: TempDir,
+}
 
 impl Scratch {
     pub(super) fn new(runtime: &Runtime, data: &Path) -> Result<Self, Failure> {
         let mut builder = tempfile::Builder::new();
         builder.prefix("copy-").permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
-        let scratch = Self(builder.tempdir_in(data).or_else(|_| builder.tempdir()).map_err(io_failure(data))?);
+        // The data directory may be read-only.
+        let directory = builder.tempdir_in(data).or_else(|_| builder.tempdir()).map_err(io_failure(data))?;
+        let scratch = Self { directory };
         runtime.block_on(vesta_storage::snapshot(&data.join(SQLITE_FILE_NAME), &scratch.snapshot()))?;
         Ok(scratch)
     }
 
     pub(super) fn snapshot(&self) -> PathBuf {
-        self.0.path().join(SQLITE_FILE_NAME)
+        self.directory.path().join(SQLITE_FILE_NAME)
     }
 }
 
@@ -155,10 +166,8 @@ impl ProgressDisplay {
     pub(super) fn new() -> Self {
         let style = ProgressStyle::with_template("{wide_bar} {percent:>3}% {elapsed}, about {eta} left")
             .expect("a valid template");
-        Self {
-            bar: ProgressBar::new(1).with_style(style),
-            last_printed_decile: (!std::io::stderr().is_terminal()).then(AtomicU64::default),
-        }
+        let last_printed_decile = if std::io::stderr().is_terminal() { None } else { Some(AtomicU64::new(0)) };
+        Self { bar: ProgressBar::new(1).with_style(style), last_printed_decile }
     }
 }
 
@@ -170,7 +179,9 @@ impl Progress for ProgressDisplay {
     fn advance(&self, amount: u64) {
         self.bar.inc(amount);
         let Some(printed) = &self.last_printed_decile else { return };
-        let tenths = self.bar.position() * 10 / self.bar.length().unwrap_or(0).max(1);
+        let total = self.bar.length().unwrap_or(0).max(1);
+        let tenths = self.bar.position() * 10 / total;
+        // Work that ends within a second prints nothing.
         if tenths > printed.load(Ordering::Relaxed) && self.bar.elapsed().as_secs() > 0 {
             printed.store(tenths, Ordering::Relaxed);
             output::print_error_line(format_args!("{}%", tenths.min(10) * 10));

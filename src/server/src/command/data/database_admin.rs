@@ -50,7 +50,8 @@ fn print_status(RunArguments { data, config }: &RunArguments) -> Result<(), Fail
     build_runtime(1)?.block_on(async {
         // This stops at an outdated schema, which opening the store would migrate.
         print_lines(&status::describe_server(&url, &options).await.map_err(ComposeError::from)?)?;
-        let store = compose::open_store(&settings, data, false).await?;
+        let is_single_process = false;
+        let store = compose::open_store(&settings, data, is_single_process).await?;
         let lines = store.status().await;
         store.close().await;
         print_lines(&lines.map_err(ComposeError::from)?)
@@ -86,7 +87,8 @@ fn maintain(RunArguments { data, config }: &RunArguments) -> Result<(), Failure>
         return Ok(());
     }
     build_runtime(1)?.block_on(async {
-        let store = compose::open_store(&settings, data, false).await?;
+        let is_single_process = false;
+        let store = compose::open_store(&settings, data, is_single_process).await?;
         let outcome = store.maintain_archive().await;
         store.close().await;
         let report = outcome.map_err(|error| Failure::Io {

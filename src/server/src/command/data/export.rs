@@ -1,12 +1,13 @@
 //! `vesta export`: writes the server's data as XEP-0227, or one account's data as a ZIP archive.
 
+use std::collections::BTreeMap;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use vesta_import_export::tarball::Packer;
 use vesta_import_export::xep0227::{Dialect, Exporter};
-use vesta_import_export::{Progress, personal};
+use vesta_import_export::{HostServices, Progress, personal};
 use vesta_xmpp::BareJid;
 
 use super::database::{Database, ProgressDisplay};
@@ -51,9 +52,8 @@ fn write_new_file<T>(
     if path.exists() {
         return Err(Failure::Usage(format!("{} exists already", path.display())));
     }
-    let mut file = BufWriter::new(
-        tempfile::NamedTempFile::new_in(path.parent().unwrap_or(Path::new(""))).map_err(io_failure(path))?,
-    );
+    let directory = path.parent().unwrap_or(Path::new(""));
+    let mut file = BufWriter::new(tempfile::NamedTempFile::new_in(directory).map_err(io_failure(path))?);
     let outcome = content(&mut file)?;
     let flushed = file.into_inner().map_err(|error| error.into_error()).map_err(io_failure(path))?;
     let renamed = flushed.persist_noclobber(path).map_err(std::io::Error::from).map_err(io_failure(path))?;
@@ -112,62 +112,84 @@ impl ExportArguments {
         let unreadable_files = write_new_file(&self.output, |out| {
             personal::export(exporter, vesta_admin::registry::module_declarations(), &files, account, out)
         })?;
-        match unreadable_files {
-            0 => output::print_line(format_args!("Exported {account} to {}.", self.output_name())),
-            count => {
-                return Err(Failure::Unreachable(format!(
-                    "{count} files could not be read; missing-files.txt in the archive says why"
-                )));
-            }
+        if unreadable_files != 0 {
+            return Err(Failure::Unreachable(format!(
+                "{unreadable_files} files could not be read; missing-files.txt in the archive says why"
+            )));
+        }
+        output::print_line(format_args!("Exported {account} to {}.", self.output_name()));
+        Ok(())
+    }
+
+    /// Writes a directory with a file for each account.
+    fn write_account_files(
+        &self,
+        exporter: &Exporter<'_>,
+        hosts: &BTreeMap<String, HostServices>,
+        bar: &ProgressDisplay,
+    ) -> Result<(), Failure> {
+        compose::make_directory(&self.output)?;
+        for domain in hosts.keys() {
+            exporter.for_each_account(domain, |record| {
+                bar.advance(1);
+                let path = self.output.join(format!("{}.xml", record.account));
+                let written = write_new_file(&path, |out| exporter.write_account(out, &record.account));
+                written.map_err(|failure| vesta_import_export::Error::Input(failure.to_string()))
+            })?;
         }
         Ok(())
     }
 
+    /// Writes all hosts as one XEP-0227 document.
+    fn write_single_document(
+        &self,
+        exporter: &Exporter<'_>,
+        hosts: &BTreeMap<String, HostServices>,
+        bar: &ProgressDisplay,
+    ) -> Result<(), Failure> {
+        let content = |out: &mut dyn Write| {
+            hosts.keys().try_for_each(|domain| exporter.write_host(out, domain, &|| bar.advance(1)))?;
+            // An export for Prosody or ejabberd has only the accounts, and leaves out the services.
+            if self.reader.is_some() {
+                return Ok(());
+            }
+            hosts.iter().try_for_each(|(domain, host)| exporter.write_services(out, domain, host))
+        };
+        write_new_file(&self.output, |out| Exporter::write_document(out, content))?;
+        Ok(())
+    }
+
+    /// Exports the hosts that have accounts, in the layout that the importing server expects.
     fn export_server(&self, database: &Database, exporter: &Exporter<'_>) -> Result<(), Failure> {
         let mut hosts = database.hosts()?;
         let bar = ProgressDisplay::new();
+        if let Some(wanted) = &self.domain {
+            hosts.retain(|domain, _| wanted.eq_ignore_ascii_case(domain));
+        }
         let mut total = 0;
-        hosts.retain(|domain, _| self.domain.as_ref().is_none_or(|wanted| wanted.eq_ignore_ascii_case(domain)));
-        let mut empty = Vec::new();
+        let mut empty_domains = Vec::new();
         for domain in hosts.keys() {
             let (count, _) =
                 exporter.runtime.block_on(exporter.store.count_users(domain)).map_err(ComposeError::from)?;
             if count == 0 {
-                empty.push(domain.clone());
+                empty_domains.push(domain.clone());
             }
             total += count;
         }
         if total == 0 {
-            let domain = self.domain.clone().unwrap_or_else(|| empty.join(", "));
+            let domain = self.domain.clone().unwrap_or_else(|| empty_domains.join(", "));
             return Err(Failure::Usage(format!(
                 "there are no accounts at {domain}; name the server's configuration with --config"
             )));
         }
-        hosts.retain(|domain, _| !empty.contains(domain));
+        hosts.retain(|domain, _| !empty_domains.contains(domain));
         bar.begin(total);
-        if self.reader == Some(TargetServer::Prosody) && stdio::is_dash(&self.output) {
+        if self.reader != Some(TargetServer::Prosody) {
+            self.write_single_document(exporter, &hosts, &bar)?;
+        } else if stdio::is_dash(&self.output) {
             stdio::write_output(|out| self.pack_accounts(exporter, hosts.keys(), &bar, out))?;
-        } else if self.reader == Some(TargetServer::Prosody) {
-            compose::make_directory(&self.output)?;
-            for domain in hosts.keys() {
-                exporter.for_each_account(domain, |record| {
-                    bar.advance(1);
-                    let written = write_new_file(&self.output.join(format!("{}.xml", record.account)), |out| {
-                        exporter.write_account(out, &record.account)
-                    });
-                    written.map_err(|failure| vesta_import_export::Error::Input(failure.to_string()))
-                })?;
-            }
         } else {
-            let content = |out: &mut dyn Write| {
-                hosts.keys().try_for_each(|domain| exporter.write_host(out, domain, &|| bar.advance(1)))?;
-                // An export for Prosody or ejabberd has only the accounts, and leaves out the services.
-                if self.reader.is_some() {
-                    return Ok(());
-                }
-                hosts.iter().try_for_each(|(domain, host)| exporter.write_services(out, domain, host))
-            };
-            write_new_file(&self.output, |out| Exporter::write_document(out, content))?;
+            self.write_account_files(exporter, &hosts, &bar)?;
         }
         drop(bar);
         output::print_line(format_args!(

@@ -118,6 +118,7 @@ impl BackupArguments {
         }
     }
 
+    /// Writes one backup to a directory or to standard output.
     fn create_single(&self, source: &mut Installation, options: &CreateOptions) -> Result<(), Failure> {
         let is_stream = stdio::is_dash(&self.destination);
         let created = if is_stream {
@@ -131,7 +132,8 @@ impl BackupArguments {
         print_omissions(&created);
         if let Some(reason) = self.why_incomplete(&created, &source.files) {
             let message = format!("the backup in {} is incomplete: {reason}", self.destination_name());
-            if is_stream || requires_uploads(source) || !created.read_errors.is_empty() {
+            let is_fatal = is_stream || requires_uploads(source) || !created.read_errors.is_empty();
+            if is_fatal {
                 return Err(Failure::Unreachable(message));
             }
             output::print_error_line(format_args!("Warning: {message}."));
@@ -171,6 +173,7 @@ impl BackupArguments {
         Ok(())
     }
 
+    /// Why the new backup counts as incomplete, with the remedy. `None` if it is complete.
     fn why_incomplete(&self, created: &Created, storage: &FileStorage) -> Option<String> {
         if !created.read_errors.is_empty() || created.bucket_error.is_some() {
             return Some("some files cannot be read. Give this command access to them".into());
@@ -182,14 +185,16 @@ impl BackupArguments {
             );
         }
         let count = created.missing_uploads.len();
-        (count > 0 && !self.allow_missing_files).then(|| {
-            format!(
-                "{storage} lacks {count} of the uploads that the database lists. Name the server's configuration with --config, or use \
-                 --allow-missing-files if they are lost"
-            )
-        })
+        if count == 0 || self.allow_missing_files {
+            return None;
+        }
+        Some(format!(
+            "{storage} lacks {count} of the uploads that the database lists. Name the server's configuration \
+             with --config, or use --allow-missing-files if they are lost"
+        ))
     }
 
+    /// A sentence, with a leading space, on the uploads that the backup lacks. Empty if there is nothing to say.
     fn note_on_uploads(&self, created: &Created, storage: &FileStorage) -> String {
         if self.without_uploads {
             format!(" The uploaded files are in {storage}, and are not part of it.")

@@ -3,8 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use tokio::runtime::Runtime;
 use vesta_import_export::backup::layout::RECORDED_CONFIGURATION;
-use vesta_import_export::backup::{Backup, RestoreOptions, delete_replaced, restore};
+use vesta_import_export::backup::{Backup, Installation, RestoreOptions, delete_replaced, restore};
 use vesta_storage::secrets::KEY_FILE_NAME;
 
 use super::create;
@@ -67,32 +68,34 @@ impl RestoreArguments {
         let options =
             RestoreOptions { dry_run, overwrite, allow_missing_files, discard_uploads, now: crate::clock::now() };
         restore(&backup, &mut target, &options)?.iter().for_each(output::print_error_line);
-        // If the configuration names another key file than the restored one, the store adopts the restored secrets.
-        let restored_key = data.join(KEY_FILE_NAME);
-        if !dry_run && directory.path.join(KEY_FILE_NAME).exists() && secrets::key_file(&settings, data) != restored_key
-        {
-            let store = runtime.block_on(open_store(&settings, data, true))?;
-            runtime.block_on(copied_secrets::adopt(&store, &restored_key));
-            runtime.block_on(store.close());
+        if !dry_run {
+            if directory.path.join(KEY_FILE_NAME).exists() {
+                adopt_restored_secrets(&runtime, &settings, data)?;
+            }
+            if let Err(error) = self.record_configuration(&directory.path, settings) {
+                output::print_error_line(format_args!(
+                    "Other commands need --config until the server has started: {error}"
+                ));
+            }
         }
-        if !dry_run && let Err(error) = self.record_configuration(&directory.path, settings) {
-            output::print_error_line(format_args!(
-                "Other commands need --config until the server has started: {error}"
-            ));
-        }
-        let verb = if dry_run { "This was a dry run. It would restore" } else { "Restored" };
+        self.print_summary(&backup, &target);
+        Ok(())
+    }
+
+    /// Prints where the database and the uploaded files were restored to.
+    fn print_summary(&self, backup: &Backup, target: &Installation) {
+        let verb = if self.dry_run { "This was a dry run. It would restore" } else { "Restored" };
         let database = match target.postgres {
             Some(_) => "PostgreSQL".to_owned(),
-            None => data.join(SQLITE_FILE_NAME).display().to_string(),
+            None => self.target.data.join(SQLITE_FILE_NAME).display().to_string(),
         };
         let count = backup.upload_count();
-        let uploads = if discard_uploads {
+        let uploads = if self.discard_uploads {
             format!("without the uploaded files ({count})")
         } else {
             format!("and the uploaded files ({count}) to {}", target.files)
         };
         output::print_line(format_args!("{verb} the database to {database}, {uploads}."));
-        Ok(())
     }
 
     /// Gives a new data directory a record, so that other commands find the restored data before a server has started.
@@ -110,10 +113,26 @@ impl RestoreArguments {
     }
 }
 
-/// Only a single process serves uploads from its data directory. In a cluster, they would be lost there.
+/// If the configuration names another key file than the restored one, makes the store adopt the restored secrets.
+fn adopt_restored_secrets(runtime: &Runtime, settings: &Settings, data: &Path) -> Result<(), Failure> {
+    let restored_key = data.join(KEY_FILE_NAME);
+    if secrets::key_file(settings, data) == restored_key {
+        return Ok(());
+    }
+    let is_single_process = true;
+    let store = runtime.block_on(open_store(settings, data, is_single_process))?;
+    runtime.block_on(copied_secrets::adopt(&store, &restored_key));
+    runtime.block_on(store.close());
+    Ok(())
+}
+
+/// Refuses to restore uploads to a cluster without a file storage. They would be lost in the data directory, because
+/// only a single process serves them from there.
 fn check_file_storage(backup: &Backup, Settings { cluster, files, .. }: &Settings) -> Result<(), Failure> {
     let count = backup.upload_count();
-    if count == 0 || cluster.join.is_empty() || files.s3_bucket.is_some() || files.directory.is_some() {
+    let is_single_process = cluster.join.is_empty();
+    let has_storage = files.s3_bucket.is_some() || files.directory.is_some();
+    if count == 0 || is_single_process || has_storage {
         return Ok(());
     }
     Err(Failure::Usage(format!(

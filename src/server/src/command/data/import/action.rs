@@ -160,6 +160,16 @@ fn read_rename_map(path: &Path, report: &mut Report) -> Result<RenameMap, Failur
         .map_err(|error| vesta_import_export::Error::Input(format!("{}: {error}", path.display())).into())
 }
 
+/// Adds the file's name to an error in its content.
+fn with_file_name(error: vesta_import_export::Error, file: &Path) -> vesta_import_export::Error {
+    match error {
+        vesta_import_export::Error::Input(reason) => {
+            vesta_import_export::Error::Input(format!("{}: {reason}", file.display()))
+        }
+        error => error,
+    }
+}
+
 impl ImportOptions {
     pub(super) fn open_database(&self) -> Result<Database, Failure> {
         let database = Database::open(&self.target, !self.dry_run)?;
@@ -179,17 +189,7 @@ impl ImportOptions {
         name: &str,
         read: impl FnOnce(&mut Importer) -> vesta_import_export::Result<T>,
     ) -> Result<(Report, T), Failure> {
-        let name = self.stream_name.as_deref().unwrap_or(name);
-        let name_digest = vesta_xmpp::sasl::Hash::Sha256.compute_digest(name.as_bytes());
-        let options = Options {
-            source_id: vesta_xmpp::sasl::encode_base64(&name_digest[..SOURCE_ID_BYTES]),
-            dry_run: self.dry_run,
-            overwrite: self.overwrite,
-            hosts: database.hosts()?,
-            new_host_services: host_services(&database.settings.modules),
-            scram_iterations: database.settings.authentication.scram_iterations,
-            now: crate::clock::now(),
-        };
+        let options = self.importer_options(database, name)?;
         let mut report = self.new_report()?;
         let rename_map = self.rename_map.as_deref().map(|path| read_rename_map(path, &mut report)).transpose()?;
         let mut importer = Importer::new(
@@ -205,18 +205,36 @@ impl ImportOptions {
         match read(&mut importer) {
             Ok(outcome) => Ok((importer.finish()?, outcome)),
             Err(error) => {
-                let report = importer.abort()?;
-                if report.lines().next().is_some() {
-                    self.print_report(&report, None);
-                    output::print_error_line(
-                        "The import has stopped. Run it again when the cause is fixed; nothing is imported twice.",
-                    );
-                }
-                if let Err(failure) = self.finish_report_file(&report) {
-                    output::print_error_line(failure);
-                }
+                self.report_aborted(&importer.abort()?);
                 Err(error.into())
             }
+        }
+    }
+
+    fn importer_options(&self, database: &Database, name: &str) -> Result<Options, Failure> {
+        let name = self.stream_name.as_deref().unwrap_or(name);
+        let name_digest = vesta_xmpp::sasl::Hash::Sha256.compute_digest(name.as_bytes());
+        Ok(Options {
+            source_id: vesta_xmpp::sasl::encode_base64(&name_digest[..SOURCE_ID_BYTES]),
+            dry_run: self.dry_run,
+            overwrite: self.overwrite,
+            hosts: database.hosts()?,
+            new_host_services: host_services(&database.settings.modules),
+            scram_iterations: database.settings.authentication.scram_iterations,
+            now: crate::clock::now(),
+        })
+    }
+
+    /// Reports what an import has done before an error stopped it.
+    fn report_aborted(&self, report: &Report) {
+        if report.lines().next().is_some() {
+            self.print_report(report, None);
+            output::print_error_line(
+                "The import has stopped. Run it again when the cause is fixed; nothing is imported twice.",
+            );
+        }
+        if let Err(failure) = self.finish_report_file(report) {
+            output::print_error_line(failure);
         }
     }
 
@@ -229,7 +247,8 @@ impl ImportOptions {
     }
 
     fn finish_report_file(&self, report: &Report) -> Result<(), Failure> {
-        self.report.as_deref().map_or(Ok(()), |path| report.finish_file().map_err(io_failure(path)))
+        let Some(path) = &self.report else { return Ok(()) };
+        report.finish_file().map_err(io_failure(path))
     }
 
     /// Reports an import that has reached the end of its input.
@@ -271,13 +290,9 @@ impl ImportOptions {
             }
         }
         let domain = domain.unwrap_or_else(|| database.settings.hosts[0].domain.clone());
-        let read = |importer: &mut Importer| match users::import(importer, &bytes, &domain, &|domain| {
-            rules.get(domain).cloned()
-        }) {
-            Err(vesta_import_export::Error::Input(reason)) => {
-                Err(vesta_import_export::Error::Input(format!("{}: {reason}", file.display())))
-            }
-            outcome => outcome,
+        let read = |importer: &mut Importer| {
+            let outcome = users::import(importer, &bytes, &domain, &|host| rules.get(host).cloned());
+            outcome.map_err(|error| with_file_name(error, file))
         };
         let (report, _) = self.import(&database, &absolute_path(file), read)?;
         self.conclude(&report, None)

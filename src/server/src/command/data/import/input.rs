@@ -101,10 +101,12 @@ fn find_security_xml(received: &Received, option: Option<PathBuf>) -> Result<Opt
     }
     match received.directory_with(&["/security.xml"])? {
         Some(directory) => Ok(Some(directory.join("security.xml"))),
-        None => option.map(|_| received.only_file()).transpose(),
+        None if option.is_some() => received.only_file().map(Some),
+        None => Ok(None),
     }
 }
 
+/// Finds Openfire's data among the received files: an embedded database, a single dump, or a directory of dumps.
 fn find_openfire_database(received: &Received) -> Result<PathBuf, Failure> {
     if let Some(directory) = received.directory_with(&["/openfire.script"])? {
         let home = if directory.ends_with("embedded-db") { directory.parent().map(Path::to_path_buf) } else { None };
@@ -117,6 +119,7 @@ fn find_openfire_database(received: &Received) -> Result<PathBuf, Failure> {
     dump.ok_or_else(|| Failure::Usage("the archive has no openfire.script, and no .sql or .csv files".into()))
 }
 
+/// The only received file, or else the directories with .xml files.
 fn find_xml(received: &Received) -> Result<Vec<PathBuf>, Failure> {
     if let Ok(file) = received.only_file() {
         #[cfg(feature = "importers")]

@@ -17,13 +17,15 @@ use crate::compose::{self, ADMIN_SOCKET_FILE, SQLITE_FILE_NAME};
 use crate::config::record::Record;
 use crate::config::{Settings, secrets};
 
+/// Copies the uploads and then the database from `directory`. `url` overrides the configured target database.
 pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions) -> Result<Report, Failure> {
     if !directory.join(SQLITE_FILE_NAME).is_file() {
         return Err(no_database_error(directory));
     }
     let source_files = source_storage(directory)?;
     let source_key = source_key_file(directory)?;
-    let database = Database::open_with(target_settings(&common.target, url)?, directory, true)?;
+    let create_if_missing = true;
+    let database = Database::open_with(target_settings(&common.target, url)?, directory, create_if_missing)?;
     if !common.dry_run {
         // Only the target database must be unused. No administration socket can exist below `/dev/null`, so this skips
         // the check for a local server.
@@ -33,7 +35,8 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions)
     let is_running = std::os::unix::net::UnixStream::connect(directory.join(ADMIN_SOCKET_FILE)).is_ok();
     let scratch = Scratch::new(runtime, directory)?;
     let has_storage = settings.files.directory.is_some() || settings.files.s3_bucket.is_some();
-    let target_files = has_storage.then(|| file_storage(settings, &common.target.data));
+    let target_files = if has_storage { Some(file_storage(settings, &common.target.data)) } else { None };
+
     // Files are copied first, because a second run of the command copies the files again, but not the database.
     let uploads = UploadImport { from: &source_files, to: target_files.as_ref(), dry_run: common.dry_run };
     let mut report = common.new_report()?;
@@ -42,6 +45,20 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions)
         let reason = "the single process still runs, and what it stores from now on is not copied";
         report.record_skipped("changes", directory.display(), reason);
     }
+    copy_database(&database, &scratch, directory, &source_key, common, &mut report)?;
+    Ok(report)
+}
+
+/// Copies the snapshot's tables into the target database, which then adopts the secrets that `source_key` protects.
+fn copy_database(
+    database: &Database,
+    scratch: &Scratch,
+    directory: &Path,
+    source_key: &Path,
+    common: &ImportOptions,
+    report: &mut Report,
+) -> Result<(), Failure> {
+    let runtime = &database.runtime;
     let copy = runtime.block_on(SqliteCopy::open(&scratch.snapshot()))?;
     for (table, rows) in &copy.tables {
         report.record_imported(*table, *rows as usize);
@@ -51,9 +68,9 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions)
     let store = database.existing_store(directory)?;
     runtime.block_on(copy.run(store, common.overwrite, common.dry_run, &|rows| bar.advance(rows)))?;
     if !common.dry_run {
-        runtime.block_on(copied_secrets::adopt(store, &source_key));
+        runtime.block_on(copied_secrets::adopt(store, source_key));
     }
-    Ok(report)
+    Ok(())
 }
 
 /// The key file of the SQLite database. A backup has it under the default name. A recorded configuration counts only if
