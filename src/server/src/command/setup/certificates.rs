@@ -82,17 +82,13 @@ impl From<RoleArgument> for Role {
 impl CertificatesAction {
     /// Creates the files.
     pub fn run(self) -> Result<(), Failure> {
-        let refused = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
         match self {
             CertificatesAction::Ca { out, if_missing: true, .. } if out.join("authority.pem").exists() => {
                 create_secrets_key(&out)
             }
             CertificatesAction::Ca { out, days, .. } => {
-                write_pem_files(
-                    &out,
-                    "authority",
-                    &create_ca(validity_period(days)).map_err(|error| refused(&error))?,
-                )?;
+                let ca = create_ca(validity_period(days)).map_err(usage_failure)?;
+                write_pem_files(&out, "authority", &ca)?;
                 create_secrets_key(&out)
             }
             CertificatesAction::Issue { role, name, ca, out, days, if_missing } => {
@@ -104,23 +100,39 @@ impl CertificatesAction {
                 if if_missing && out.join(format!("{file_name}.pem")).exists() {
                     return Ok(());
                 }
-                let identity = match &name {
-                    Some(name) => format!("vesta://{role}/{name}").parse().map_err(|error| refused(&error))?,
-                    None => NodeIdentity { role, name: None },
-                };
-                let ca = PemCertificateAndKey {
-                    certificate: read_text_file(&ca.join("authority.pem"))?,
-                    key: read_text_file(&ca.join("authority.key"))?,
-                };
-                let issued =
-                    issue_certificate(&ca, &identity, validity_period(days)).map_err(|error| refused(&error))?;
-                if !out.join("authority.pem").exists() {
-                    create_new_file(&out.join("authority.pem"), &ca.certificate, READABLE_BY_ALL)?;
-                }
+                let issued = issue(role, name.as_deref(), days, &ca, &out)?;
                 write_pem_files(&out, file_name, &issued)
             }
         }
     }
+}
+
+/// Issues a certificate with the CA in `ca_directory`, and copies the CA's certificate to `out` unless it is there.
+fn issue(
+    role: Role,
+    name: Option<&str>,
+    days: u32,
+    ca_directory: &Path,
+    out: &Path,
+) -> Result<PemCertificateAndKey, Failure> {
+    let identity = match name {
+        Some(name) => format!("vesta://{role}/{name}").parse::<NodeIdentity>().map_err(usage_failure)?,
+        None => NodeIdentity { role, name: None },
+    };
+    let ca = PemCertificateAndKey {
+        certificate: read_text_file(&ca_directory.join("authority.pem"))?,
+        key: read_text_file(&ca_directory.join("authority.key"))?,
+    };
+    let issued = issue_certificate(&ca, &identity, validity_period(days)).map_err(usage_failure)?;
+    let ca_copy = out.join("authority.pem");
+    if !ca_copy.exists() {
+        create_new_file(&ca_copy, &ca.certificate, READABLE_BY_ALL)?;
+    }
+    Ok(issued)
+}
+
+fn usage_failure(error: impl std::fmt::Display) -> Failure {
+    Failure::Usage(error.to_string())
 }
 
 /// Creates `secrets.key`. This is part of creating the CA, because both are done once per cluster. The file's path is

@@ -60,8 +60,9 @@ fn check_push(settings: &Settings) -> Result<(), Failure> {
         return Err(ConfigError::Invalid { key: "push.apps", reason }.into());
     }
     for channel in hub.channels() {
-        let hosts = Vec::from_iter(settings.hosts.iter().map(|it| it.domain.as_str()).filter(|it| channel.serves(it)));
-        let hosts = if hosts.is_empty() { "(no host in this file)".into() } else { hosts.join(",") };
+        let domains = settings.hosts.iter().map(|host| host.domain.as_str());
+        let served = Vec::from_iter(domains.filter(|domain| channel.serves(domain)));
+        let hosts = if served.is_empty() { "(no host in this file)".into() } else { served.join(",") };
         for app in channel.apps() {
             let columns = [app.name.as_str(), app.platform.name(), hosts.as_str()];
             output::print_row(columns.into_iter().chain(app.vapid_public_key.as_deref()));
@@ -88,7 +89,7 @@ async fn check_files(settings: &Settings, data: &Path) -> Result<(), Failure> {
 
 async fn check_dns(settings: &Settings) -> Result<(), Failure> {
     let checker = Checker::new(&settings.administration.dns_servers).map_err(Failure::Unreachable)?;
-    let mut missing = 0;
+    let mut missing_count = 0;
     let mut lookup_error = None;
     for host in &settings.hosts {
         let services = dns_services(settings, &host.domain);
@@ -105,13 +106,18 @@ async fn check_dns(settings: &Settings) -> Result<(), Failure> {
                     ("failed", error)
                 }
             };
-            missing += usize::from(status == "missing");
+            if status == "missing" {
+                missing_count += 1;
+            }
             output::print_row([status, &service.record_name(), &detail]);
         }
     }
-    match missing {
-        0 => lookup_error.map_or(Ok(()), |error| Err(Failure::Unreachable(error))),
-        _ => Err(Failure::Unreachable(format!("missing DNS records: {missing}"))),
+    if missing_count > 0 {
+        return Err(Failure::Unreachable(format!("missing DNS records: {missing_count}")));
+    }
+    match lookup_error {
+        Some(error) => Err(Failure::Unreachable(error)),
+        None => Ok(()),
     }
 }
 

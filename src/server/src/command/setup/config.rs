@@ -49,29 +49,32 @@ impl ConfigAction {
                     output::print_line(format_args!("{key}: {type_name}"));
                 }
             }
-            ConfigAction::Check { file, config, role } => {
-                let file = file.or(config);
-                let settings = load_file_or_input(file.as_deref())?;
-                match role {
-                    Some(role) => {
-                        if let Some(first_error) = role.start_errors(&settings).into_iter().next() {
-                            return Err(first_error);
-                        }
-                    }
-                    None => check_for_any_role(&settings)?,
-                }
-                let export = crate::telemetry::ExportSettings::resolve(&settings.telemetry, environment())?;
-                for warning in export.warnings.into_iter().chain(settings.console.plaintext_warning()) {
-                    output::print_error_line(format_args!("vesta: warning: {warning}"));
-                }
-                match file {
-                    Some(file) => output::print_line(format_args!("{} is good.", file.display())),
-                    None => output::print_line("No file was given. The defaults and VESTA_… variables are good."),
-                }
-            }
+            ConfigAction::Check { file, config, role } => check(file.or(config).as_deref(), role)?,
         }
         Ok(())
     }
+}
+
+/// Runs `vesta config check`: fails at the first error, or prints the warnings and a confirmation.
+fn check(file: Option<&Path>, role: Option<Role>) -> Result<(), Failure> {
+    let settings = load_file_or_input(file)?;
+    match role {
+        Some(role) => {
+            if let Some(first_error) = role.start_errors(&settings).into_iter().next() {
+                return Err(first_error);
+            }
+        }
+        None => check_for_any_role(&settings)?,
+    }
+    let export = crate::telemetry::ExportSettings::resolve(&settings.telemetry, environment())?;
+    for warning in export.warnings.into_iter().chain(settings.console.plaintext_warning()) {
+        output::print_error_line(format_args!("vesta: warning: {warning}"));
+    }
+    match file {
+        Some(file) => output::print_line(format_args!("{} is good.", file.display())),
+        None => output::print_line("No file was given. The defaults and VESTA_… variables are good."),
+    }
+    Ok(())
 }
 
 fn load_file_or_input(file: Option<&Path>) -> Result<Settings, Failure> {
@@ -85,6 +88,26 @@ fn load_file_or_input(file: Option<&Path>) -> Result<Settings, Failure> {
 /// Reads and checks everything that one of the roles reads at its start. The values themselves are discarded.
 fn check_for_any_role(settings: &Settings) -> Result<(), Failure> {
     check_certificates(settings)?;
+    check_storage(settings)?;
+    secrets::redis_credentials(settings)?;
+    secrets::acme_external_account(settings)?;
+    secrets::openfire_secret(settings)?;
+    crate::compose::account_pages_config(settings)?;
+    check_authentication(settings)?;
+    crate::compose::push::load(settings, Roles::All)?;
+    crate::compose::check_addresses_unique(settings)?;
+    check_component_secrets(settings)?;
+    crate::config::bridges::build(settings).map_err(|reason| ConfigError::Invalid { key: "bridges", reason })?;
+    crate::compose::load_trust_store(settings)?;
+    secrets::otlp_headers(settings)?;
+    for host in &settings.hosts {
+        secrets::load_module_secrets(&mut crate::config::load::host_modules_config(&settings.modules, host)?)?;
+    }
+    Ok(crate::telemetry::check_log_level(&settings.telemetry.log)?)
+}
+
+/// Checks the settings of the database, its replicas and the S3 bucket.
+fn check_storage(settings: &Settings) -> Result<(), Failure> {
     let url = secrets::storage_credentials(settings)?.url;
     if url != "sqlite" {
         vesta_storage::SqlStore::validate_postgres_url(&url)
@@ -95,21 +118,23 @@ fn check_for_any_role(settings: &Settings) -> Result<(), Failure> {
     if settings.files.s3_endpoint.is_some() && settings.files.s3_bucket.is_none() {
         output::print_error_line("vesta: warning: without files.s3_bucket, only backups use files.s3_endpoint");
     }
-    secrets::redis_credentials(settings)?;
-    secrets::acme_external_account(settings)?;
-    secrets::openfire_secret(settings)?;
-    crate::compose::account_pages_config(settings)?;
-    let policies = crate::compose::authentication::policies(
-        settings,
-        &crate::compose::plugins(settings, Roles::All, Default::default())?,
-    )?;
+    Ok(())
+}
+
+/// Checks the hosts' login policies, the first administrator, the client CAs and Kerberos.
+fn check_authentication(settings: &Settings) -> Result<(), Failure> {
+    let plugins = crate::compose::plugins(settings, Roles::All, Default::default())?;
+    let policies = crate::compose::authentication::policies(settings, &plugins)?;
     crate::config::first_admin::check(settings, &policies)?;
     crate::compose::authentication::client_cas(settings)?;
     if let Some(warning) = crate::compose::kerberos::check(settings)? {
         output::print_error_line(warning);
     }
-    crate::compose::push::load(settings, Roles::All)?;
-    crate::compose::check_addresses_unique(settings)?;
+    Ok(())
+}
+
+/// Reads the external components' secrets. If none has a secret, that is only a warning.
+fn check_component_secrets(settings: &Settings) -> Result<(), Failure> {
     if settings.components.external.iter().any(|it| it.secret.is_some() || it.secret_file.is_some()) {
         secrets::component_secrets(settings)?;
     } else if !settings.components.external.is_empty() {
@@ -117,13 +142,7 @@ fn check_for_any_role(settings: &Settings) -> Result<(), Failure> {
             "vesta: warning: the components have no secrets, so only a connection manager can use this configuration",
         );
     }
-    crate::config::bridges::build(settings).map_err(|reason| ConfigError::Invalid { key: "bridges", reason })?;
-    crate::compose::load_trust_store(settings)?;
-    secrets::otlp_headers(settings)?;
-    for host in &settings.hosts {
-        secrets::load_module_secrets(&mut crate::config::load::host_modules_config(&settings.modules, host)?)?;
-    }
-    Ok(crate::telemetry::check_log_level(&settings.telemetry.log)?)
+    Ok(())
 }
 
 /// Loads the certificates and keys as a starting server would.

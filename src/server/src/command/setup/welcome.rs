@@ -10,6 +10,7 @@ use crate::program::program;
 
 pub(crate) const DEBUG_BUILD_NOTICE: &str = "This build is unoptimised. For production, use --release or a package.";
 
+/// Prints the welcome text to standard output.
 pub(crate) async fn print(settings: &Settings, data: &Path, node: &Node, is_first_start: bool) {
     let ctl = if data == Path::new(DEFAULT_DATA_DIRECTORY) {
         format!("{} ctl", program())
@@ -47,7 +48,9 @@ fn headline(settings: &Settings, node: &Node) -> String {
     let mut text = format!("Vesta {} serves {domains}", env!("CARGO_PKG_VERSION"));
     if let Some(addresses) = node.manager().map(|manager| manager.addresses()) {
         for (listeners, kind) in [(&addresses.starttls, "STARTTLS"), (&addresses.direct_tls, "direct TLS")] {
-            text.extend(listeners.first().map(|address| format!(", {kind} on port {}", address.port())));
+            if let Some(address) = listeners.first() {
+                text.push_str(&format!(", {kind} on port {}", address.port()));
+            }
         }
     }
     text + ".\n"
@@ -69,6 +72,7 @@ fn chat_page_hint(settings: &Settings, data: &Path, node: &Node) -> Option<Strin
     })
 }
 
+/// What the first start has created, and how to add users. `ctl` is the command line that runs `vesta ctl`.
 fn first_steps(settings: &Settings, data: &Path, ctl: &str) -> String {
     let domain = &settings.hosts[0].domain;
     let suffix = if settings.hosts.len() == 1 { String::new() } else { format!("@{domain}") };
