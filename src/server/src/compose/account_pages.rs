@@ -14,7 +14,11 @@ use crate::config::{ConfigError, Settings, load};
 /// The logo or a file of `[smtp]` is unusable.
 pub fn account_pages_config(settings: &Settings) -> Result<Config, ConfigError> {
     settings.smtp.check_files().map_err(|(key, reason)| ConfigError::Invalid { key, reason })?;
-    Ok(with_logo(settings, settings.account_pages.logo.as_deref().map(read_logo).transpose()?))
+    let logo = match &settings.account_pages.logo {
+        Some(path) => Some(read_logo(path)?),
+        None => None,
+    };
+    Ok(with_logo(settings, logo))
 }
 
 /// Like [`account_pages_config`], but reads no file.
@@ -51,7 +55,7 @@ pub(super) fn url(settings: &Settings, roles: Roles, domain: &str) -> Option<Str
     Some(format!("{}/account/", listener.trim_end_matches('/')))
 }
 
-/// `None` if the domain is no virtual host.
+/// What the account pages offer to a host's users. `None` if the domain is not a virtual host.
 pub(super) fn host_policy(settings: &Settings, roles: Roles, domain: &str) -> Option<HostPolicy> {
     let host = settings.hosts.iter().find(|host| host.domain == domain)?;
     let modules = load::host_modules_config(&settings.modules, host).ok()?;

@@ -30,15 +30,7 @@ pub(super) async fn start(
     console: Listeners,
 ) -> Result<(Arc<Admin>, Option<String>), ComposeError> {
     let file_settings = live.get();
-    let proxies = file_settings.console.trusted_proxies.as_ref().unwrap_or(&file_settings.clients.trusted_proxies);
-    let config = Config {
-        admins: file_settings.administration.admins.iter().filter_map(|account| BareJid::parse(account).ok()).collect(),
-        default_domain: file_settings.hosts[0].domain.clone(),
-        console_url: console.url.clone(),
-        trusted_proxies: proxies.iter().map(|range| range.0).collect(),
-        openfire_secret: secrets::openfire_secret(&file_settings)?,
-        openfire_userservice: file_settings.console.openfire_userservice,
-    };
+    let config = admin_config(&file_settings, &console.url)?;
     provision_probe_account(&file_settings, running_router);
     let files = super::open_upload_storage(&file_settings, data);
     let last_applied_settings = Mutex::new(AppliedSettings { entries: Vec::new(), effective: file_settings.clone() });
@@ -73,6 +65,20 @@ pub(super) async fn start(
     Ok((admin, url))
 }
 
+/// The administration layer's own configuration, which is fixed at start-up.
+fn admin_config(settings: &Settings, console_url: &str) -> Result<Config, ComposeError> {
+    let proxies = settings.console.trusted_proxies.as_ref().unwrap_or(&settings.clients.trusted_proxies);
+    Ok(Config {
+        admins: settings.administration.admins.iter().filter_map(|account| BareJid::parse(account).ok()).collect(),
+        default_domain: settings.hosts[0].domain.clone(),
+        console_url: console_url.to_owned(),
+        trusted_proxies: proxies.iter().map(|range| range.0).collect(),
+        openfire_secret: secrets::openfire_secret(settings)?,
+        openfire_userservice: settings.console.openfire_userservice,
+    })
+}
+
+/// Starts the task that provides the account of `vesta probe`, if a password file is configured for it.
 fn provision_probe_account(settings: &Settings, running_router: &RunningRouter) {
     let Some(password_file) = settings.administration.probe_password_file.clone() else { return };
     let provisioner = crate::probe::account::Provisioner {
@@ -105,13 +111,15 @@ struct RouterConfiguration {
 }
 
 impl RouterConfiguration {
+    /// The configuration in effect, with the run-time settings.
     fn applied(&self) -> Arc<Settings> {
         self.last_applied_settings.lock().effective.clone()
     }
 
     fn authentication(&self, host: &str) -> Option<Authentication> {
         let effective = self.applied();
-        Authentication::for_host(&effective, effective.hosts.iter().find(|it| it.domain == host)?).ok()
+        let host_settings = effective.hosts.iter().find(|it| it.domain == host)?;
+        Authentication::for_host(&effective, host_settings).ok()
     }
 
     /// The configuration and the engine that these run-time settings would give.
@@ -124,6 +132,45 @@ impl RouterConfiguration {
             Err(error) => Err(load::invalid_configuration(error.to_string())),
         }
     }
+
+    /// The configuration that these run-time settings give. It is built only if they are not the applied ones.
+    fn effective_settings(&self, entries: &[Entry]) -> Result<Arc<Settings>, Notice> {
+        let applied = self.last_applied_settings.lock();
+        if applied.entries == entries {
+            return Ok(applied.effective.clone());
+        }
+        drop(applied);
+        let (effective, _engine) = self.build(entries)?;
+        Ok(effective)
+    }
+
+    /// The addresses that would have two owners with these run-time settings.
+    fn collisions(&self, entries: &[Entry]) -> Result<Vec<DomainCollision>, Notice> {
+        let (_, engine) = self.build(entries)?;
+        Ok(engine.domain_collisions().to_vec())
+    }
+
+    /// Gives the router an engine for the `new` settings, and updates the plug-ins' queues and the log level.
+    fn switch_settings(&self, old: &Settings, new: &Settings) -> Result<(), String> {
+        let engine = self.engine_builder.build(new).map_err(|error| error.to_string())?;
+        let old_engine = self.router.engine().clone();
+        for collision in engine.domain_collisions() {
+            if !old_engine.domain_collisions().contains(collision) {
+                tracing::error!(%collision, "a service is off, because its address has another owner; correct the run-time settings");
+            }
+        }
+        engine.inherit_groups(&old_engine);
+        self.router.replace_engine(engine);
+        // Clear the caches if hosts or modules have changed: cached filter rules depend on the modules, and a disabled
+        // service's data can change without its shard's leader noticing.
+        if new.hosts != old.hosts || new.modules != old.modules {
+            self.router.clear_caches();
+        }
+        self.engine_builder.hub.retain_queues(|name| new.plugins.grpc.iter().any(|it| it.enabled && it.name == name));
+        self.live_settings.set_log_level(&new.telemetry.log);
+        tracing::info!(hosts = new.hosts.len(), "applied the run-time settings");
+        Ok(())
+    }
 }
 
 impl Configuration for RouterConfiguration {
@@ -132,11 +179,7 @@ impl Configuration for RouterConfiguration {
     }
 
     fn list_settings(&self, entries: &[Entry], domain: Option<&str>) -> Result<Vec<Setting>, Notice> {
-        let known = {
-            let applied = self.last_applied_settings.lock();
-            if applied.entries == entries { Some(applied.effective.clone()) } else { None }
-        };
-        let effective = if let Some(effective) = known { effective } else { self.build(entries)?.0 };
+        let effective = self.effective_settings(entries)?;
         Ok(runtime::list_settings(&self.file_settings, &effective, entries, domain)?)
     }
 
@@ -153,12 +196,14 @@ impl Configuration for RouterConfiguration {
     }
 
     fn check_collisions(&self, before: &[Entry], after: &[Entry]) -> Result<(), Notice> {
-        let collisions = |entries| self.build(entries).map(|(_, engine)| engine.domain_collisions().to_vec());
-        let found = collisions(after)?;
-        let known = if found.is_empty() { Vec::new() } else { collisions(before).unwrap_or_default() };
-        let taken = |it: &DomainCollision| notice!("service-address-taken", "{it}", domain = it.domain);
+        let found = self.collisions(after)?;
+        if found.is_empty() {
+            return Ok(());
+        }
+        // Only a collision that the change introduces is refused.
+        let known = self.collisions(before).unwrap_or_default();
         match found.iter().find(|collision| !known.contains(collision)) {
-            Some(new_collision) => Err(taken(new_collision)),
+            Some(it) => Err(notice!("service-address-taken", "{it}", domain = it.domain)),
             None => Ok(()),
         }
     }
@@ -224,25 +269,7 @@ impl Configuration for RouterConfiguration {
         let effective = runtime::effective_settings(&self.file_settings, entries)?;
         let mut applied = self.last_applied_settings.lock();
         if effective != *applied.effective {
-            let engine = self.engine_builder.build(&effective).map_err(|error| error.to_string())?;
-            let before = self.router.engine().clone();
-            for collision in
-                engine.domain_collisions().iter().filter(|collision| !before.domain_collisions().contains(collision))
-            {
-                tracing::error!(%collision, "a service is off, because its address has another owner; correct the run-time settings");
-            }
-            engine.inherit_groups(&before);
-            self.router.replace_engine(engine);
-            // Clear the caches if hosts or modules have changed: cached filter rules depend on the modules, and a
-            // disabled service's data can change without its shard's leader noticing.
-            if effective.hosts != applied.effective.hosts || effective.modules != applied.effective.modules {
-                self.router.clear_caches();
-            }
-            self.engine_builder
-                .hub
-                .retain_queues(|name| effective.plugins.grpc.iter().any(|it| it.enabled && it.name == name));
-            self.live_settings.set_log_level(&effective.telemetry.log);
-            tracing::info!(hosts = effective.hosts.len(), "applied the run-time settings");
+            self.switch_settings(&applied.effective, &effective)?;
         }
         if effective.account_pages.logo.is_none() {
             *self.logo.lock() = vesta_admin::account::Logo::from_settings(entries);

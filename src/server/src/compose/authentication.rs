@@ -13,6 +13,7 @@ use vesta_identity::jwt::{self, AppTokens};
 use vesta_identity::ldap::Ldap;
 use vesta_identity::oidc::Oidc;
 use vesta_plugins::Extensions;
+use vesta_xmpp::negotiation::receiving::LoginPolicy;
 
 use crate::config::authentication::{Authentication, PasswordMechanism, Provider, TlsVersion};
 use crate::config::{ConfigError, Settings};
@@ -31,33 +32,20 @@ fn config_error_for(key: &'static str) -> impl Fn(String) -> ConfigError {
 /// A file named in the settings is unusable.
 pub fn policies(settings: &Settings, plugins: &Arc<Extensions>) -> Result<BTreeMap<String, Policy>, ConfigError> {
     let mut policies = BTreeMap::new();
-    let mut deny_lists = BTreeMap::new();
+    let mut deny_lists: BTreeMap<_, Arc<HashSet<String>>> = BTreeMap::new();
     for host in &settings.hosts {
         let config = Authentication::for_host(settings, host)?;
-        let provider = |provider: &Provider| {
-            Ok(match provider {
-                Provider::Internal => login::Provider::Internal,
-                Provider::Certificate => login::Provider::Certificate,
-                Provider::Kerberos => login::Provider::kerberos(),
-                Provider::Anonymous => login::Provider::Anonymous,
-                Provider::Plugin => login::Provider::External(plugins.clone()),
-                Provider::Ldap => login::Provider::External(Arc::new(
-                    Ldap::new(&config.ldap, &host.domain).map_err(config_error_for("authentication.ldap"))?,
-                )),
-                Provider::Jwt => login::Provider::External(Arc::new(
-                    AppTokens::new(&config.jwt, &host.domain).map_err(config_error_for("authentication.jwt"))?,
-                )),
-                Provider::Oidc => login::Provider::External(Arc::new(
-                    Oidc::new(&config.oidc, &host.domain).map_err(config_error_for("authentication.oidc"))?,
-                )),
-            })
-        };
         // Hosts that inherit the same deny list share one copy of it.
         let source = (config.password_deny_list.clone(), config.password_deny_list_file.clone());
-        let denied = deny_lists.get(&source).cloned().map_or_else(|| load_password_deny_list(&config), Ok)?;
+        let denied = match deny_lists.get(&source) {
+            Some(shared) => Arc::clone(shared),
+            None => load_password_deny_list(&config)?,
+        };
         deny_lists.insert(source, denied.clone());
+        let providers =
+            config.providers.iter().map(|provider| build_provider(provider, &config, &host.domain, plugins));
         let policy = Policy {
-            providers: config.providers.iter().map(provider).collect::<Result<_, ConfigError>>()?,
+            providers: providers.collect::<Result<_, ConfigError>>()?,
             passwords: PasswordRules { length_min: config.password_length_min, denied },
             token_lifetime: if config.sasl2 { config.token_lifetime.0 } else { Duration::ZERO },
             external_token_lifetime: config.external_token_lifetime.0,
@@ -68,6 +56,34 @@ pub fn policies(settings: &Settings, plugins: &Arc<Extensions>) -> Result<BTreeM
     Ok(policies)
 }
 
+/// Builds one identity provider of the host `domain`.
+fn build_provider(
+    provider: &Provider,
+    config: &Authentication,
+    domain: &str,
+    plugins: &Arc<Extensions>,
+) -> Result<login::Provider, ConfigError> {
+    Ok(match provider {
+        Provider::Internal => login::Provider::Internal,
+        Provider::Certificate => login::Provider::Certificate,
+        Provider::Kerberos => login::Provider::kerberos(),
+        Provider::Anonymous => login::Provider::Anonymous,
+        Provider::Plugin => login::Provider::External(plugins.clone()),
+        Provider::Ldap => {
+            let ldap = Ldap::new(&config.ldap, domain).map_err(config_error_for("authentication.ldap"))?;
+            login::Provider::External(Arc::new(ldap))
+        }
+        Provider::Jwt => {
+            let tokens = AppTokens::new(&config.jwt, domain).map_err(config_error_for("authentication.jwt"))?;
+            login::Provider::External(Arc::new(tokens))
+        }
+        Provider::Oidc => {
+            let oidc = Oidc::new(&config.oidc, domain).map_err(config_error_for("authentication.oidc"))?;
+            login::Provider::External(Arc::new(oidc))
+        }
+    })
+}
+
 /// A host's rules for new passwords.
 ///
 /// # Errors
@@ -76,18 +92,15 @@ pub fn password_rules(config: &Authentication) -> Result<PasswordRules, ConfigEr
     Ok(PasswordRules { length_min: config.password_length_min, denied: load_password_deny_list(config)? })
 }
 
+/// The denied passwords from the file and from the configuration, in lower case.
 fn load_password_deny_list(config: &Authentication) -> Result<Arc<HashSet<String>>, ConfigError> {
-    let text = config
-        .password_deny_list_file
-        .as_deref()
-        .map(read_text)
-        .transpose()
-        .map_err(config_error_for("authentication.password_deny_list_file"))?;
-    let listed = text
-        .iter()
-        .flat_map(|text| text.split(['\r', '\n']))
-        .chain(config.password_deny_list.iter().map(String::as_str));
-    Ok(Arc::new(listed.map(str::to_lowercase).collect()))
+    let mut denied = HashSet::new();
+    if let Some(path) = &config.password_deny_list_file {
+        let text = read_text(path).map_err(config_error_for("authentication.password_deny_list_file"))?;
+        denied.extend(text.split(['\r', '\n']).map(str::to_lowercase));
+    }
+    denied.extend(config.password_deny_list.iter().map(|password| password.to_lowercase()));
+    Ok(Arc::new(denied))
 }
 
 /// Reads a UTF-8 or UTF-16 file. Published deny lists contain invalid lines, which are decoded lossily and match no
@@ -99,15 +112,19 @@ fn read_text(path: &Path) -> Result<String, String> {
     if length as u64 > DENY_LIST_BYTES_MAX {
         return Err(format!("{}: the file is larger than 64 MiB", path.display()));
     }
-    let utf16 = |unit: fn([u8; 2]) -> u16| {
-        String::from_utf16_lossy(&Vec::from_iter(bytes[2..].as_chunks().0.iter().copied().map(unit)))
-    };
     // A UTF-16 file starts with a byte order mark of two bytes.
-    Ok(match bytes[..] {
-        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
+    Ok(match &bytes[..] {
+        [0xff, 0xfe, rest @ ..] => decode_utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => decode_utf16(rest, u16::from_be_bytes),
         _ => String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned(),
     })
+}
+
+/// Decodes UTF-16 lossily, in the byte order of `to_unit`.
+fn decode_utf16(bytes: &[u8], to_unit: fn([u8; 2]) -> u16) -> String {
+    let (pairs, _odd_byte) = bytes.as_chunks::<2>();
+    let units = Vec::from_iter(pairs.iter().copied().map(to_unit));
+    String::from_utf16_lossy(&units)
 }
 
 /// Each host's CA for client certificates.
@@ -121,11 +138,11 @@ pub fn client_cas(settings: &Settings) -> Result<BTreeMap<String, ClientCa>, Con
         if let Some(path) = config.client_ca_file.as_ref()
             && config.has(Provider::Certificate)
         {
-            cas.insert(
-                host.domain.clone(),
-                ClientCa::load(path)
-                    .map_err(|error| config_error_for("authentication.client_ca_file")(error.to_string()))?,
-            );
+            let ca = ClientCa::load(path).map_err(|error| ConfigError::Invalid {
+                key: "authentication.client_ca_file",
+                reason: error.to_string(),
+            })?;
+            cas.insert(host.domain.clone(), ca);
         }
     }
     Ok(cas)
@@ -142,33 +159,39 @@ pub(super) fn configure_manager(manager: &mut Config, settings: &Settings, engin
         networks.allowed = config.allowed_networks.iter().map(|range| range.0).collect();
         networks.blocked = config.blocked_networks.iter().map(|range| range.0).collect();
         let login = &mut manager.features_by_host.entry(host.domain.clone()).or_default().login;
-        // A directory or a plug-in needs the password itself, which SCRAM does not send.
-        let has_external_passwords = config.has(Provider::Ldap) || config.has(Provider::Plugin);
-        login.scram = config.has(Provider::Internal) && !has_external_passwords;
-        login.plain_tokens = config.has(Provider::Jwt);
-        login.plain = config.has(Provider::Internal) || has_external_passwords || login.plain_tokens;
-        login.scram &= config.password_mechanisms.contains(&PasswordMechanism::Scram);
-        login.plain &= config.password_mechanisms.contains(&PasswordMechanism::Plain);
-        login.bearer = if config.has(Provider::Oidc) {
-            Some(config.oidc.error_challenge())
-        } else if config.has(Provider::Jwt) {
-            Some(jwt::ERROR_CHALLENGE.into())
-        } else {
-            None
-        };
-        login.certificate = config.has(Provider::Certificate);
-        login.anonymous = config.has(Provider::Anonymous);
-        login.sasl2 = config.sasl2;
-        login.fast = !config.token_lifetime.0.is_zero() && !login.anonymous;
+        apply_login_settings(login, &config);
         login.bind_features = features.iter().map(|(namespace, _)| namespace.to_string()).collect();
-        login.gssapi = config.has(Provider::Kerberos);
-        login.gssapi_hostname = config.kerberos.hostname.clone().filter(|name| !name.is_empty());
-        login.partial_verifiers = config.partial_verifiers;
-        login.require_channel_binding = config.require_channel_binding;
-        login.require_tls13 = config.tls_version_min == TlsVersion::V13;
-        login.require_post_quantum = config.require_post_quantum;
     }
     Ok(())
+}
+
+/// Sets one host's SASL mechanisms and TLS requirements.
+fn apply_login_settings(login: &mut LoginPolicy, config: &Authentication) {
+    let has_internal_passwords = config.has(Provider::Internal);
+    // A directory or a plug-in needs the password itself, which SCRAM does not send.
+    let has_external_passwords = config.has(Provider::Ldap) || config.has(Provider::Plugin);
+    let allows_scram = config.password_mechanisms.contains(&PasswordMechanism::Scram);
+    let allows_plain = config.password_mechanisms.contains(&PasswordMechanism::Plain);
+    login.scram = allows_scram && has_internal_passwords && !has_external_passwords;
+    login.plain_tokens = config.has(Provider::Jwt);
+    login.plain = allows_plain && (has_internal_passwords || has_external_passwords || login.plain_tokens);
+    login.bearer = if config.has(Provider::Oidc) {
+        Some(config.oidc.error_challenge())
+    } else if config.has(Provider::Jwt) {
+        Some(jwt::ERROR_CHALLENGE.into())
+    } else {
+        None
+    };
+    login.certificate = config.has(Provider::Certificate);
+    login.anonymous = config.has(Provider::Anonymous);
+    login.sasl2 = config.sasl2;
+    login.fast = !config.token_lifetime.0.is_zero() && !login.anonymous;
+    login.gssapi = config.has(Provider::Kerberos);
+    login.gssapi_hostname = config.kerberos.hostname.clone().filter(|name| !name.is_empty());
+    login.partial_verifiers = config.partial_verifiers;
+    login.require_channel_binding = config.require_channel_binding;
+    login.require_tls13 = config.tls_version_min == TlsVersion::V13;
+    login.require_post_quantum = config.require_post_quantum;
 }
 
 /// Raises the default size limit before login if a host accepts access tokens.

@@ -34,8 +34,8 @@ impl Listeners {
         let settings = live.get();
         let https = match settings.console.https {
             Some(address) if settings.console.enabled => {
-                let certificates =
-                    Certificates::load(live, data, (roles == Roles::All).then_some(manager_certificates), expiry)?;
+                let local_manager = if roles == Roles::All { Some(manager_certificates) } else { None };
+                let certificates = Certificates::load(live, data, local_manager, expiry)?;
                 Some((super::node::bind("console.https", address).await?, certificates))
             }
             _ => None,
@@ -45,8 +45,11 @@ impl Listeners {
             (Some(url), _) => url.trim_end_matches('/').to_owned(),
             (None, Some((socket, certificates))) => https_url(address_of("console.https", socket)?, &certificates.name),
             (None, None) => {
-                let address = http.as_ref().map(|socket| address_of("console.http", socket)).transpose()?;
-                format!("http://localhost:{}", address.map_or(DEFAULT_PORT, |address| address.port()))
+                let port = match &http {
+                    Some(socket) => address_of("console.http", socket)?.port(),
+                    None => DEFAULT_PORT,
+                };
+                format!("http://localhost:{port}")
             }
         };
         if let Some(warning) = settings.console.plaintext_warning() {
@@ -96,17 +99,23 @@ pub(super) fn listener_limits(settings: &Settings) -> Limits {
 /// Binds the plain HTTP listener. A configured address must be available. Without one, a single process tries the
 /// default port, and starts without the listener if that fails.
 async fn listen(settings: &Settings, roles: Roles) -> Result<Option<TcpListener>, ComposeError> {
-    match settings.console.http {
-        _ if !settings.console.enabled => Ok(None),
-        Some(address) => super::node::bind("console.http", address).await.map(Some),
-        None if roles == Roles::All => {
+    if !settings.console.enabled {
+        return Ok(None);
+    }
+    if let Some(address) = settings.console.http {
+        return Ok(Some(super::node::bind("console.http", address).await?));
+    }
+    if roles != Roles::All {
+        return Ok(None);
+    }
+    let default_address = SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT));
+    match super::node::bind("console.http", default_address).await {
+        Ok(socket) => Ok(Some(socket)),
+        Err(error) => {
             let subject = if settings.console.https.is_some() { "the console's plain listener" } else { "the console" };
-            let warn_unavailable = |error: &_| tracing::warn!(%error, "{subject} is off, because its default port 9090 is unavailable; set console.http");
-            let default_address = SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT));
-            let bound = super::node::bind("console.http", default_address).await;
-            Ok(bound.inspect_err(warn_unavailable).ok())
+            tracing::warn!(%error, "{subject} is off, because its default port 9090 is unavailable; set console.http");
+            Ok(None)
         }
-        None => Ok(None),
     }
 }
 

@@ -41,8 +41,11 @@ pub(super) struct Certificates {
 }
 
 enum CertificateSource {
+    /// The certificates of the connection manager in this process.
     Manager(ManagerCertificates),
+    /// The files of `console.certificate`.
     Console(HttpsCertificates),
+    /// The hosts' certificates, which a cluster's router loads itself.
     Hosts(HttpsCertificates, TlsConfig),
 }
 
@@ -53,8 +56,8 @@ enum CertificateSource {
 fn console_certificate_files(settings: &Settings) -> Result<Option<HostCertificate>, TlsError> {
     let console = &settings.console;
     let Some((certificate, key)) = console.certificate.clone().zip(console.key.clone()) else { return Ok(None) };
-    let public_host =
-        console.public_url.as_ref().and_then(|url| Some(url::Url::parse(url).ok()?.host_str()?.to_owned()));
+    let public_url = console.public_url.as_ref().and_then(|url| url::Url::parse(url).ok());
+    let public_host = public_url.and_then(|url| url.host_str().map(str::to_owned));
     // A name with a colon is an IPv6 address, which needs brackets in a URL.
     let name_in_certificate =
         certificate_name(&certificate)?.map(|name| if name.contains(':') { format!("[{name}]") } else { name });
@@ -74,6 +77,18 @@ fn console_certificate_error(error: TlsError) -> ConfigError {
 pub fn check_console_certificate(settings: &Settings) -> Result<(), ConfigError> {
     let files = console_certificate_files(settings).map_err(console_certificate_error)?;
     files.iter().try_for_each(vesta_connection_manager::check_certificate).map_err(console_certificate_error)
+}
+
+/// Loads the certificates of the hosts in the configuration file.
+fn load_host_certificates(settings: &Settings, config: &TlsConfig) -> Result<HttpsCertificates, ComposeError> {
+    let hosts = Vec::from_iter(settings.hosts.iter().map(|host| host.domain.clone()));
+    HttpsCertificates::load(config, &hosts).map_err(|error| {
+        let reason = format!(
+            "cannot use the hosts' certificates: {error}; give this router the files of hosts.certificate and \
+             hosts.key, or set console.certificate and console.key"
+        );
+        ComposeError::Setting { key: "console.https", reason }
+    })
 }
 
 impl Certificates {
@@ -99,14 +114,7 @@ impl Certificates {
             }
             (None, Some(manager_certificates)) => CertificateSource::Manager(manager_certificates.clone()),
             (None, None) => {
-                let hosts = Vec::from_iter(settings.hosts.iter().map(|host| host.domain.clone()));
-                let certificates = HttpsCertificates::load(&config, &hosts).map_err(|error| ComposeError::Setting {
-                    key: "console.https",
-                    reason: format!(
-                        "cannot use the hosts' certificates: {error}; give this router the files of hosts.certificate and hosts.key, \
-                         or set console.certificate and console.key"
-                    ),
-                })?;
+                let certificates = load_host_certificates(&settings, &config)?;
                 CertificateSource::Hosts(certificates, config)
             }
         };
@@ -119,39 +127,46 @@ impl Certificates {
     /// Spawns the tasks that load renewed certificates and those of new hosts. The tasks end when the router stops.
     pub(super) fn spawn_reloaders(self, running_router: &RunningRouter) -> Arc<SetOnce<HttpsCertificates>> {
         let settings = self.live_settings.get();
-        let (certificates, hosts) = match self.source {
+        let (certificates, hosts_config) = match self.source {
             CertificateSource::Manager(manager_certificates) => return manager_certificates,
             CertificateSource::Console(certificates) => (certificates, None),
             CertificateSource::Hosts(certificates, config) => (certificates, Some(config)),
         };
         let on_hangup = certificates.clone();
-        let watched = certificates.clone();
         running_router.router.spawn(self.live_settings.on_reload(move || on_hangup.reload_changed()));
         let interval = super::manager::certificate_reload_interval(&settings);
-        let mut updater = hosts.map(|config| HostCertificateUpdater {
+        let updater = hosts_config.map(|config| HostCertificateUpdater {
             config,
             acme: super::web::acme_config(&settings),
             first_host: settings.hosts[0].domain.clone(),
             installed_certificates: HashMap::new(),
             running_router: running_router.clone(),
         });
-        running_router.router.spawn(async move {
-            let mut last_error = None;
-            loop {
-                let error = refresh(&watched, updater.as_mut()).await.err().map(|error| error.to_string());
-                if error != last_error
-                    && let Some(error) = &error
-                {
-                    tracing::warn!(error, "cannot update the console's certificates; retrying");
-                }
-                last_error = error;
-                sleep(interval).await;
-            }
-        });
+        running_router.router.spawn(refresh_periodically(certificates.clone(), updater, interval));
         Arc::new(SetOnce::new_with(Some(certificates)))
     }
 }
 
+/// Refreshes the certificates at each interval. An error that repeats is logged only once.
+async fn refresh_periodically(
+    certificates: HttpsCertificates,
+    mut updater: Option<HostCertificateUpdater>,
+    interval: Duration,
+) {
+    let mut last_error = None;
+    loop {
+        let error = refresh(&certificates, updater.as_mut()).await.err().map(|error| error.to_string());
+        if error != last_error
+            && let Some(error) = &error
+        {
+            tracing::warn!(error, "cannot update the console's certificates; retrying");
+        }
+        last_error = error;
+        sleep(interval).await;
+    }
+}
+
+/// Reloads the changed certificate files, and then runs the `updater`, if there is one.
 async fn refresh(certificates: &HttpsCertificates, updater: Option<&mut HostCertificateUpdater>) -> Result<(), Error> {
     let reloaded = certificates.clone();
     tokio::task::spawn_blocking(move || reloaded.reload_changed()).await?;
@@ -167,12 +182,20 @@ struct HostCertificateUpdater {
     acme: Option<AcmeConfig>,
     /// The first virtual host, whose `shared_state` module stores the ACME certificates.
     first_host: String,
-    /// Each host's certificate from ACME, and when the database was last read for it.
-    installed_certificates: HashMap<String, (String, Instant)>,
+    /// The certificates from ACME, by host.
+    installed_certificates: HashMap<String, InstalledCertificate>,
     running_router: RunningRouter,
 }
 
+struct InstalledCertificate {
+    /// The chain and the key, as the database stores them.
+    stored: String,
+    /// When the database was last read for this certificate.
+    read_at: Instant,
+}
+
 impl HostCertificateUpdater {
+    /// Follows the current list of hosts, and installs their uploaded certificates and those from ACME.
     async fn refresh(&mut self, certificates: &HttpsCertificates) -> Result<(), Error> {
         let mut hosts =
             Vec::from_iter(self.running_router.router.engine().routes().domains(DomainKind::Host).map(str::to_owned));
@@ -193,27 +216,26 @@ impl HostCertificateUpdater {
         outcome
     }
 
+    /// Installs the host's ACME certificate from the database, if it is new.
     async fn install_from_acme(&mut self, certificates: &HttpsCertificates, host: String) -> Result<(), Error> {
         let Some(entity) = self.acme.as_ref().and_then(|acme| acme.certificate_storage_jid(&host, &self.first_host))
         else {
             return Ok(());
         };
-        let was_read_recently = self
-            .installed_certificates
-            .get(&host)
-            .is_some_and(|(_, read_at)| read_at.elapsed() < RENEWAL_CHECK_INTERVAL);
+        let was_read_recently =
+            self.installed_certificates.get(&host).is_some_and(|it| it.read_at.elapsed() < RENEWAL_CHECK_INTERVAL);
         if was_read_recently {
             return Ok(());
         }
         let Some(value) = self.running_router.store.data(&entity, SHARED_STATE_KEY).await? else { return Ok(()) };
         let stored = Element::parse(&value)?.text();
-        let is_new = self.installed_certificates.get(&host).is_none_or(|(installed, _)| *installed != stored);
+        let is_new = self.installed_certificates.get(&host).is_none_or(|it| it.stored != stored);
         if is_new {
             let (chain, key) = AcmeConfig::split_chain_and_key(&stored).ok_or("the stored certificate has no key")?;
             certificates.install(&host, chain, key)?;
             tracing::info!(host, "the console uses a certificate from ACME");
         }
-        self.installed_certificates.insert(host, (stored, Instant::now()));
+        self.installed_certificates.insert(host, InstalledCertificate { stored, read_at: Instant::now() });
         Ok(())
     }
 }

@@ -17,6 +17,7 @@ pub(super) async fn record_support(node: RunningRouter) {
     }
 }
 
+/// Waits until the cluster has the feature level `level`, and then calls `record` until it succeeds.
 async fn record_at_level<F: Future<Output = Result<(), StoreError>>>(
     node: &RunningRouter,
     level: u32,

@@ -7,7 +7,7 @@ use std::path::Path;
 use vesta_admin::domains::certificates::{CertificateReport, CertificateSource, UPLOAD_KEY};
 use vesta_admin::domains::deployment::{Deployment, Service};
 use vesta_admin::settings::Entry;
-use vesta_connection_manager::{ManagerControl, ServedCertificate};
+use vesta_connection_manager::{AcmeStatus, ManagerControl, ServedCertificate};
 
 use super::Roles;
 use crate::config::Settings;
@@ -42,23 +42,29 @@ pub fn dns_services(settings: &Settings, host: &str) -> Vec<Service> {
             ("xmpps-server", domain, &federation.direct_tls),
         ]);
     }
-    records
-        .into_iter()
-        .filter_map(|(name, domain, listeners)| Some(Service { name, domain, port: listeners.first()?.port() }))
-        .collect()
+    let mut services = Vec::new();
+    for (name, domain, listeners) in records {
+        if let Some(listener) = listeners.first() {
+            services.push(Service { name, domain, port: listener.port() });
+        }
+    }
+    services
 }
 
+/// The facts that the administration layer needs to check a host's deployment. `None` if there is no such host.
 pub(super) fn deployment(settings: &Settings, roles: Roles, data: &Path, host: &str) -> Option<Deployment> {
     let upload = modules_of(settings, host)?.upload;
     let web_url = settings.web.public_url.as_ref().and_then(|url| url::Url::parse(url).ok());
+    let offers_uploads =
+        upload.enabled && (!upload.url.is_empty() || super::web::upload_url(settings, roles, host).is_some());
+    let uses_sqlite = super::uses_sqlite(settings).unwrap_or(false);
     Some(Deployment {
         services: dns_services(settings, host),
         dns_servers: settings.administration.dns_servers.clone(),
         web_name: web_url.and_then(|url| url.domain().map(str::to_owned)),
         has_certificate_file: settings.hosts.iter().any(|it| it.domain == host && it.certificate.is_some()),
-        offers_uploads: upload.enabled
-            && (!upload.url.is_empty() || super::web::upload_url(settings, roles, host).is_some()),
-        backup_record: matches!(super::uses_sqlite(settings), Ok(true)).then(|| data.join(BACKUP_RECORD_FILE)),
+        offers_uploads,
+        backup_record: uses_sqlite.then(|| data.join(BACKUP_RECORD_FILE)),
     })
 }
 
@@ -72,41 +78,59 @@ pub(super) fn uploads_by_host(entries: &[Entry]) -> HashMap<String, &str> {
 pub(super) fn uploads_by_name<'a>(settings: &Settings, entries: &'a [Entry]) -> HashMap<String, &'a str> {
     let mut uploads = uploads_by_host(entries);
     for (host, pem) in uploads.clone() {
-        let names = federated_subdomains(settings, &host).into_iter();
-        uploads.extend(names.filter(|name| settings.hosts.iter().all(|it| it.domain != *name)).map(|name| (name, pem)));
+        for name in federated_subdomains(settings, &host) {
+            let is_host = settings.hosts.iter().any(|it| it.domain == name);
+            if !is_host {
+                uploads.insert(name, pem);
+            }
+        }
     }
     uploads
 }
 
+/// Describes each certificate that the connection manager serves.
 pub(super) fn certificate_reports(control: &ManagerControl) -> Vec<CertificateReport> {
     let acme_statuses = control.acme_statuses();
-    let milliseconds = |seconds: i64| u64::try_from(seconds).unwrap_or(0) * 1000;
-    let report = |ServedCertificate { name, is_configured, is_uploaded, summary }| {
-        let acme = acme_statuses.get(&name);
-        CertificateReport {
-            source: match acme {
-                _ if is_configured => CertificateSource::File,
-                _ if is_uploaded => CertificateSource::Upload,
-                _ if summary.is_self_signed => CertificateSource::Generated,
-                Some(_) => CertificateSource::Acme,
-                None => CertificateSource::DataDirectory,
-            },
-            issuer: summary.issuer.clone(),
-            names: summary.names.clone(),
-            validity: milliseconds(summary.not_before)..milliseconds(summary.not_after),
-            fingerprint: summary.fingerprint.clone(),
-            covers_name: summary.covers(&name),
-            is_self_signed: summary.is_self_signed,
-            is_trusted: summary.is_trusted,
-            uses_acme: acme.is_some(),
-            acme_renewal: acme.and_then(|it| it.renews_at).map(milliseconds),
-            acme_failure: acme
-                .and_then(|it| it.last_failure.clone())
-                .map(|(at, cause)| (milliseconds(at), cause.into())),
-            acme_next_attempt: acme.and_then(|it| it.retries_at).map(milliseconds),
-            acme_rate_limited_until: acme.map(|it| milliseconds(it.rate_limited_until)),
-            name,
-        }
+    control.certificates().into_iter().map(|certificate| certificate_report(certificate, &acme_statuses)).collect()
+}
+
+fn certificate_report(
+    certificate: ServedCertificate,
+    acme_statuses: &HashMap<String, AcmeStatus>,
+) -> CertificateReport {
+    let ServedCertificate { name, is_configured, is_uploaded, summary } = certificate;
+    let acme = acme_statuses.get(&name);
+    let source = if is_configured {
+        CertificateSource::File
+    } else if is_uploaded {
+        CertificateSource::Upload
+    } else if summary.is_self_signed {
+        CertificateSource::Generated
+    } else if acme.is_some() {
+        CertificateSource::Acme
+    } else {
+        CertificateSource::DataDirectory
     };
-    control.certificates().into_iter().map(report).collect()
+    let last_failure = acme.and_then(|it| it.last_failure.clone());
+    CertificateReport {
+        source,
+        issuer: summary.issuer.clone(),
+        names: summary.names.clone(),
+        validity: milliseconds(summary.not_before)..milliseconds(summary.not_after),
+        fingerprint: summary.fingerprint.clone(),
+        covers_name: summary.covers(&name),
+        is_self_signed: summary.is_self_signed,
+        is_trusted: summary.is_trusted,
+        uses_acme: acme.is_some(),
+        acme_renewal: acme.and_then(|it| it.renews_at).map(milliseconds),
+        acme_failure: last_failure.map(|(at, cause)| (milliseconds(at), cause.into())),
+        acme_next_attempt: acme.and_then(|it| it.retries_at).map(milliseconds),
+        acme_rate_limited_until: acme.map(|it| milliseconds(it.rate_limited_until)),
+        name,
+    }
+}
+
+/// Converts a Unix time from seconds to milliseconds. A time before 1970 becomes 0.
+fn milliseconds(seconds: i64) -> u64 {
+    u64::try_from(seconds).unwrap_or(0) * 1000
 }

@@ -71,26 +71,12 @@ impl EngineBuilder {
         let admins = settings.administration.admins.iter().filter_map(|it| vesta_xmpp::BareJid::parse(it).ok());
         let admins = Arc::new(ConfiguredAdministrators(admins.collect()));
         for host in &settings.hosts {
-            let mut config = load::host_modules_config(&settings.modules, host)?;
-            if config.upload.url.is_empty() {
-                config.upload.url = super::web::upload_url(settings, self.roles, &host.domain).unwrap_or_default();
-                config.upload.plain_url = super::web::plain_http_upload_url(settings, self.roles, &host.domain);
-            }
-            if self.roles != Roles::ConnectionManager {
-                secrets::load_module_secrets(&mut config)?;
-            }
-            config.invitations.landing_url =
-                super::account_pages::url(settings, self.roles, &host.domain).map(|pages| pages + "invite");
-            config.anonymous = Authentication::for_host(settings, host)?.has(Provider::Anonymous);
-            config.push.gateway = self.push.hub(settings, self.roles)?.gateway(&host.domain);
-            config.proxy = crate::config::proxy::module_config(settings);
-            config.archive.is_searchable = settings.storage.search_index;
-            config.components.external = super::peers::components_of(settings, &host.domain);
+            let config = self.modules_config(settings, host)?;
             let mut modules = vesta_modules::enabled_modules(&config, self.started_at);
             let host = Host { domain: host.domain.clone() };
             // Insert before the entity capabilities module, which must be last because it hashes the features of all
             // others.
-            let at = modules.len().saturating_sub(1);
+            let before_last = modules.len().saturating_sub(1);
             let server_modules: [Arc<dyn Module>; 6] = [
                 vesta_modules::disabled_modules(&config),
                 admins.clone(),
@@ -100,27 +86,67 @@ impl EngineBuilder {
                 plugins.clone(),
             ];
             let extension_modules = crate::config::extensions::load_modules(settings, &host)?;
-            modules.splice(at..at, server_modules.into_iter().chain(extension_modules));
+            modules.splice(before_last..before_last, server_modules.into_iter().chain(extension_modules));
             hosts.push((host, modules));
         }
-        let engine = vesta_engine::engine::Settings {
+        let engine_settings = self.engine_settings(settings, &plugins)?;
+        Ok(Arc::new(Engine::new(engine_settings, hosts).with_limits(engine_limits(settings))))
+    }
+
+    /// A host's module configuration, completed with its secrets and with the values from other tables.
+    fn modules_config(
+        &self,
+        settings: &Settings,
+        host: &crate::config::settings::Host,
+    ) -> Result<vesta_modules::Config, ComposeError> {
+        let mut config = load::host_modules_config(&settings.modules, host)?;
+        if config.upload.url.is_empty() {
+            config.upload.url = super::web::upload_url(settings, self.roles, &host.domain).unwrap_or_default();
+            config.upload.plain_url = super::web::plain_http_upload_url(settings, self.roles, &host.domain);
+        }
+        if self.roles != Roles::ConnectionManager {
+            secrets::load_module_secrets(&mut config)?;
+        }
+        config.invitations.landing_url =
+            super::account_pages::url(settings, self.roles, &host.domain).map(|pages| pages + "invite");
+        config.anonymous = Authentication::for_host(settings, host)?.has(Provider::Anonymous);
+        config.push.gateway = self.push.hub(settings, self.roles)?.gateway(&host.domain);
+        config.proxy = crate::config::proxy::module_config(settings);
+        config.archive.is_searchable = settings.storage.search_index;
+        config.components.external = super::peers::components_of(settings, &host.domain);
+        Ok(config)
+    }
+
+    /// The engine's settings that belong to no module.
+    fn engine_settings(
+        &self,
+        settings: &Settings,
+        plugins: &Arc<Extensions>,
+    ) -> Result<vesta_engine::engine::Settings, ComposeError> {
+        let logins = if self.has_identity_providers {
+            super::authentication::policies(settings, plugins)?
+        } else {
+            Default::default()
+        };
+        Ok(vesta_engine::engine::Settings {
             roster_items_max: settings.limits.roster_items,
             scram_iterations: settings.authentication.scram_iterations,
-            logins: if self.has_identity_providers {
-                super::authentication::policies(settings, &plugins)?
-            } else {
-                Default::default()
-            },
+            logins,
             inspector: plugins.inspector(),
             observer: plugins.observer(),
             peers: super::peers::engine_settings(settings, self.roles)?,
-        };
-        let mut limits = vesta_engine::engine::Limits::default();
-        limits.stanza_bytes_max = settings.limits.stanza.0.max(settings.federation.stanza.0) as usize;
-        limits.client_stanza_bytes_max = settings.limits.stanza.0 as usize;
-        limits.peer_queue_bytes_max = settings.federation.queue_size.0;
-        Ok(Arc::new(Engine::new(engine, hosts).with_limits(limits)))
+        })
     }
+}
+
+fn engine_limits(settings: &Settings) -> vesta_engine::engine::Limits {
+    let client_stanza_bytes = settings.limits.stanza.0;
+    let peer_stanza_bytes = settings.federation.stanza.0;
+    let mut limits = vesta_engine::engine::Limits::default();
+    limits.stanza_bytes_max = client_stanza_bytes.max(peer_stanza_bytes) as usize;
+    limits.client_stanza_bytes_max = client_stanza_bytes as usize;
+    limits.peer_queue_bytes_max = settings.federation.queue_size.0;
+    limits
 }
 
 /// Checks that no two hosts, services or components in the configuration file share an address. Reads no secret.
@@ -134,21 +160,12 @@ pub fn check_addresses_unique(settings: &Settings) -> Result<(), ComposeError> {
 /// Rejects address collisions (threat T63). The exception is a host or component that replaces a built-in service at
 /// its default address, as an external upload service does.
 fn check_address_collisions(settings: &Settings, engine: &Engine) -> Result<(), ConfigError> {
-    let defaults = vesta_modules::Config::default();
     for collision in engine.domain_collisions() {
         let Some(host) = settings.hosts.iter().find(|host| host.domain == collision.host) else { continue };
         let config = load::host_modules_config(&settings.modules, host)?;
-        // The subdomains that the operator has chosen, as opposed to the defaults.
-        let renamed =
-            [(&config.muc.subdomain, &defaults.muc.subdomain), (&config.pubsub.subdomain, &defaults.pubsub.subdomain)];
-        let mut chosen = renamed
-            .into_iter()
-            .filter(|(set, default)| set != default)
-            .map(|(set, _)| set)
-            .chain(&config.muc.additional_services);
-        let is_chosen = chosen.any(|name| {
-            vesta_xmpp::BareJid::parse(&format!("{name}.{}", host.domain))
-                .is_ok_and(|it| it.as_str() == collision.domain)
+        let is_chosen = chosen_subdomains(&config).iter().any(|subdomain| {
+            let address = vesta_xmpp::BareJid::parse(&format!("{subdomain}.{}", host.domain));
+            address.is_ok_and(|it| it.as_str() == collision.domain)
         });
         let replaces_default_service =
             !is_chosen && matches!(collision.owner, DomainOwner::Host | DomainOwner::Component);
@@ -160,6 +177,20 @@ fn check_address_collisions(settings: &Settings, engine: &Engine) -> Result<(), 
         }
     }
     Ok(())
+}
+
+/// The services' subdomains that the operator has chosen, as opposed to the defaults.
+fn chosen_subdomains(config: &vesta_modules::Config) -> Vec<&String> {
+    let defaults = vesta_modules::Config::default();
+    let mut chosen = Vec::new();
+    if config.muc.subdomain != defaults.muc.subdomain {
+        chosen.push(&config.muc.subdomain);
+    }
+    if config.pubsub.subdomain != defaults.pubsub.subdomain {
+        chosen.push(&config.pubsub.subdomain);
+    }
+    chosen.extend(&config.muc.additional_services);
+    chosen
 }
 
 /// The enabled plug-ins, webhooks and rules. A connection manager needs only the plug-ins' namespaces.
@@ -176,6 +207,7 @@ pub fn plugins(settings: &Settings, roles: Roles, hub: Arc<PluginHub>) -> Result
             plugin.secret_file = None;
         }
     }
+    // Each sender is built only to check its configuration.
     for entry in config.webhooks.iter().filter(|it| it.enabled) {
         webhook::Sender::new(entry, &config).map_err(|reason| invalid(entry_error("webhook", &entry.name, reason)))?;
     }

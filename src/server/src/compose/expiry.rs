@@ -12,6 +12,7 @@ use vesta_wire::tls::NodeTls;
 
 use crate::kubernetes::secrets::{LOADED_METRIC, fingerprint};
 
+/// Returns each host's domain and its certificate's expiry, in seconds since 1970.
 type HostExpiryReader = Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>;
 
 /// The collector of the certificate expiry metric. Clones share the watched certificates.
@@ -53,6 +54,15 @@ impl fmt::Debug for CertificateExpiry {
 
 impl Collector for CertificateExpiry {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        self.encode_expiries(&mut encoder)?;
+        self.encode_fresh_acme_expiries(&mut encoder)?;
+        self.encode_node_fingerprint(&mut encoder)
+    }
+}
+
+impl CertificateExpiry {
+    /// Reports when each watched certificate expires.
+    fn encode_expiries(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let help =
             "When a certificate in use expires, in seconds since 1970, by kind (host, console, node, ca) and domain.";
         let mut metric =
@@ -70,7 +80,11 @@ impl Collector for CertificateExpiry {
         for (domain, expires) in self.console_certificates.get().map(HttpsCertificates::expiries).unwrap_or_default() {
             ConstGauge::new(expires).encode(metric.encode_family(&[("kind", "console"), ("domain", &domain)])?)?;
         }
+        Ok(())
+    }
 
+    /// Reports the expiry of the certificates that ACME will renew in time, so that an alert can skip them.
+    fn encode_fresh_acme_expiries(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let help =
             "When a certificate from ACME expires, in seconds since 1970, by domain. Absent once its renewal is due.";
         let mut metric =
@@ -80,7 +94,11 @@ impl Collector for CertificateExpiry {
             let expires = (report.validity.end / 1000) as i64;
             ConstGauge::new(expires).encode(metric.encode_family(&[("domain", report.name.as_str())])?)?;
         }
+        Ok(())
+    }
 
+    /// Reports which CAs and node certificate this process has loaded.
+    fn encode_node_fingerprint(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let help =
             "Always 1. The fingerprint identifies the CAs and the certificate for new connections between nodes.";
         let mut metric = encoder.encode_descriptor(LOADED_METRIC, help, None, MetricType::Gauge)?;

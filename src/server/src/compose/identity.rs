@@ -38,8 +38,8 @@ pub async fn router_address(settings: &Settings, name: &str) -> String {
     let cluster = &settings.cluster;
     let address = cluster.address.clone().unwrap_or_else(|| format!("{name}:{}", cluster.listen.port()));
     let own_host_name = host_name();
-    let parts = address.rsplit_once(':');
-    let Some((host, Ok(port))) = parts.map(|(host, port)| (host, port.parse::<u16>())) else { return address };
+    let Some((host, port)) = address.rsplit_once(':') else { return address };
+    let Ok(port) = port.parse::<u16>() else { return address };
     // A name with more DNS labels than `pod.service.namespace[.svc…]` is not the pod's own. It may be a load
     // balancer's.
     let labels: Vec<_> = host.split('.').collect();
@@ -48,21 +48,25 @@ pub async fn router_address(settings: &Settings, name: &str) -> String {
         return address;
     }
     let is_reachable = |ip: &SocketAddr| !ip.ip().is_loopback() && (ip.is_ipv4() || cluster.listen.is_ipv6());
-    let found = tokio::net::lookup_host((own_host_name.as_str(), port))
-        .await
-        .ok()
-        .and_then(|mut found| found.find(is_reachable));
-    found.map_or(address, |ip| ip.to_string())
+    let Ok(mut own_addresses) = tokio::net::lookup_host((own_host_name.as_str(), port)).await else { return address };
+    match own_addresses.find(is_reachable) {
+        Some(own_address) => own_address.to_string(),
+        None => address,
+    }
 }
 
 /// The configured zone, or that of the Kubernetes node.
 pub async fn zone(settings: &Settings) -> Result<String, ComposeError> {
     match &settings.kubernetes.node {
         Some(node) if settings.cluster.zone.is_empty() => {
-            Ok(Api::in_cluster()?.zone_of(node).await?.unwrap_or_else(|| {
-                tracing::warn!(node, "the Kubernetes node has no label topology.kubernetes.io/zone; add it, or replicas will not be spread over zones");
-                String::new()
-            }))
+            let zone = Api::in_cluster()?.zone_of(node).await?;
+            if zone.is_none() {
+                tracing::warn!(
+                    node,
+                    "the Kubernetes node has no label topology.kubernetes.io/zone; add it, or replicas will not be spread over zones"
+                );
+            }
+            Ok(zone.unwrap_or_default())
         }
         _ => Ok(settings.cluster.zone.clone()),
     }

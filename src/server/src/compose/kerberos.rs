@@ -14,6 +14,7 @@ const REPLAY_CACHE_FILE: &str = "kerberos-replay-cache";
 /// base64, with SASL2's requests.
 const TICKET_ELEMENT_BYTES: usize = 72 << 10;
 
+/// The acceptor of each host that has Kerberos logins and a keytab, by domain.
 pub(super) fn acceptors(settings: &Settings, data: &Path) -> Result<BTreeMap<String, Acceptor>, ConfigError> {
     let mut acceptors = BTreeMap::new();
     for host in &settings.hosts {
@@ -29,12 +30,14 @@ pub(super) fn acceptors(settings: &Settings, data: &Path) -> Result<BTreeMap<Str
     Ok(acceptors)
 }
 
-/// Reads no file, so that a broken keytab cannot block changes of other settings at run time.
+/// Sets the acceptors, and raises the default size limit before login so that a ticket fits. Reads no file, so that a
+/// broken keytab cannot block changes of other settings at run time.
 pub(super) fn configure_manager(manager: &mut Config, settings: &Settings, data: &Path) -> Result<(), ConfigError> {
     manager.kerberos_acceptors = acceptors(settings, data)?;
     let limit = &mut manager.limits.stanza_bytes_before_auth;
     for host in &settings.hosts {
-        // The keytab decides, because the provider can be enabled at run time, when the memory budgets are fixed.
+        // The limit depends on the keytab and not on the provider: an administrator can enable the provider at run
+        // time, but the memory budgets are fixed at start-up.
         let has_keytab = Authentication::for_host(settings, host)?.kerberos.keytab_file.is_some();
         if has_keytab && *limit == LimitsConfig::default().stanza_bytes_before_auth {
             *limit = TICKET_ELEMENT_BYTES;

@@ -25,7 +25,8 @@ pub async fn watch(store: Arc<SqlStore>, record: Option<PathBuf>) {
     loop {
         match read_time(&store, record.as_deref()).await {
             Ok(time) => {
-                TIME.set(time.unwrap_or_default().0 / 1_000);
+                let unix_ms = time.unwrap_or_default().0;
+                TIME.set(unix_ms / 1_000);
             }
             Err(error) => tracing::debug!(%error, "cannot read the time of the last backup"),
         }
@@ -35,7 +36,8 @@ pub async fn watch(store: Arc<SqlStore>, record: Option<PathBuf>) {
 
 async fn read_time(store: &SqlStore, record: Option<&Path>) -> io::Result<Option<DateTime>> {
     let Some(record) = record else {
-        return Ok(store.last_backup().await.map_err(io::Error::other)?.map(|at| DateTime::from_unix_ms(at.0)));
+        let time = store.last_backup().await.map_err(io::Error::other)?;
+        return Ok(time.map(|at| DateTime::from_unix_ms(at.0)));
     };
     match tokio::fs::read_to_string(record).await {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),

@@ -24,31 +24,14 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
     let clients = &settings.clients;
     let mut config = Config::new(hosts, data.join(CERTIFICATES_DIRECTORY));
     config.name = node_name(settings).into();
-    let networks = |ranges: &[IpRange]| Vec::from_iter(ranges.iter().map(|range| range.0));
-    config.listener_proxies = vesta_connection_manager::ListenerProxies {
-        web: settings.web.trusted_proxies.as_deref().map(networks),
-        federation: settings.federation.trusted_proxies.as_deref().map(networks),
-        components: settings.components.trusted_proxies.as_deref().map(networks),
-        bytestreams: settings.proxy.trusted_proxies.as_deref().map(networks),
-    };
-    config.trusted_proxies = networks(&clients.trusted_proxies);
-    config.starttls_addresses = clients.starttls.clone();
-    config.direct_tls_addresses = clients.direct_tls.clone();
-    config.bytestream_addresses = if settings.proxy.enabled { settings.proxy.listen.clone() } else { Vec::new() };
+    configure_listeners(&mut config, settings);
     config.acme = super::web::acme_config(settings);
     if let Some(acme) = &mut config.acme {
         acme.external_account = crate::config::secrets::acme_external_account(settings)?;
     }
     config.peers = super::peers::manager_config(settings, engine)?;
     config.require_tls = clients.require_tls;
-    // The stream feature is per listener. Whether a given host allows registration is checked when the request is
-    // handled.
-    config.offers_registration = settings.hosts.iter().any(|host| engine.offers_registration(&host.domain));
-    for host in &settings.hosts {
-        let offer = config.features_by_host.entry(host.domain.clone()).or_default();
-        offer.features = engine.stream_features(&host.domain);
-        offer.invitations = engine.accepts_invitations(&host.domain);
-    }
+    configure_stream_features(&mut config, settings, engine);
     super::authentication::configure_manager(&mut config, settings, engine)?;
     config.tls = tls_config(settings, data);
     config.limits = limits_config(settings);
@@ -64,6 +47,34 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
     config.leader_timeout = clients.leader_timeout.0;
     config.resumption = Resumption { timeout: clients.resume_timeout.0, location: clients.resume_location.clone() };
     Ok(config)
+}
+
+/// Sets the addresses that the listeners bind, and the proxies that they trust.
+fn configure_listeners(config: &mut Config, settings: &Settings) {
+    let clients = &settings.clients;
+    let networks = |ranges: &[IpRange]| Vec::from_iter(ranges.iter().map(|range| range.0));
+    config.listener_proxies = vesta_connection_manager::ListenerProxies {
+        web: settings.web.trusted_proxies.as_deref().map(networks),
+        federation: settings.federation.trusted_proxies.as_deref().map(networks),
+        components: settings.components.trusted_proxies.as_deref().map(networks),
+        bytestreams: settings.proxy.trusted_proxies.as_deref().map(networks),
+    };
+    config.trusted_proxies = networks(&clients.trusted_proxies);
+    config.starttls_addresses = clients.starttls.clone();
+    config.direct_tls_addresses = clients.direct_tls.clone();
+    config.bytestream_addresses = if settings.proxy.enabled { settings.proxy.listen.clone() } else { Vec::new() };
+}
+
+/// Sets the stream features that the hosts' modules offer.
+fn configure_stream_features(config: &mut Config, settings: &Settings, engine: &Engine) {
+    // The stream feature is per listener. Whether a given host allows registration is checked when the request is
+    // handled.
+    config.offers_registration = settings.hosts.iter().any(|host| engine.offers_registration(&host.domain));
+    for host in &settings.hosts {
+        let offer = config.features_by_host.entry(host.domain.clone()).or_default();
+        offer.features = engine.stream_features(&host.domain);
+        offer.invitations = engine.accepts_invitations(&host.domain);
+    }
 }
 
 /// The addresses of the cluster's routers.

@@ -44,18 +44,7 @@ impl MetricSources {
             vesta_connection_manager::register(&self.manager, &mut registry);
         }
         if roles != Roles::ConnectionManager {
-            self.router.register(&mut registry);
-            let of_modules = vesta_modules::MANIFESTS.iter().map(|(name, manifest)| (*name, manifest.events));
-            for (module, events) in of_modules.chain(vesta_engine::EVENTS).chain([vesta_admin::account::EVENTS]) {
-                self.router.declare_module_events(module, events);
-            }
-            vesta_storage::metrics::register(&mut registry);
-            super::rollback::register_metrics(&mut registry);
-            super::last_backup::register_metrics(&mut registry);
-            vesta_identity::metrics::register(&mut registry);
-            vesta_push::metrics::register(&mut registry);
-            vesta_plugins::metrics::register(&mut registry);
-            crate::config::extensions::register_metrics(&mut registry);
+            self.register_router_metrics(&mut registry);
         }
         #[cfg(feature = "bridges")]
         if roles == Roles::All {
@@ -69,6 +58,22 @@ impl MetricSources {
             data_directory: data.into(),
         }));
         registry
+    }
+
+    /// Registers the metrics of the router and of the crates that run inside it.
+    fn register_router_metrics(&self, registry: &mut Registry) {
+        self.router.register(registry);
+        let of_modules = vesta_modules::MANIFESTS.iter().map(|(name, manifest)| (*name, manifest.events));
+        for (module, events) in of_modules.chain(vesta_engine::EVENTS).chain([vesta_admin::account::EVENTS]) {
+            self.router.declare_module_events(module, events);
+        }
+        vesta_storage::metrics::register(registry);
+        super::rollback::register_metrics(registry);
+        super::last_backup::register_metrics(registry);
+        vesta_identity::metrics::register(registry);
+        vesta_push::metrics::register(registry);
+        vesta_plugins::metrics::register(registry);
+        crate::config::extensions::register_metrics(registry);
     }
 }
 
@@ -94,6 +99,7 @@ pub fn queues(roles: Roles) -> Vec<&'static Queue> {
     queues
 }
 
+/// Collects the node's readiness and disk space at each scrape.
 struct NodeState {
     roles: Roles,
     health: Health,

@@ -28,8 +28,8 @@ use super::rollback::{RollbackWatch, has_used_a_database};
 use super::router::{self, RunningRouter, make_directory};
 use super::scaling::{self, StatefulSet};
 use super::{
-    CertificateExpiry, ComposeError, MetricSources, Roles, administration, identity, manager, open_files, readiness,
-    recovery,
+    CertificateExpiry, ComposeError, MetricSources, RedisReputation, Roles, administration, identity, manager,
+    open_files, readiness, recovery,
 };
 use crate::config::node::host_name;
 use crate::config::record::{self, Record};
@@ -38,6 +38,7 @@ use crate::kubernetes::Api;
 
 /// The name of the administration socket in the data directory.
 pub const ADMIN_SOCKET_FILE: &str = "administration.sock";
+/// How long the start waits for the first administrator to be created.
 const FIRST_ADMIN_WAIT: std::time::Duration = std::time::Duration::from_secs(30);
 
 /// A running Vesta process with its roles: router, connection manager or both.
@@ -82,6 +83,7 @@ impl Node {
         }
     }
 
+    /// Makes one attempt to start. After a failure, stops the parts that have started.
     async fn try_start(live_settings: LiveSettings, data: &Path, roles: Roles) -> Result<Self, ComposeError> {
         let sources = MetricSources::default();
         let registry = sources.registry(roles, data);
@@ -144,11 +146,14 @@ impl Node {
         }
     }
 
+    /// Starts a router without peers, and a connection manager that attaches to it in this process.
     async fn start_all(&mut self, metrics: Metrics, router_metrics: Arc<RouterMetrics>) -> Result<(), ComposeError> {
         let engine = self.engine_builder.build_initial(&self.settings)?;
         let bridges = crate::config::bridges::build(&self.settings)
             .map_err(|reason| ComposeError::Setting { key: "bridges", reason })?;
-        let store = self.report_opening(router::open_store(&self.settings, &self.data_directory, true)).await?;
+        let is_single_process = true;
+        let opening = router::open_store(&self.settings, &self.data_directory, is_single_process);
+        let store = self.report_opening(opening).await?;
         let dialers = Dialers {
             raft: Arc::new(NoPeersDialer),
             forward: Arc::new(NoPeersDialer),
@@ -164,12 +169,8 @@ impl Node {
         self.serve_admin_socket(administration.clone())?;
         if let Some(address) = self.settings.administration.grpc {
             let services = Services { administration: Some(administration), ..Services::default() };
-            self.serve_grpc(
-                bind("administration.grpc", address).await?,
-                self.cluster_security()?,
-                services,
-                &running_router,
-            );
+            let listener = bind("administration.grpc", address).await?;
+            self.serve_grpc(listener, self.cluster_security()?, services, &running_router);
         }
         let dialer = Arc::new(LocalDialer(Arc::new(LinkAcceptor(running_router.router.clone()))));
         self.start_client_listeners(&engine, None, dialer, metrics)?.wait_until_ready().await;
@@ -183,6 +184,7 @@ impl Node {
         Ok(())
     }
 
+    /// Starts a cluster's router, and returns once it has joined.
     async fn start_router(&mut self, metrics: Arc<RouterMetrics>) -> Result<(), ComposeError> {
         let security = self.cluster_security()?;
         let config = router::cluster_config(&self.settings, &self.data_directory).await?;
@@ -213,7 +215,7 @@ impl Node {
         self.create_first_administrator().await
     }
 
-    /// Makes `/readyz` say why the start waits, which a migration can make it do for hours.
+    /// Awaits the opening of the database, and reports that at `/readyz`, because a migration can take hours.
     async fn report_opening<T>(&self, opening: impl Future<Output = T>) -> T {
         self.health.set("started", || Some("opening and migrating the database; the log shows the progress".into()));
         let store = opening.await;
@@ -223,8 +225,8 @@ impl Node {
 
     /// Delays readiness until the configured administrator can log in, but for at most [`FIRST_ADMIN_WAIT`].
     async fn create_first_administrator(&self) -> Result<(), ComposeError> {
-        let first = crate::config::first_admin::parse(&self.settings)?;
-        let Some((first, admin)) = first.zip(self.admin.clone()) else { return Ok(()) };
+        let Some(first) = crate::config::first_admin::parse(&self.settings)? else { return Ok(()) };
+        let Some(admin) = self.admin.clone() else { return Ok(()) };
         let decided = CancellationToken::new();
         self.spawn(first.run(admin, decided.clone()));
         if tokio::time::timeout(FIRST_ADMIN_WAIT, decided.cancelled()).await.is_err() {
@@ -235,6 +237,7 @@ impl Node {
         Ok(())
     }
 
+    /// Joins the cluster, and starts a member's background tasks.
     async fn join_cluster(&self, running_router: &RunningRouter) -> Result<(), ComposeError> {
         if self.settings.cluster.auto_recover {
             running_router.router.spawn(recovery::release_abandoned_database(running_router.clone()));
@@ -276,21 +279,7 @@ impl Node {
         let record = super::uses_sqlite(&self.settings)?.then(|| self.data_directory.join(super::BACKUP_RECORD_FILE));
         running_router.router.spawn(super::last_backup::watch(running_router.store.clone(), record));
         running_router.router.spawn(vesta_router::sampler::run(running_router.router.clone()));
-        let store = running_router.store.clone();
-        let current = secrets::storage_credentials(&self.settings)?;
-        self.spawn(self.live_settings.clone().watch_changes(
-            "database credentials",
-            current,
-            secrets::storage_credentials,
-            move |new| store.set_postgres_url(&new.url, new.password.as_deref()),
-        ));
-        let store = running_router.store.clone();
-        self.spawn(self.live_settings.clone().watch_changes(
-            "database replicas",
-            secrets::replica_credentials(&self.settings)?,
-            secrets::replica_credentials,
-            move |new| super::replicas::apply(&store, new.as_ref()),
-        ));
+        self.watch_database_credentials(running_router)?;
         let console = Listeners::bind(
             &self.live_settings,
             &self.data_directory,
@@ -313,6 +302,27 @@ impl Node {
         Ok(Arc::new(vesta_admin::grpc::Service(admin)))
     }
 
+    /// Applies changed credentials of the database and its replicas without a restart.
+    fn watch_database_credentials(&self, running_router: &RunningRouter) -> Result<(), ComposeError> {
+        let store = running_router.store.clone();
+        let current = secrets::storage_credentials(&self.settings)?;
+        self.spawn(self.live_settings.clone().watch_changes(
+            "database credentials",
+            current,
+            secrets::storage_credentials,
+            move |new| store.set_postgres_url(&new.url, new.password.as_deref()),
+        ));
+        let store = running_router.store.clone();
+        self.spawn(self.live_settings.clone().watch_changes(
+            "database replicas",
+            secrets::replica_credentials(&self.settings)?,
+            secrets::replica_credentials,
+            move |new| super::replicas::apply(&store, new.as_ref()),
+        ));
+        Ok(())
+    }
+
+    /// Starts a cluster's connection manager.
     fn start_manager(&mut self, metrics: Metrics) -> Result<(), ComposeError> {
         if self.settings.cluster.join.is_empty() {
             let reason = "set it to a router's `host:port`, or to a DNS name that resolves to all routers".into();
@@ -341,37 +351,11 @@ impl Node {
         let roles = if routers.is_some() { Roles::ConnectionManager } else { Roles::All };
         config.web = super::web::config(&self.settings, &self.data_directory, roles)?;
         config.router_addresses = routers.unwrap_or(config.router_addresses);
-        let credentials = secrets::redis_credentials(&self.settings)?;
-        let redis =
-            credentials.as_ref().map(|credentials| manager::redis_reputation(credentials, &config.name)).transpose()?;
-        if let Some(redis) = redis.clone() {
-            self.spawn(self.live_settings.clone().watch_changes(
-                "Redis credentials",
-                credentials,
-                secrets::redis_credentials,
-                move |new| new.as_ref().map_or(Ok(()), |new| redis.set_credentials(new)),
-            ));
-        }
+        let redis = self.start_redis(&config.name)?;
         let handle = ConnectionManager::start(config, dialer, redis.map(|redis| redis as _), metrics.clone())?;
         readiness::add_manager_check(&self.health, &handle, self.settings_received.clone());
         handle.listeners().iter().for_each(|(purpose, address)| record_listener(purpose, *address));
-        let reporter = Reporter {
-            started_at: vesta_admin::types::now(),
-            control: handle.control(),
-            rebalancer: handle.rebalancer(if roles != Roles::All {
-                self.settings.rebalancing.manager_config()
-            } else {
-                None
-            }),
-            health: self.health.clone(),
-            metrics,
-            certificate_expiries: Box::new(handle.certificate_expiries()),
-            file_settings: self.settings.clone(),
-            live: self.live_settings.clone(),
-            data: self.data_directory.clone(),
-            engines: self.engine_builder.clone(),
-            settings_received: self.settings_received.clone(),
-        };
+        let reporter = self.reporter(&handle, roles, metrics);
         if !self.settings.administration.login_history_retention.0.is_zero() {
             self.spawn(handle.control().forward_logins());
         }
@@ -383,6 +367,44 @@ impl Node {
         Ok(self.manager.insert(handle))
     }
 
+    /// Creates the Redis store of the connection manager `name`, and keeps its credentials current. `None` if Redis is
+    /// not configured.
+    fn start_redis(&self, name: &str) -> Result<Option<Arc<RedisReputation>>, ComposeError> {
+        let Some(credentials) = secrets::redis_credentials(&self.settings)? else { return Ok(None) };
+        let redis = manager::redis_reputation(&credentials, name)?;
+        let watched = redis.clone();
+        self.spawn(self.live_settings.clone().watch_changes(
+            "Redis credentials",
+            Some(credentials),
+            secrets::redis_credentials,
+            move |new| match new {
+                Some(credentials) => watched.set_credentials(credentials),
+                None => Ok(()),
+            },
+        ));
+        Ok(Some(redis))
+    }
+
+    /// Builds the task that reports the connection manager's status to the routers.
+    fn reporter(&self, handle: &Handle, roles: Roles, metrics: Metrics) -> Reporter {
+        // A single process has no other connection manager to move clients to.
+        let rebalancing = if roles == Roles::All { None } else { self.settings.rebalancing.manager_config() };
+        Reporter {
+            started_at: vesta_admin::types::now(),
+            control: handle.control(),
+            rebalancer: handle.rebalancer(rebalancing),
+            health: self.health.clone(),
+            metrics,
+            certificate_expiries: Box::new(handle.certificate_expiries()),
+            file_settings: self.settings.clone(),
+            live: self.live_settings.clone(),
+            data: self.data_directory.clone(),
+            engines: self.engine_builder.clone(),
+            settings_received: self.settings_received.clone(),
+        }
+    }
+
+    /// Loads this node's TLS identity, and adds it to the expiry metric.
     fn cluster_security(&self) -> Result<Security, ComposeError> {
         let security = identity::cluster_security(&self.settings)?;
         if let Security::MutualTls(tls) = &security {
@@ -391,10 +413,12 @@ impl Node {
         Ok(security)
     }
 
+    /// Runs a background task until the node stops.
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.tasks.spawn(self.stop_token.clone().run_until_cancelled_owned(task));
     }
 
+    /// Serves the health checks and metrics, if `administration.http` is set.
     async fn serve_http(&self) -> Result<(), ComposeError> {
         let Some(address) = self.settings.administration.http else { return Ok(()) };
         let listener = bind("administration.http", address).await?;
@@ -452,7 +476,8 @@ impl Node {
     /// Like [`Self::console_hint`], but fit for a log: it names the command for the set-up link. `ctl` is how to run
     /// `vesta ctl`.
     pub(crate) async fn console_hint_without_link(&self, ctl: &str) -> Option<String> {
-        let (admin, url) = self.admin.as_ref().zip(self.console_url.as_ref())?;
+        let admin = self.admin.as_ref()?;
+        let url = self.console_url.as_ref()?;
         let mut text = format!("The console is at {url}/\n");
         match admin.has_administrator().await {
             Ok(true) => {}
@@ -466,9 +491,13 @@ impl Node {
 
     /// A line that tells a person where the console is, or has the secret link that creates its first administrator.
     pub async fn console_hint(&self) -> Option<String> {
-        let (admin, url) = self.admin.as_ref().zip(self.console_url.as_ref())?;
-        let warn_failure = |error: &_| tracing::warn!(%error, "cannot create the console's set-up link; run `vesta ctl console setup`");
-        Some(match admin.setup_link().await.inspect_err(warn_failure).ok().flatten() {
+        let admin = self.admin.as_ref()?;
+        let url = self.console_url.as_ref()?;
+        let link = admin.setup_link().await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot create the console's set-up link; run `vesta ctl console setup`");
+            None
+        });
+        Some(match link {
             Some(link) => {
                 format!("Create the first administrator of the console, with this one-time link:\n    {link}\n")
             }
@@ -483,9 +512,10 @@ impl Node {
 
     /// Cancelled when the node ends by itself, because of a fatal error or its removal from the cluster.
     pub fn self_shutdown_token(&self) -> CancellationToken {
-        self.router
-            .as_ref()
-            .map_or_else(|| self.stop_token.clone(), |running_router| running_router.router.cancel.clone())
+        match &self.router {
+            Some(running_router) => running_router.router.cancel.clone(),
+            None => self.stop_token.clone(),
+        }
     }
 
     /// Whether the router has been removed from its cluster.
@@ -523,6 +553,7 @@ impl Node {
     }
 }
 
+/// Binds the listener of the configuration key `key`, and records its address for the node's status.
 pub(super) async fn bind(key: &'static str, address: SocketAddr) -> Result<TcpListener, ComposeError> {
     let failure = |reason| ComposeError::Listen { key, address: address.to_string(), reason };
     let listener = TcpListener::bind(address).await.map_err(failure)?;

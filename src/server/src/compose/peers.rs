@@ -1,6 +1,7 @@
 //! The engine's and the connection manager's configuration for other servers and components.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use vesta_connection_manager::Rate;
@@ -14,19 +15,23 @@ use super::Roles;
 use crate::config::peers::{Federation, parse_route};
 use crate::config::{ConfigError, Settings, load, secrets};
 
+/// The engine's settings for federation and components.
 pub fn engine_settings(settings: &Settings, roles: Roles) -> Result<PeerSettings, ConfigError> {
     let federation = &settings.federation;
+    let domain_filter = if federation.is_enabled() {
+        Some(DomainFilter { allow: federation.allow.clone(), deny: federation.deny.clone() })
+    } else {
+        None
+    };
+    let component_secrets = if roles == Roles::ConnectionManager {
+        // A connection manager needs only the components' domains, and gets empty secrets.
+        settings.components.external.iter().map(|it| (it.domain.clone(), "".into())).collect()
+    } else {
+        secrets::component_secrets(settings)?
+    };
     Ok(PeerSettings {
-        federation: federation
-            .is_enabled()
-            .then(|| DomainFilter { allow: federation.allow.clone(), deny: federation.deny.clone() }),
-        components: match roles {
-            // A connection manager needs only the components' domains, and gets empty secrets.
-            Roles::ConnectionManager => {
-                settings.components.external.iter().map(|it| (it.domain.clone(), "".into())).collect()
-            }
-            _ => secrets::component_secrets(settings)?,
-        },
+        federation: domain_filter,
+        components: component_secrets,
         queue_timeout: federation.queue_timeout.0,
         queue_messages: federation.queue_messages,
     })
@@ -35,15 +40,16 @@ pub fn engine_settings(settings: &Settings, roles: Roles) -> Result<PeerSettings
 /// A virtual host's components.
 pub fn components_of(settings: &Settings, host: &str) -> Vec<Component> {
     let of_host = settings.components.external.iter().filter(|it| it.host.as_deref() == Some(host));
-    of_host
-        .filter_map(|it| {
-            Some(Component {
-                address: Jid::parse(&it.domain).ok()?,
-                privileges: it.privileges.clone(),
-                delegations: it.delegations.clone(),
-            })
-        })
-        .collect()
+    let mut components = Vec::new();
+    for component in of_host {
+        let Ok(address) = Jid::parse(&component.domain) else { continue };
+        components.push(Component {
+            address,
+            privileges: component.privileges.clone(),
+            delegations: component.delegations.clone(),
+        });
+    }
+    components
 }
 
 /// The CAs that other servers' certificates are checked against.
@@ -57,18 +63,49 @@ pub fn load_trust_store(settings: &Settings) -> Result<TrustStore, ConfigError> 
 
 /// The connection manager's configuration for federation and components. `None` if neither has a listener.
 pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<PeersConfig>, ConfigError> {
+    let listeners = listeners(settings);
+    if listeners.is_empty() {
+        return Ok(None);
+    }
+    let federation = &settings.federation;
+    let domain_policy = configured_domains(settings, engine)?;
+    let trust_store = load_trust_store(settings)?;
+    let mut routes = BTreeMap::new();
+    for (domain, target) in &federation.routes {
+        routes.insert(domain.clone(), parse_route(target)?);
+    }
+    let with_double_burst = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
+    Ok(Some(PeersConfig {
+        listeners,
+        domain_policy: Arc::new(domain_policy),
+        trust_store,
+        routes,
+        allowed_private_ranges: federation.private_ranges.iter().map(|range| range.0).collect(),
+        stanza_bytes_max: federation.stanza.0 as usize,
+        stanza_rate: with_double_burst(federation.stanzas_per_second),
+        byte_rate: with_double_burst(federation.bytes_per_second.0 as f64),
+        idle_timeout: federation.idle_timeout.0,
+    }))
+}
+
+/// The addresses to bind for other servers and components.
+fn listeners(settings: &Settings) -> Vec<(ListenerKind, SocketAddr)> {
     let Settings { federation, components, .. } = settings;
-    let listeners = [
+    let addresses_by_kind = [
         (ListenerKind::Starttls, &federation.starttls),
         (ListenerKind::DirectTls, &federation.direct_tls),
         (ListenerKind::Component, &components.listen),
         (ListenerKind::ComponentTls, &components.direct_tls),
     ];
-    let listeners: Vec<_> =
-        listeners.into_iter().flat_map(|(kind, addresses)| addresses.iter().map(move |it| (kind, *it))).collect();
-    if listeners.is_empty() {
-        return Ok(None);
+    let mut listeners = Vec::new();
+    for (kind, addresses) in addresses_by_kind {
+        listeners.extend(addresses.iter().map(|address| (kind, *address)));
     }
+    listeners
+}
+
+/// Builds the domain policy from the engine's routes and the hosts' modules.
+fn configured_domains(settings: &Settings, engine: &Engine) -> Result<ConfiguredDomains, ConfigError> {
     let mut greetings = BTreeMap::new();
     let mut block_list_domains = BTreeSet::new();
     for host in &settings.hosts {
@@ -84,34 +121,22 @@ pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<Pee
             }
         }
     }
-    let with_double_burst = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
-    Ok(Some(PeersConfig {
-        listeners,
-        domain_policy: Arc::new(ConfiguredDomains {
-            routes: engine.routes().clone(),
-            federation: federation.clone(),
-            greetings,
-            block_list_domains,
-        }),
-        trust_store: load_trust_store(settings)?,
-        routes: federation
-            .routes
-            .iter()
-            .map(|(domain, to)| Ok((domain.clone(), parse_route(to)?)))
-            .collect::<Result<_, ConfigError>>()?,
-        allowed_private_ranges: federation.private_ranges.iter().map(|range| range.0).collect(),
-        stanza_bytes_max: federation.stanza.0 as usize,
-        stanza_rate: with_double_burst(federation.stanzas_per_second),
-        byte_rate: with_double_burst(federation.bytes_per_second.0 as f64),
-        idle_timeout: federation.idle_timeout.0,
-    }))
+    Ok(ConfiguredDomains {
+        routes: engine.routes().clone(),
+        federation: settings.federation.clone(),
+        greetings,
+        block_list_domains,
+    })
 }
 
+/// Answers the connection manager's questions about domains from the configuration.
 #[derive(Debug)]
 struct ConfiguredDomains {
     routes: RouteTable,
     federation: Federation,
+    /// The stanzas that announce a component's permissions when it connects, by its domain.
     greetings: BTreeMap<String, Vec<Envelope>>,
+    /// The domains that publish block lists, whose responses have a size limit of their own.
     block_list_domains: BTreeSet<String>,
 }
 
@@ -126,8 +151,9 @@ impl DomainPolicy for ConfiguredDomains {
 
     fn allows_dialback(&self, domain: &str) -> bool {
         let is_in = |list: &[String]| list.iter().any(|entry| is_within(domain, entry));
-        (self.federation.dialback || is_in(&self.federation.dialback_domains))
-            && !is_in(&self.federation.certificate_domains)
+        let is_allowed = self.federation.dialback || is_in(&self.federation.dialback_domains);
+        let needs_certificate = is_in(&self.federation.certificate_domains);
+        is_allowed && !needs_certificate
     }
 
     fn component_greeting_stanzas(&self, component: &str) -> Option<Vec<Envelope>> {

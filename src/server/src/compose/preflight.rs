@@ -71,7 +71,8 @@ fn check_database(settings: &Settings, roles: Roles) -> Result<(), ComposeError>
     }
 }
 
-/// The password file may be deleted once the account exists.
+/// Checks the first administrator only if the password file exists, because the operator may delete that file once the
+/// account has been created.
 fn check_first_administrator(settings: &Settings, roles: Roles) -> Result<(), ComposeError> {
     if settings.administration.first_admin_password_file.as_deref().is_some_and(Path::exists) {
         let engine = EngineBuilder::new(roles).build(settings)?;
@@ -113,6 +114,7 @@ fn check_redis(settings: &Settings, _: Roles) -> Result<(), ComposeError> {
     Ok(())
 }
 
+/// Checks that no two listeners use the same port.
 fn check_listeners(settings: &Settings, roles: Roles) -> Result<(), ComposeError> {
     let mut taken: Vec<(&str, SocketAddr)> = Vec::new();
     for (key, addresses) in listeners(settings, roles) {
@@ -129,15 +131,18 @@ fn check_listeners(settings: &Settings, roles: Roles) -> Result<(), ComposeError
     Ok(())
 }
 
+/// Whether two listeners would compete for a port. Port 0 never does, because the system then picks a free one.
 fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
     let has_wildcard = one.is_ipv4() == other.is_ipv4() && (one.ip().is_unspecified() || other.ip().is_unspecified());
-    one.port() != 0 && one.port() == other.port() && (has_wildcard || one.ip() == other.ip())
+    let has_same_port = one.port() != 0 && one.port() == other.port();
+    has_same_port && (has_wildcard || one.ip() == other.ip())
 }
 
 /// The addresses that the roles bind, by key.
 fn listeners(settings: &Settings, roles: Roles) -> impl Iterator<Item = (&'static str, &[SocketAddr])> {
     let is_manager = roles != Roles::SessionRouter;
     let is_router = roles != Roles::ConnectionManager;
+    // Each row has the key, its addresses, and whether these roles bind them.
     let all = [
         ("administration.http", settings.administration.http.as_slice(), true),
         ("administration.grpc", settings.administration.grpc.as_slice(), roles == Roles::All),

@@ -18,6 +18,7 @@ use crate::config::{ConfigError, LiveSettings, Settings};
 pub struct NativePush(Arc<OnceLock<Arc<Hub>>>);
 
 impl NativePush {
+    /// The hub with the queues. The first call creates it.
     pub fn hub(&self, settings: &Settings, roles: Roles) -> Result<&Hub, ConfigError> {
         if let Some(hub) = self.0.get() {
             return Ok(hub);
@@ -52,6 +53,7 @@ pub(crate) fn load(settings: &Settings, roles: Roles) -> Result<Hub, ConfigError
     Ok(hub)
 }
 
+/// Gives a channel its new credentials when they change.
 async fn watch_credentials(channel: Arc<Channel>, live: LiveSettings) {
     let Some(current) = channel.credentials() else { return };
     let read = |_: &Settings| channel.read_credentials().map_err(invalid);
@@ -62,6 +64,7 @@ fn invalid(reason: String) -> ConfigError {
     ConfigError::Invalid { key: "push", reason }
 }
 
+/// Reports a device token that its provider has rejected to the token's account, as an IQ.
 struct AccountSink(Arc<RouterAdministration>);
 
 #[async_trait]

@@ -20,9 +20,13 @@ const FILE_STORE_WAIT: Duration = Duration::from_secs(5);
 pub fn add_router_checks(health: &Health, running_router: &RunningRouter) {
     let router = running_router.router.clone();
     health.set("replicas", move || router.not_ready_reason());
+    add_leaders_check(health, running_router);
+    add_database_check(health, running_router);
+}
 
-    // At start-up, every shard needs a known leader. Afterwards, the router stays ready while it can serve some shard,
-    // because no other router could serve a shard that has lost its quorum either.
+/// Adds the check `leaders`. At start-up, every shard needs a known leader. Afterwards, the router stays ready while it
+/// can serve some shard, because no other router could serve a shard that has lost its quorum either.
+fn add_leaders_check(health: &Health, running_router: &RunningRouter) {
     let router = running_router.router.clone();
     let all_leaders_seen = AtomicBool::new(false);
     health.set("leaders", move || {
@@ -36,9 +40,12 @@ pub fn add_router_checks(health: &Health, running_router: &RunningRouter) {
         let knows_majority = 2 * known > leaders.len();
         let serves = knows_majority || knows_other || !router.active_shard_leaders().is_empty();
         let passes = all_leaders_seen.load(Ordering::Relaxed) && serves;
-        (!passes).then(|| format!("{known} of {} shards have a known leader", leaders.len()))
+        if passes { None } else { Some(format!("{known} of {} shards have a known leader", leaders.len())) }
     });
+}
 
+/// Adds the check `database`, and starts the task that pings the database for it.
+fn add_database_check(health: &Health, running_router: &RunningRouter) {
     let problem = Arc::new(Mutex::new(Some("not checked yet".to_owned())));
     let store = running_router.store.clone();
     let latest = problem.clone();
@@ -66,8 +73,8 @@ pub fn add_router_checks(health: &Health, running_router: &RunningRouter) {
 pub fn add_manager_check(health: &Health, manager: &Handle, settings_received: CancellationToken) {
     let is_ready = manager.readiness_check();
     health.set("clients", move || {
-        (!is_ready() || !settings_received.is_cancelled())
-            .then(|| "draining, or not linked to the shard leaders".into())
+        let passes = is_ready() && settings_received.is_cancelled();
+        if passes { None } else { Some("draining, or not linked to the shard leaders".into()) }
     });
 }
 

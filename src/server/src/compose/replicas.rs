@@ -17,7 +17,7 @@ pub(super) fn apply(store: &SqlStore, replicas: Option<&Credentials>) -> Result<
     store.set_replica_url(replicas.map(|it| it.url.as_str()), password).map_err(invalid_url)
 }
 
-/// Omits the advice about `storage.url`.
+/// Converts the store's error to one about `storage.replica_url`, without the store's advice about `storage.url`.
 fn invalid_url(error: OpenError) -> ConfigError {
     let reason = match error {
         OpenError::Url(reason) => reason,

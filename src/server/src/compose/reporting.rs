@@ -53,52 +53,41 @@ pub struct Reporter {
     pub settings_received: CancellationToken,
 }
 
+/// The run-time settings that this connection manager has last received from the routers.
+struct ReceivedSettings {
+    /// The routers' hash of `entries`. Each report includes it.
+    hash: String,
+    /// `None` until the first settings have arrived.
+    entries: Option<Vec<Entry>>,
+    /// The configuration in effect.
+    effective: Settings,
+}
+
 impl Reporter {
+    /// Reports and applies the answers, until the task is dropped.
     pub async fn run(mut self) {
         let mut registry = Registry::default();
         vesta_connection_manager::register(&self.metrics, &mut registry);
-        let mut hash = String::new();
-        let mut entries = None;
-        let mut effective = (*self.file_settings).clone();
-        let mut last = MetricTotals::read(&registry);
+        let mut received =
+            ReceivedSettings { hash: String::new(), entries: None, effective: (*self.file_settings).clone() };
+        let mut history = MetricHistory { latest: MetricTotals::read(&registry), earlier: VecDeque::new() };
         let mut is_stopping = false;
-        let mut window = VecDeque::<MetricTotals>::new();
         loop {
-            let (connections, limit) = self.control.connections_and_limit();
-            capacity::record("connections", connections as f64, limit as f64);
-            capacity::record("autoscaler_connections", connections as f64, autoscaler_target("connections"));
-            let totals = MetricTotals::read(&registry);
-            let load = Load { sessions: self.metrics.sessions.get().max(0) as u64, ..totals.load_since(&last) };
-            window.push_back(std::mem::replace(&mut last, totals));
-            window.retain(|it| it.read_at.abs_diff(last.read_at) <= WINDOW.as_millis() as u64);
-            let oldest = window.front().unwrap_or(&last);
-            let messages = last.message_outcomes.since(oldest.message_outcomes);
-            let logins = last.login_outcomes.since(oldest.login_outcomes);
-
-            let mut extended = ExtendedReport::default();
-            let statuses = self.control.acme_statuses().into_iter();
-            extended.acme_errors.extend(statuses.filter_map(|(name, it)| Some((name, it.last_failure?.1))));
-            extended.report = self.build_report(load, messages, logins, &hash);
-            let answers = self.control.report_to_routers(serde_json::json!(extended).to_string().into()).await;
+            self.record_capacity();
+            let activity = history.advance(MetricTotals::read(&registry));
+            let report = self.extended_report(activity, &received.hash);
+            let answers = self.control.report_to_routers(serde_json::json!(report).to_string().into()).await;
 
             let directives: Vec<Directive> =
                 answers.iter().flatten().filter_map(|it| serde_json::from_slice(it).ok()).collect();
             let with_settings = directives.iter().find(|it| !it.settings_hash.is_empty());
-            if let Some(Directive { settings_hash, settings: Some(new), .. }) = with_settings {
-                if let Err(error) = self.apply_settings(new, &mut effective) {
-                    tracing::error!(%error, "the run-time settings conflict with this node's configuration; correct them in the console");
-                }
-                self.control.set_uploaded_certificates(&super::domains::uploads_by_name(&effective, new));
-                self.apply_bans(new, entries.as_deref()).await;
-                hash = settings_hash.clone();
-                entries = Some(new.clone());
+            if let Some(directive) = with_settings {
+                self.receive_settings(directive, &mut received).await;
             }
             if with_settings.is_some() || answers.is_none() {
                 self.settings_received.cancel();
             }
-            for (name, failed_at) in directives.iter().flat_map(|it| &it.acme_retries) {
-                self.control.retry_acme(name, failed_at.map(|milliseconds| (milliseconds / 1000) as i64));
-            }
+            self.retry_acme(&directives);
             if let Some(order) = directives.iter().find_map(|it| it.order)
                 && !is_stopping
             {
@@ -110,6 +99,48 @@ impl Reporter {
         }
     }
 
+    /// Updates the metrics that compare the number of connections with the limit and with the autoscaler's target.
+    fn record_capacity(&self) {
+        let (connections, limit) = self.control.connections_and_limit();
+        capacity::record("connections", connections as f64, limit as f64);
+        capacity::record("autoscaler_connections", connections as f64, autoscaler_target("connections"));
+    }
+
+    /// The status report, with the last ACME error of each name.
+    fn extended_report(&mut self, activity: Activity, settings_hash: &str) -> ExtendedReport {
+        let Activity { mut load, messages, logins } = activity;
+        load.sessions = self.metrics.sessions.get().max(0) as u64;
+        let mut extended = ExtendedReport::default();
+        for (name, status) in self.control.acme_statuses() {
+            if let Some((_failed_at, cause)) = status.last_failure {
+                extended.acme_errors.extend([(name, cause)]);
+            }
+        }
+        extended.report = self.build_report(load, messages, logins, settings_hash);
+        extended
+    }
+
+    /// Applies the run-time settings of a directive, if it has any, with their certificates and bans.
+    async fn receive_settings(&self, directive: &Directive, received: &mut ReceivedSettings) {
+        let Some(entries) = &directive.settings else { return };
+        if let Err(error) = self.apply_settings(entries, &mut received.effective) {
+            tracing::error!(%error, "the run-time settings conflict with this node's configuration; correct them in the console");
+        }
+        self.control.set_uploaded_certificates(&super::domains::uploads_by_name(&received.effective, entries));
+        self.apply_bans(entries, received.entries.as_deref()).await;
+        received.hash = directive.settings_hash.clone();
+        received.entries = Some(entries.clone());
+    }
+
+    /// Retries the ACME orders that the directives name.
+    fn retry_acme(&self, directives: &[Directive]) {
+        for (name, failed_at) in directives.iter().flat_map(|it| &it.acme_retries) {
+            let failed_at_seconds = failed_at.map(|milliseconds| (milliseconds / 1000) as i64);
+            self.control.retry_acme(name, failed_at_seconds);
+        }
+    }
+
+    /// Waits for the report interval, and runs one step of rebalancing meanwhile.
     async fn rebalance_until_next_report(&mut self, directives: &[Directive]) {
         if !self.settings_received.is_cancelled() {
             return tokio::time::sleep(STARTUP_REPORT_INTERVAL).await;
@@ -149,8 +180,8 @@ impl Reporter {
     fn apply_settings(&self, entries: &[Entry], effective: &mut Settings) -> Result<(), Box<dyn std::error::Error>> {
         let settings = runtime::effective_settings(&self.file_settings, entries)?;
         if settings != *effective {
-            let mut config =
-                manager::config(&settings, &self.data, &*self.engines.without_identity_providers().build(&settings)?)?;
+            let engine = self.engines.without_identity_providers().build(&settings)?;
+            let mut config = manager::config(&settings, &self.data, &engine)?;
             config.web = super::web::config(&settings, &self.data, self.engines.roles)?;
             self.control.set_hosts(&config)?;
             self.live.set_log_level(&settings.telemetry.log);
@@ -159,6 +190,7 @@ impl Reporter {
         Ok(())
     }
 
+    /// Applies the bans that are in `entries` and were not in `before`. A ban that has ended is lifted.
     async fn apply_bans(&self, entries: &[Entry], before: Option<&[Entry]>) {
         let is_start_up = before.is_none();
         let is_new = |entry: &Entry| before.is_none_or(|before| !before.contains(entry));
@@ -182,6 +214,40 @@ fn router_answer(directive: &Directive) -> RouterAnswer {
     RouterAnswer { is_stable: directive.is_router_stable, other_managers: reports.collect() }
 }
 
+/// The recent traffic of this connection manager.
+struct Activity {
+    /// The rates since the previous report.
+    load: Load,
+    /// The outcomes of the messages within `WINDOW`.
+    messages: Outcomes,
+    /// The outcomes of the logins within `WINDOW`.
+    logins: Outcomes,
+}
+
+/// The readings of the counters within `WINDOW`.
+struct MetricHistory {
+    latest: MetricTotals,
+    /// The oldest reading comes first.
+    earlier: VecDeque<MetricTotals>,
+}
+
+impl MetricHistory {
+    /// Adds a reading, forgets those outside the window, and returns the activity up to the new reading.
+    fn advance(&mut self, totals: MetricTotals) -> Activity {
+        let load = totals.load_since(&self.latest);
+        let previous = std::mem::replace(&mut self.latest, totals);
+        self.earlier.push_back(previous);
+        let latest = &self.latest;
+        self.earlier.retain(|it| it.read_at.abs_diff(latest.read_at) <= WINDOW.as_millis() as u64);
+        let oldest = self.earlier.front().unwrap_or(latest);
+        Activity {
+            load,
+            messages: latest.message_outcomes.since(oldest.message_outcomes),
+            logins: latest.login_outcomes.since(oldest.login_outcomes),
+        }
+    }
+}
+
 /// The counters that rates are computed from.
 #[derive(Default)]
 struct MetricTotals {
@@ -196,6 +262,7 @@ struct MetricTotals {
 }
 
 impl MetricTotals {
+    /// Sums the connection manager's metrics over their labels.
     fn read(registry: &Registry) -> Self {
         let mut totals = Self { read_at: now(), ..Self::default() };
         for family in encode(registry).unwrap_or_default() {
@@ -229,22 +296,34 @@ impl MetricTotals {
         totals
     }
 
+    /// The rates per second since an earlier reading, rounded to one decimal. The caller fills in `sessions`.
     fn load_since(&self, earlier: &Self) -> Load {
         let seconds = self.read_at.saturating_sub(earlier.read_at).max(1_000) as f64 / 1000.0;
         let rate = |now: f64, before: f64| ((now - before) / seconds * 10.0).round() / 10.0;
-        let counts = self
-            .delivery_buckets
-            .iter()
-            .map(|(bound, count)| (*bound, count.saturating_sub(*earlier.delivery_buckets.get(bound).unwrap_or(&0))));
-        let all = counts.clone().next_back().map_or(0, |(_, count)| count);
-        // The counts are cumulative, so the first bucket with 99% of all deliveries holds the 99th percentile.
-        let percentile = counts.into_iter().find(|(_, count)| all > 0 && count * 100 >= all * 99);
         Load {
             sessions: 0,
             messages_per_second: rate(self.messages, earlier.messages),
             logins_per_second: rate(self.logins, earlier.logins),
             errors_per_second: rate(self.errors, earlier.errors),
-            latency_ms: percentile.map_or(0.0, |(bound, _)| bound as f64 / 1000.0),
+            latency_ms: self.p99_latency_ms_since(earlier),
         }
+    }
+
+    /// The 99th percentile of the delivery latency since an earlier reading, or 0 if nothing was delivered.
+    fn p99_latency_ms_since(&self, earlier: &Self) -> f64 {
+        let mut buckets = Vec::new();
+        for (bound_micros, count) in &self.delivery_buckets {
+            let earlier_count = earlier.delivery_buckets.get(bound_micros).copied().unwrap_or(0);
+            buckets.push((*bound_micros, count.saturating_sub(earlier_count)));
+        }
+        // The counts are cumulative, so the last bucket has all deliveries, and the first bucket with 99% of them holds
+        // the 99th percentile.
+        let total = buckets.last().map_or(0, |(_, count)| *count);
+        for (bound_micros, count) in buckets {
+            if total > 0 && count * 100 >= total * 99 {
+                return bound_micros as f64 / 1000.0;
+            }
+        }
+        0.0
     }
 }

@@ -49,7 +49,7 @@ pub(crate) fn postgres_options(settings: &Settings) -> Result<Option<(String, Po
         patience: settings.storage.retry_timeout.0,
         expects_schema: false,
     };
-    Ok((url != "sqlite").then_some((url, options)))
+    if url == "sqlite" { Ok(None) } else { Ok(Some((url, options))) }
 }
 
 /// Whether the database is a file in the data directory.
@@ -69,7 +69,9 @@ pub async fn migrate(settings: &Settings, data: &Path) -> Result<(), ComposeErro
         return Ok(SqlStore::migrate_postgres(&url, &options).await?);
     }
     make_directory(data)?;
-    open_store(settings, data, true).await?.close().await;
+    let is_single_process = true;
+    let store = open_store(settings, data, is_single_process).await?;
+    store.close().await;
     Ok(())
 }
 
@@ -83,7 +85,8 @@ pub async fn open_store(
         let store = SqlStore::open_sqlite(&data.join(SQLITE_FILE_NAME)).await?;
         return Ok(Arc::new(store.with_key_file(secrets::key_file(settings, data))));
     }
-    open_postgres(settings, data, false).await
+    let expects_schema = false;
+    open_postgres(settings, data, expects_schema).await
 }
 
 /// Opens the configured PostgreSQL database. See [`PostgresOptions::expects_schema`].
@@ -138,13 +141,14 @@ pub async fn build(
     let durability_metrics = metrics.clone();
     let parts = RouterParts { config, engine, store: store.clone(), dialers, metrics };
     let router = Router::new(parts);
-    let note = Arc::new(RwLock::new(Notice::from("not asked yet")));
-    router.spawn(watch_durability(store.clone(), note.clone(), durability_metrics));
+    // The latest result of the durability check, which operators see as the database's description.
+    let durability_note = Arc::new(RwLock::new(Notice::from("not asked yet")));
+    router.spawn(watch_durability(store.clone(), durability_note.clone(), durability_metrics));
     let archive = store.clone();
     router.spawn(async move { archive.run_archive_maintenance().await });
     let administration = Arc::new(RouterAdministration {
         router: router.clone(),
-        database_description: Arc::new(move || note.read().clone()),
+        database_description: Arc::new(move || durability_note.read().clone()),
     });
     Ok(RunningRouter { router, raft, store, administration })
 }
@@ -215,22 +219,25 @@ pub fn delete_raft_data(data: &Path) -> Result<(), ComposeError> {
 /// # Errors
 /// The database is unavailable, or the Raft data cannot be deleted.
 pub async fn forget_cluster(settings: &Settings, data: &Path) -> Result<(), ComposeError> {
-    let store = open_store(settings, data, false).await?;
+    let is_single_process = false;
+    let store = open_store(settings, data, is_single_process).await?;
     delete_raft_data(data)?;
     store.delete_deployment_secret(vesta_router::cluster::join::BOOTSTRAP_MARKER_KEY).await?;
     store.close().await;
     Ok(())
 }
 
-/// Periodically checks whether the database's settings keep committed writes through a crash and a failover (promise
-/// P1, decision D4). Reports the result in a metric, and logs it when it changes.
+/// Periodically checks whether the database's settings keep committed writes through a crash and a failover.
+/// Reports the result in a metric, and logs it when it changes.
 async fn watch_durability(store: Arc<SqlStore>, note: Arc<RwLock<Notice>>, metrics: Arc<RouterMetrics>) {
     loop {
-        if let Ok(Durability { crash, failover, note: text }) = store.check_durability().await {
-            metrics.set_database_durability("crash", crash);
-            metrics.set_database_durability("failover", failover);
+        if let Ok(Durability { crash: survives_crash, failover: survives_failover, note: text }) =
+            store.check_durability().await
+        {
+            metrics.set_database_durability("crash", survives_crash);
+            metrics.set_database_durability("failover", survives_failover);
             if *note.read() != text {
-                if crash {
+                if survives_crash {
                     tracing::info!(durability = text.english(), "checked the database's durability settings");
                 } else {
                     tracing::warn!(

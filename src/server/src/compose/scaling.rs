@@ -30,6 +30,7 @@ pub struct StatefulSet {
 }
 
 impl StatefulSet {
+    /// The numbers of the pods that should exist. Empty if the StatefulSet is scaled to zero or deleted.
     async fn ordinals(&self) -> Result<Range<u64>, ApiError> {
         self.api.desired_ordinals(&self.name).await
     }
@@ -40,22 +41,21 @@ impl StatefulSet {
         loop {
             sleep(POLL_INTERVAL).await;
             let Some(meta) = running_router.router.meta_group().filter(|meta| meta.is_leader_now()) else { continue };
-            let error = match self.ordinals().await {
+            let resize = match self.ordinals().await {
                 // The cluster is being stopped.
-                Ok(ordinals) if ordinals.is_empty() => None,
-                // The cluster has the right size already.
-                Ok(ordinals) if meta.read(|machine| machine.0.desired_router_count()) == replica_count(&ordinals) => {
-                    None
-                }
+                Ok(ordinals) if ordinals.is_empty() => continue,
                 Ok(ordinals) => {
-                    tracing::info!(size = replica_count(&ordinals), "setting the cluster size from the StatefulSet");
-                    run_cluster_command(&running_router, ClusterCommand::Resize { size: replica_count(&ordinals) })
-                        .await
-                        .err()
+                    let size = replica_count(&ordinals);
+                    let current_size = meta.read(|machine| machine.0.desired_router_count());
+                    if current_size == size {
+                        continue;
+                    }
+                    tracing::info!(size, "setting the cluster size from the StatefulSet");
+                    run_cluster_command(&running_router, ClusterCommand::Resize { size }).await
                 }
-                Err(error) => Some(error.to_string()),
+                Err(error) => Err(error.to_string()),
             };
-            if let Some(error) = error {
+            if let Err(error) = resize {
                 tracing::error!(%error, "cannot follow the StatefulSet's size; scaling down is unsafe until this is fixed");
             }
         }
@@ -80,9 +80,11 @@ fn replica_count(ordinals: &Range<u64>) -> Option<u32> {
     u32::try_from(ordinals.end - ordinals.start).ok()
 }
 
+/// Whether a scale-down removes the pod, whose name is `STATEFULSET-ORDINAL`. No pod is surplus in a stopped cluster.
 fn is_surplus(statefulset: &str, pod: &str, ordinals: &Range<u64>) -> bool {
-    let ordinal = pod.strip_prefix(statefulset).and_then(|rest| rest.strip_prefix('-')?.parse().ok());
-    !ordinals.is_empty() && ordinal.is_some_and(|ordinal| !ordinals.contains(&ordinal))
+    let Some(suffix) = pod.strip_prefix(&format!("{statefulset}-")) else { return false };
+    let Ok(ordinal) = suffix.parse::<u64>() else { return false };
+    !ordinals.is_empty() && !ordinals.contains(&ordinal)
 }
 
 async fn run_cluster_command(running_router: &RunningRouter, command: ClusterCommand) -> Result<(), String> {

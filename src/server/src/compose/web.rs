@@ -46,10 +46,12 @@ pub fn config(settings: &Settings, data: &Path, roles: Roles) -> Result<WebConfi
         listen_addresses(settings, roles);
     let has_listener = !http_addresses.is_empty() || !https_addresses.is_empty();
     let Settings { web, files, .. } = settings;
-    let storage =
-        (has_listener && has_upload_storage(settings, roles)).then(|| upload_storage(settings, data)).transpose()?;
+    let stores_uploads = has_listener && has_upload_storage(settings, roles);
+    let storage = if stores_uploads { Some(upload_storage(settings, data)?) } else { None };
+    // Nobody has asked for the default addresses, so the server also starts if their ports are in use.
+    let optional_addresses = if is_default { [&http_addresses[..], &https_addresses].concat() } else { Vec::new() };
     Ok(WebConfig {
-        optional_addresses: if is_default { [&http_addresses[..], &https_addresses].concat() } else { Vec::new() },
+        optional_addresses,
         http_addresses,
         https_addresses,
         public_url: public_url(settings),
@@ -94,13 +96,25 @@ pub fn open_upload_storage(settings: &Settings, data: &Path) -> vesta_import_exp
 
 /// The chat page, if it is enabled.
 pub fn chat_page_config(settings: &Settings, data: &Path) -> Option<ChatConfig> {
-    let system = || Some(PathBuf::from(SYSTEM_CHAT_DIRECTORY)).filter(|path| path.exists());
-    let directory = settings.web.chat_directory.clone().or_else(system).unwrap_or_else(|| data.join("chat"));
-    let install_command = match directory.to_string_lossy() {
-        _ if directory == Path::new(crate::chat_page::DEFAULT_DIRECTORY) => format!("{} chat-page install", program()),
-        path => format!("{} chat-page install --directory '{}'", program(), path.replace('\'', r"'\''")),
+    if !settings.web.chat {
+        return None;
+    }
+    let directory = match &settings.web.chat_directory {
+        Some(configured) => configured.clone(),
+        None if Path::new(SYSTEM_CHAT_DIRECTORY).exists() => PathBuf::from(SYSTEM_CHAT_DIRECTORY),
+        None => data.join("chat"),
     };
-    settings.web.chat.then_some(ChatConfig { directory, install_command })
+    let install_command = chat_install_command(&directory);
+    Some(ChatConfig { directory, install_command })
+}
+
+/// The shell command that installs the chat page in `directory`.
+fn chat_install_command(directory: &Path) -> String {
+    if directory == Path::new(crate::chat_page::DEFAULT_DIRECTORY) {
+        return format!("{} chat-page install", program());
+    }
+    let shell_escaped = directory.to_string_lossy().replace('\'', r"'\''");
+    format!("{} chat-page install --directory '{shell_escaped}'", program())
 }
 
 /// The chat page's URL for the console's link. `None` if the page is disabled, or if the configuration does not tell
@@ -117,6 +131,7 @@ pub(super) fn chat_page_url(settings: &Settings, roles: Roles, domain: &str) -> 
     Some(format!("{}/chat/", listener.trim_end_matches('/')))
 }
 
+/// Whether uploads can be stored. Only `vesta serve` has a default directory for them.
 fn has_upload_storage(settings: &Settings, roles: Roles) -> bool {
     roles == Roles::All || settings.files.s3_bucket.is_some() || settings.files.directory.is_some()
 }
@@ -142,14 +157,19 @@ fn is_localhost(domain: &str) -> bool {
     domain.rsplit('.').next() == Some("localhost")
 }
 
+/// The URL at which clients of `domain` reach the listener. Only `vesta serve` derives it from its listen addresses.
 fn listener_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
+    if let Some(url) = &settings.web.public_url {
+        return Some(url.clone());
+    }
+    if roles != Roles::All {
+        return None;
+    }
     let https = listen_addresses(settings, roles).https;
     let reachable = https.iter().find(|address| is_localhost(domain) || !address.ip().is_loopback());
-    match (&settings.web.public_url, reachable) {
-        (Some(url), _) => Some(url.clone()),
-        _ if roles != Roles::All => None,
-        (None, Some(https)) => Url::parse(&format!("https://{domain}:{}", https.port())).ok().map(Into::into),
-        (None, None) => plain_http_upload_url(settings, roles, domain),
+    match reachable {
+        Some(address) => Url::parse(&format!("https://{domain}:{}", address.port())).ok().map(Into::into),
+        None => plain_http_upload_url(settings, roles, domain),
     }
 }
 
@@ -179,20 +199,12 @@ pub fn certificate(settings: &Settings) -> Option<HostCertificate> {
 
 /// The ACME configuration, with the DNS names that need a certificate. `None` if ACME is disabled.
 pub fn acme_config(settings: &Settings) -> Option<AcmeConfig> {
-    let Settings { acme, web, .. } = settings;
-    let hosts = settings.hosts.iter().filter(|host| host.certificate.is_none()).flat_map(|host| {
-        // Other servers check the certificates of services and components too.
-        let modules = crate::config::load::host_modules_config(&settings.modules, host).unwrap_or_default();
-        let components =
-            super::peers::components_of(settings, &host.domain).into_iter().map(|it| it.address.to_string());
-        let others = crate::config::peers::service_domains(&modules, &host.domain).into_iter().chain(components);
-        let others = settings.federation.is_enabled().then_some(others);
-        std::iter::once(host.domain.clone()).chain(others.into_iter().flatten())
-    });
-    // Without an HTTPS listener, a reverse proxy terminates TLS for `web.public_url` and holds that certificate.
-    let needs_web_certificate = web.certificate.is_none() && web.https.as_ref().is_some_and(|https| !https.is_empty());
-    acme.enabled.then(|| AcmeConfig {
-        domain_names: hosts.chain(if needs_web_certificate { public_url_domain(settings) } else { None }).collect(),
+    let acme = &settings.acme;
+    if !acme.enabled {
+        return None;
+    }
+    Some(AcmeConfig {
+        domain_names: names_without_certificate(settings),
         directory_url: acme.directory.clone(),
         email: acme.email.clone(),
         ca_file: acme.ca.clone(),
@@ -201,6 +213,28 @@ pub fn acme_config(settings: &Settings) -> Option<AcmeConfig> {
         external_account: None,
         profile: acme.profile.clone(),
     })
+}
+
+/// The DNS names that need a certificate and have none configured.
+fn names_without_certificate(settings: &Settings) -> Vec<String> {
+    let mut names = Vec::new();
+    for host in settings.hosts.iter().filter(|host| host.certificate.is_none()) {
+        names.push(host.domain.clone());
+        // Other servers check the certificates of services and components too.
+        if settings.federation.is_enabled() {
+            let modules = crate::config::load::host_modules_config(&settings.modules, host).unwrap_or_default();
+            names.extend(crate::config::peers::service_domains(&modules, &host.domain));
+            for component in super::peers::components_of(settings, &host.domain) {
+                names.push(component.address.to_string());
+            }
+        }
+    }
+    // Without an HTTPS listener, a reverse proxy terminates TLS for `web.public_url` and holds that certificate.
+    let has_https_listener = settings.web.https.as_ref().is_some_and(|https| !https.is_empty());
+    if has_https_listener && settings.web.certificate.is_none() {
+        names.extend(public_url_domain(settings));
+    }
+    names
 }
 
 #[cfg(test)]
