@@ -166,9 +166,7 @@ impl ReputationStore for RedisReputation {
             exchange.arg(&self.name).arg(to_milliseconds(REPORT_TTL)).arg(report).query_async(&mut redis).await
         });
         let (now, others, bans): (i64, Vec<String>, Vec<(String, f64)>) = call.await.map_err(unavailable_error)?;
-        let remaining = |until: f64| Duration::from_millis((until as i64).saturating_sub(now).max(0) as u64);
-        let bans = bans.into_iter().filter_map(|(address, until)| Some((address.parse().ok()?, remaining(until))));
-        Ok(ClusterReport { connection_counts: sum_connections(&others), bans: bans.collect() })
+        Ok(ClusterReport { connection_counts: sum_connections(&others), bans: remaining_bans(bans, now).collect() })
     }
 
     async fn ban(&self, address: IpAddr, duration: Duration) -> Result<(), StoreUnavailable> {
@@ -188,6 +186,15 @@ impl ReputationStore for RedisReputation {
             .with_connection(|mut redis| async move { redis.zrem(redis.key(BANS_KEY), address.to_string()).await });
         call.await.map_err(unavailable_error)
     }
+}
+
+/// Converts each ban's end to its remaining time. The ends and `now` are in milliseconds on Redis's clock.
+fn remaining_bans(bans: Vec<(String, f64)>, now: i64) -> impl Iterator<Item = (IpAddr, Duration)> {
+    bans.into_iter().filter_map(move |(address, ends_at)| {
+        let address: IpAddr = address.parse().ok()?;
+        let remaining_ms = (ends_at as i64).saturating_sub(now).max(0) as u64;
+        Some((address, Duration::from_millis(remaining_ms)))
+    })
 }
 
 /// Sums the connection counts in the managers' reports, each of the form `UNTIL ADDRESS COUNT ADDRESS COUNT …`.

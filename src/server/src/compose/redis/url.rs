@@ -18,8 +18,8 @@ pub(super) struct RedisTarget {
 /// Parses the Redis URL. The error never contains the URL, which may hold a password.
 pub(super) fn parse(credentials: &Credentials) -> Result<RedisTarget, String> {
     let Some((scheme, rest)) = credentials.url.split_once("://") else {
-        return parse_server(&credentials.url, credentials)
-            .map(|seed| RedisTarget { seeds: vec![seed], sentinel_master: None });
+        let seed = parse_server(&credentials.url, credentials)?;
+        return Ok(RedisTarget { seeds: vec![seed], sentinel_master: None });
     };
     let (scheme, is_sentinel) = match scheme.split_once(['+', '-']) {
         Some((scheme, "sentinel")) => (scheme, true),
@@ -27,7 +27,9 @@ pub(super) fn parse(credentials: &Credentials) -> Result<RedisTarget, String> {
         _ => (scheme, false),
     };
     let (authority, mut path) = split_before_delimiter(rest);
-    let (user, hosts) = authority.split_at(authority.rfind('@').map_or(0, |at| at + 1));
+    // `user` is `user:password@`, or empty.
+    let hosts_start = authority.rfind('@').map_or(0, |at| at + 1);
+    let (user, hosts) = authority.split_at(hosts_start);
     let mut sentinel_master = None;
     if is_sentinel {
         let after_slash = path.strip_prefix('/').unwrap_or_default();
@@ -38,13 +40,15 @@ pub(super) fn parse(credentials: &Credentials) -> Result<RedisTarget, String> {
         }
         sentinel_master = Some(percent_encoding::percent_decode_str(name).decode_utf8_lossy().into_owned());
     }
-    let seed = |host: &str| {
+    let mut seeds = Vec::new();
+    for host in hosts.split(',') {
         // The last colon of an IPv6 address in brackets does not start a port.
         let has_port = host.rsplit_once(':').is_some_and(|(_, port)| !port.ends_with(']'));
         let port = if is_sentinel && !has_port { format!(":{SENTINEL_PORT}") } else { String::new() };
-        parse_server(&format!("{scheme}://{user}{}{port}{path}", host.trim()), credentials)
-    };
-    Ok(RedisTarget { seeds: hosts.split(',').map(seed).collect::<Result<_, _>>()?, sentinel_master })
+        let url = format!("{scheme}://{user}{}{port}{path}", host.trim());
+        seeds.push(parse_server(&url, credentials)?);
+    }
+    Ok(RedisTarget { seeds, sentinel_master })
 }
 
 /// Splits `text` before the first character that ends a URL's authority or a segment of its path.
