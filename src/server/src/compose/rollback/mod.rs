@@ -32,6 +32,7 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a silent database may delay the start.
 const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
+// The reasons for suspending the sessions.
 const ROLLED_BACK: &str = "the database was rolled back: it is older than this router's state";
 const FOREIGN: &str = "the database belongs to another cluster. Correct storage.url, or set cluster.auto_recover = true \
     to take the database over once that cluster has stopped";
@@ -52,6 +53,7 @@ enum CheckError {
 /// Compares the database with this router's witness, for as long as the router runs.
 pub struct RollbackWatch {
     node: RunningRouter,
+    /// The key of this router's progress row in the database.
     progress_key: String,
     witness: Witness,
     /// Whether this process may hold data that it has read from the database.
@@ -61,6 +63,7 @@ pub struct RollbackWatch {
     has_written: bool,
     /// Whether this router may claim the database of a cluster that has stopped (`cluster.auto_recover`).
     may_take_over: bool,
+    /// Tracks how long the cluster that owns a foreign database has been silent.
     other_cluster: ClusterSilence,
 }
 
@@ -113,6 +116,7 @@ impl RollbackWatch {
         }
     }
 
+    /// Compares the database with the witness once, and acts on the verdict.
     async fn try_check(&mut self) -> Result<(), CheckError> {
         let Some(position) = self.read_position().await? else {
             self.suspend(INCOMPLETE);
@@ -173,7 +177,8 @@ impl RollbackWatch {
         // A router that waits for admission may have a member's name, and must not write that member's row.
         let is_member = self.witness.progress > 0 || router.config.is_single_node() || router.meta_group().is_some();
         // An idle process leaves its SQLite file alone.
-        if is_member && (self.has_written || self.node.store.is_shared()) {
+        let needs_progress = self.has_written || self.node.store.is_shared();
+        if is_member && needs_progress {
             self.advance(position).await?;
         }
         Ok(())

@@ -38,15 +38,24 @@ pub enum Verdict {
 }
 
 impl Witness {
+    /// Tells whether the database has lost anything that this router has seen in it.
     pub fn compare(&self, database: &Position) -> Verdict {
         match (&self.bootstrap_marker, &database.bootstrap_marker) {
-            (Some(own), Some(found)) if own != found => Verdict::Foreign,
-            (Some(_), None) => Verdict::RolledBack,
+            (Some(own), Some(found)) if own != found => return Verdict::Foreign,
+            (Some(_), None) => return Verdict::RolledBack,
+            _ => {}
+        }
+        if self.progress == 0 {
             // This router has written no progress yet, so it has nothing to compare.
-            _ if self.progress == 0 => Verdict::Current,
-            _ if database.rollback.is_some_and(|it| it.generation > self.generation) => Verdict::RollbackRecorded,
-            _ if database.progress < self.progress => Verdict::RolledBack,
-            _ => Verdict::Current,
+            return Verdict::Current;
+        }
+        let has_newer_rollback = database.rollback.is_some_and(|rollback| rollback.generation > self.generation);
+        if has_newer_rollback {
+            Verdict::RollbackRecorded
+        } else if database.progress < self.progress {
+            Verdict::RolledBack
+        } else {
+            Verdict::Current
         }
     }
 }
