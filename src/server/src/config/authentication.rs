@@ -9,6 +9,7 @@ use vesta_notice::{Notice, notice};
 
 use super::address::IpRange;
 use super::quantity::Period;
+use super::runtime::contains_path;
 use super::settings::Host;
 use super::{ConfigError, Settings};
 
@@ -159,11 +160,12 @@ impl Authentication {
         let mut merged = super::load::with_overrides(&settings.authentication, host.authentication.as_ref(), || {
             format!("hosts.authentication of {}", host.domain)
         })?;
-        merged.ldap.apply_preset(|key| {
-            let is_in = |table| super::runtime::contains_path(table, &format!("ldap.{key}"));
-            settings.explicit.sets(&format!("authentication.ldap.{key}"))
-                || host.authentication.as_ref().is_some_and(is_in)
-        });
+        let is_set_explicitly = |key: &str| {
+            let path = format!("ldap.{key}");
+            let is_set_by_host = host.authentication.as_ref().is_some_and(|table| contains_path(table, &path));
+            is_set_by_host || settings.explicit.sets(&format!("authentication.{path}"))
+        };
+        merged.ldap.apply_preset(is_set_explicitly);
         Ok(merged)
     }
 
@@ -172,50 +174,68 @@ impl Authentication {
         self.providers.contains(&provider)
     }
 
+    /// Checks the effective settings of the virtual host `domain`.
     pub(super) fn validate(&self, domain: &str) -> Result<(), ConfigError> {
-        let invalid =
-            |key| move |it: Notice| ConfigError::Coded { key, reason: it.reworded(|it| format!("{it} (at {domain})")) };
-        let require = |is_satisfied, key, reason| if is_satisfied { Ok(()) } else { Err(invalid(key)(reason)) };
-        let Kerberos { keytab_file, realms, hostname } = &self.kerberos;
-        require(
-            !self.providers.is_empty(),
-            "authentication.providers",
-            notice!("providers-empty", "name at least one provider"),
-        )?;
-        require(
-            !self.has(Provider::Anonymous) || self.providers.len() == 1,
-            "authentication.providers",
-            notice!("guests-need-own-domain", "guests need a virtual host of their own"),
-        )?;
-        require(
-            !self.has(Provider::Certificate) || self.client_ca_file.is_some(),
-            "authentication.client_ca_file",
-            notice!("client-ca-missing", "the provider \"certificate\" needs it"),
-        )?;
-        require(
-            !self.has(Provider::Kerberos) || keytab_file.is_some(),
-            "authentication.kerberos.keytab_file",
-            notice!("kerberos-keytab-missing", "the provider \"kerberos\" needs it", domain),
-        )?;
-        require(
-            realms.iter().all(|name| !name.is_empty() && !name.contains(['@', ' ', ',', '"', '[', '*'])),
-            "authentication.kerberos.realms",
-            notice!("kerberos-realms-invalid", "give only names of realms, such as EXAMPLE.COM"),
-        )?;
-        require(
-            hostname.as_ref().is_none_or(|name| !name.contains(['/', '@', ':', ' '])),
-            "authentication.kerberos.hostname",
-            notice!("kerberos-hostname-invalid", "give only a host name, such as chat.example.com"),
-        )?;
-        let cannot_bind = [Provider::Ldap, Provider::Oidc, Provider::Jwt, Provider::Kerberos, Provider::Anonymous];
-        require(
-            !self.require_channel_binding || cannot_bind.iter().all(|it| !self.has(*it)),
-            "authentication.require_channel_binding",
-            notice!("channel-binding-unsupported", "only \"internal\" and \"certificate\" support channel binding"),
-        )?;
-        let ldap = self.has(Provider::Ldap).then(|| self.ldap.validate(domain).map_err(invalid("authentication.ldap")));
-        let oidc = self.has(Provider::Oidc).then(|| self.oidc.validate(domain).map_err(invalid("authentication.oidc")));
-        let jwt = self.has(Provider::Jwt).then(|| self.jwt.validate().map_err(invalid("authentication.jwt")));
-        [ldap, oidc, jwt].into_iter().flatten().collect()
+        self.validate_providers(domain)?;
+        self.validate_kerberos(domain)?;
+        self.validate_channel_binding(domain)?;
+        if self.has(Provider::Ldap) {
+            self.ldap.validate(domain).map_err(|reason| invalid_at(domain, "authentication.ldap", reason))?;
+        }
+        if self.has(Provider::Oidc) {
+            self.oidc.validate(domain).map_err(|reason| invalid_at(domain, "authentication.oidc", reason))?;
+        }
+        if self.has(Provider::Jwt) {
+            self.jwt.validate().map_err(|reason| invalid_at(domain, "authentication.jwt", reason))?;
+        }
+        Ok(())
     }
+
+    fn validate_providers(&self, domain: &str) -> Result<(), ConfigError> {
+        if self.providers.is_empty() {
+            let reason = notice!("providers-empty", "name at least one provider");
+            return Err(invalid_at(domain, "authentication.providers", reason));
+        }
+        if self.has(Provider::Anonymous) && self.providers.len() > 1 {
+            let reason = notice!("guests-need-own-domain", "guests need a virtual host of their own");
+            return Err(invalid_at(domain, "authentication.providers", reason));
+        }
+        if self.has(Provider::Certificate) && self.client_ca_file.is_none() {
+            let reason = notice!("client-ca-missing", "the provider \"certificate\" needs it");
+            return Err(invalid_at(domain, "authentication.client_ca_file", reason));
+        }
+        Ok(())
+    }
+
+    fn validate_kerberos(&self, domain: &str) -> Result<(), ConfigError> {
+        let Kerberos { keytab_file, realms, hostname } = &self.kerberos;
+        if self.has(Provider::Kerberos) && keytab_file.is_none() {
+            let reason = notice!("kerberos-keytab-missing", "the provider \"kerberos\" needs it", domain);
+            return Err(invalid_at(domain, "authentication.kerberos.keytab_file", reason));
+        }
+        if realms.iter().any(|name| name.is_empty() || name.contains(['@', ' ', ',', '"', '[', '*'])) {
+            let reason = notice!("kerberos-realms-invalid", "give only names of realms, such as EXAMPLE.COM");
+            return Err(invalid_at(domain, "authentication.kerberos.realms", reason));
+        }
+        if hostname.as_ref().is_some_and(|name| name.contains(['/', '@', ':', ' '])) {
+            let reason = notice!("kerberos-hostname-invalid", "give only a host name, such as chat.example.com");
+            return Err(invalid_at(domain, "authentication.kerberos.hostname", reason));
+        }
+        Ok(())
+    }
+
+    fn validate_channel_binding(&self, domain: &str) -> Result<(), ConfigError> {
+        let cannot_bind = [Provider::Ldap, Provider::Oidc, Provider::Jwt, Provider::Kerberos, Provider::Anonymous];
+        if self.require_channel_binding && cannot_bind.iter().any(|provider| self.has(*provider)) {
+            let reason =
+                notice!("channel-binding-unsupported", "only \"internal\" and \"certificate\" support channel binding");
+            return Err(invalid_at(domain, "authentication.require_channel_binding", reason));
+        }
+        Ok(())
+    }
+}
+
+/// An error about `key` that also names the virtual host.
+fn invalid_at(domain: &str, key: &'static str, reason: Notice) -> ConfigError {
+    ConfigError::Coded { key, reason: reason.reworded(|text| format!("{text} (at {domain})")) }
 }

@@ -61,10 +61,23 @@ impl Default for Console {
     }
 }
 
+/// Whether two listeners would claim the same port on the same interface.
+fn listeners_conflict(first: SocketAddr, second: SocketAddr) -> bool {
+    // For port 0, the system chooses a free port.
+    let is_same_port = first.port() == second.port() && first.port() != 0;
+    let is_same_family = first.is_ipv4() == second.is_ipv4();
+    let has_wildcard = first.ip().is_unspecified() || second.ip().is_unspecified();
+    let shares_interface = first.ip() == second.ip() || (is_same_family && has_wildcard);
+    is_same_port && shares_interface
+}
+
 impl Console {
     /// A warning for the operator if other machines can reach the console's plaintext listener.
     pub fn plaintext_warning(&self) -> Option<String> {
-        let address = self.http.filter(|address| self.enabled && !address.ip().to_canonical().is_loopback())?;
+        let address = self.http?;
+        if !self.enabled || address.ip().to_canonical().is_loopback() {
+            return None;
+        }
         Some(format!(
             "console.http listens on {address} without TLS, so passwords and tokens cross the network in plaintext; use console.https, \
              or let only a proxy with TLS reach this address"
@@ -72,11 +85,6 @@ impl Console {
     }
 
     pub(super) fn validate(&self) -> Result<(), ConfigError> {
-        let shares_port = self.http.zip(self.https).is_some_and(|(http, https)| {
-            let overlaps = http.ip() == https.ip()
-                || (http.is_ipv4() == https.is_ipv4() && (http.ip().is_unspecified() || https.ip().is_unspecified()));
-            overlaps && http.port() == https.port() && http.port() != 0
-        });
         let invalid = |key, reason: &str| Err(ConfigError::Invalid { key, reason: reason.into() });
         if self.certificate.is_some() != self.key.is_some() {
             return invalid("console.certificate", "set both console.certificate and console.key");
@@ -84,7 +92,9 @@ impl Console {
         if self.certificate.is_some() && self.https.is_none() {
             return invalid("console.certificate", "it needs console.https, such as \":9443\"");
         }
-        if shares_port {
+        if let (Some(http), Some(https)) = (self.http, self.https)
+            && listeners_conflict(http, https)
+        {
             return invalid("console.https", "console.http has this port; choose another");
         }
         let Some(url) = &self.public_url else { return Ok(()) };

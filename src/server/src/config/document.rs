@@ -47,12 +47,8 @@ impl<'a> SchemaNode<'a> {
             return SchemaNode { root: self.root, schema: target }.resolve();
         }
         for key in ["anyOf", "allOf", "oneOf"] {
-            let options = self.schema.get(key).and_then(Value::as_array);
-            let non_null = options.and_then(|options| {
-                options
-                    .iter()
-                    .find(|it| it.get("type").and_then(Value::as_str) != Some("null") && it.get("$ref").is_some())
-            });
+            let Some(options) = self.schema[key].as_array() else { continue };
+            let non_null = options.iter().find(|option| option["type"] != "null" && option.get("$ref").is_some());
             if let Some(schema) = non_null {
                 return SchemaNode { root: self.root, schema }.resolve();
             }
@@ -86,8 +82,15 @@ impl<'a> SchemaNode<'a> {
     /// The values of an enum; none for other types.
     pub(super) fn variants(self) -> Vec<&'a str> {
         let schema = self.resolve().schema;
-        let documented = schema["oneOf"].as_array().into_iter().flatten().map(|variant| &variant["const"]);
-        documented.chain(schema["enum"].as_array().into_iter().flatten()).filter_map(Value::as_str).collect()
+        let mut values = Vec::new();
+        // The schema lists variants with a doc comment in `oneOf`, and the others in `enum`.
+        if let Some(documented) = schema["oneOf"].as_array() {
+            values.extend(documented.iter().filter_map(|variant| variant["const"].as_str()));
+        }
+        if let Some(undocumented) = schema["enum"].as_array() {
+            values.extend(undocumented.iter().filter_map(Value::as_str));
+        }
+        values
     }
 
     pub(super) fn description(self) -> Option<&'a str> {
@@ -95,6 +98,7 @@ impl<'a> SchemaNode<'a> {
     }
 }
 
+/// Writes a table's plain keys, and then its nested tables, as TOML requires.
 fn write_table(out: &mut String, table: &SchemaNode, defaults: &Value, path: &str) {
     let Some(properties) = table.properties() else { return };
     let nested = |name: &str| {
@@ -127,6 +131,7 @@ fn is_table_array(field: &SchemaNode) -> bool {
     field.items().is_some_and(|item| item.properties().is_some())
 }
 
+/// Writes the first default entry of an array of tables, or a commented-out template if there is none.
 fn write_table_array(out: &mut String, item: &SchemaNode, defaults: &Value, path: &str) {
     match defaults.as_array().and_then(|values| values.first()) {
         Some(first) => {

@@ -83,19 +83,26 @@ pub(crate) fn installed_extensions() -> &'static [Box<dyn DynExtension>] {
 /// Checks that each table in `[extensions]` names an installed extension, and that each extension's configuration
 /// parses.
 pub(crate) fn validate_config(settings: &Settings) -> Result<(), ConfigError> {
-    if let Some(name) =
-        settings.extensions.keys().find(|name| installed_extensions().iter().all(|it| it.name() != *name))
-    {
-        return Err(ConfigError::Invalid {
-            key: "extensions",
-            reason: format!("this binary has no extension {name:?}"),
-        });
+    for name in settings.extensions.keys() {
+        let is_installed = installed_extensions().iter().any(|extension| extension.name() == name);
+        if !is_installed {
+            let reason = format!("this binary has no extension {name:?}");
+            return Err(ConfigError::Invalid { key: "extensions", reason });
+        }
     }
-    installed_extensions().iter().try_for_each(|it| it.load(settings, None).map(drop))
+    for extension in installed_extensions() {
+        extension.load(settings, None)?;
+    }
+    Ok(())
 }
 
+/// Builds the modules of all extensions for one virtual host.
 pub(crate) fn load_modules(settings: &Settings, host: &Host) -> Result<Vec<Arc<dyn Module>>, ConfigError> {
-    installed_extensions().iter().filter_map(|it| it.load(settings, Some(host)).transpose()).collect()
+    let mut modules = Vec::new();
+    for extension in installed_extensions() {
+        modules.extend(extension.load(settings, Some(host))?);
+    }
+    Ok(modules)
 }
 
 pub(crate) fn register_metrics(metrics: &mut Metrics) {

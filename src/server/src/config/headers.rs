@@ -23,19 +23,21 @@ impl Headers {
             name.trim().parse::<AsciiMetadataKey>().map_err(|_| invalid())?;
             entries.insert(name.trim().to_owned(), toml::Value::from(value.trim()));
         }
-        Ok(Self([self.0.clone(), Self::try_from(entries)?.0].concat()))
+        let Self(added) = Self::try_from(entries)?;
+        let mut all = self.0.clone();
+        all.extend(added);
+        Ok(Self(all))
     }
 
     /// Parses `name=value,name=value` with percent-encoded values, as in `OTEL_EXPORTER_OTLP_HEADERS`.
     pub fn from_variable(text: &str) -> Option<Self> {
-        let header = |pair: &str| {
-            let (name, value) = pair.split_once('=')?;
-            let value = percent_encoding::percent_decode_str(value.trim()).decode_utf8().ok()?;
-            Some((name.trim().to_owned(), toml::Value::from(&*value)))
-        };
-        let entries: Option<BTreeMap<_, _>> =
-            text.split(',').filter(|pair| !pair.trim().is_empty()).map(header).collect();
-        Self::try_from(entries?).ok()
+        let mut entries = BTreeMap::new();
+        for pair in text.split(',').filter(|pair| !pair.trim().is_empty()) {
+            let (name, encoded) = pair.split_once('=')?;
+            let value = percent_encoding::percent_decode_str(encoded.trim()).decode_utf8().ok()?;
+            entries.insert(name.trim().to_owned(), toml::Value::from(&*value));
+        }
+        Self::try_from(entries).ok()
     }
 
     /// Adds the headers to a request's metadata.
@@ -57,16 +59,16 @@ impl TryFrom<BTreeMap<String, toml::Value>> for Headers {
     type Error = String;
 
     fn try_from(entries: BTreeMap<String, toml::Value>) -> Result<Self, String> {
-        let header = |(name, value): (String, toml::Value)| {
-            let key = name.parse::<AsciiMetadataKey>();
-            let key = key.map_err(|_| format!("{name:?} is not a valid header name"))?;
-            let value = value.as_str().and_then(|text| AsciiMetadataValue::try_from(text).ok());
-            let mut value =
-                value.ok_or_else(|| format!("the value of the header {name:?} must be one line of text"))?;
+        let mut headers = Vec::new();
+        for (name, configured) in entries {
+            let key = name.parse::<AsciiMetadataKey>().map_err(|_| format!("{name:?} is not a valid header name"))?;
+            let Some(Ok(mut value)) = configured.as_str().map(AsciiMetadataValue::try_from) else {
+                return Err(format!("the value of the header {name:?} must be one line of text"));
+            };
             value.set_sensitive(true);
-            Ok((key, value))
-        };
-        entries.into_iter().map(header).collect::<Result<_, _>>().map(Self)
+            headers.push((key, value));
+        }
+        Ok(Self(headers))
     }
 }
 

@@ -20,6 +20,7 @@ pub(crate) fn key_types() -> KeyTypes {
     types
 }
 
+/// Adds the keys of `table` and of its nested tables to `types`.
 fn collect(table: SchemaNode, prefix: &str, types: &mut KeyTypes) {
     for (name, schema) in table.properties().into_iter().flatten() {
         let field = SchemaNode { root: table.root, schema };
@@ -29,6 +30,7 @@ fn collect(table: SchemaNode, prefix: &str, types: &mut KeyTypes) {
     }
 }
 
+/// The type that the chart accepts for a key. A `…bytes_max` key counts as text, because its value may have a unit.
 fn type_name(key: &str, node: SchemaNode) -> &'static str {
     if node.properties().is_some() {
         "table"

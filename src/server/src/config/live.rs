@@ -14,6 +14,19 @@ use super::{ConfigError, Settings};
 /// How often files with secrets are checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
+/// The keys for which any new value takes effect without a restart.
+const RELOADABLE_KEYS: [&str; 9] = [
+    "storage.replica_url",
+    "storage.replica_url_file",
+    "storage.url_file",
+    "storage.password_file",
+    "redis.url_file",
+    "redis.password_file",
+    "telemetry.log",
+    "telemetry.headers",
+    "telemetry.headers_file",
+];
+
 label_set! {
     /// The label of [`RELOAD_COUNTER`].
     pub struct ReloadLabel { result: &'static str = ["success", "failure"] }
@@ -85,16 +98,7 @@ impl LiveSettings {
         loop {
             // Wake on a reload or after the poll interval, whichever comes first.
             let _ = tokio::time::timeout(POLL_INTERVAL, reloads.changed()).await;
-            let outcome = read(&self.get()).map_err(|error| error.to_string()).and_then(|value| {
-                if value != current {
-                    apply(&value).map_err(|error| error.to_string())?;
-                    tracing::info!("reloaded the {description}");
-                    count_reload(true);
-                    current = value;
-                }
-                Ok(())
-            });
-            let error = outcome.err();
+            let error = reload_value(&self.get(), description, &mut current, &read, &apply).err();
             // An error that persists is reported only once.
             if error != last_error
                 && let Some(error) = &error
@@ -107,39 +111,68 @@ impl LiveSettings {
     }
 }
 
+/// Reads a value from `settings`. If it differs from `current`, applies it and stores it in `current`. On a failure,
+/// returns the error's text and leaves `current` unchanged.
+fn reload_value<T: PartialEq, E: Display>(
+    settings: &Settings,
+    description: &'static str,
+    current: &mut T,
+    read: &impl Fn(&Settings) -> Result<T, ConfigError>,
+    apply: &impl Fn(&T) -> Result<(), E>,
+) -> Result<(), String> {
+    let value = read(settings).map_err(|error| error.to_string())?;
+    if value != *current {
+        apply(&value).map_err(|error| error.to_string())?;
+        tracing::info!("reloaded the {description}");
+        count_reload(true);
+        *current = value;
+    }
+    Ok(())
+}
+
 /// The keys that differ between two configurations and take effect only after a restart.
 pub fn keys_that_need_a_restart(running: &Settings, reloaded: &Settings) -> Vec<String> {
-    const RELOADABLE_KEYS: [&str; 9] = [
-        "storage.replica_url",
-        "storage.replica_url_file",
-        "storage.url_file",
-        "storage.password_file",
-        "redis.url_file",
-        "redis.password_file",
-        "telemetry.log",
-        "telemetry.headers",
-        "telemetry.headers_file",
-    ];
-    fn collect_changed_keys(old: &serde_json::Value, new: &serde_json::Value, path: &str, out: &mut Vec<String>) {
-        match old.as_object() {
-            _ if old == new || RELOADABLE_KEYS.contains(&path) => {}
-            // The database and Redis URLs are reloadable, but switching to or from SQLite, or Redis on or off, needs a
-            // restart.
-            _ if ["storage.url", "redis.url"].contains(&path)
-                && [old, new].iter().all(|it| it.as_str().is_some_and(|it| it != "sqlite")) => {}
-            Some(fields) => {
-                let added = new.as_object().into_iter().flat_map(|it| it.keys()).filter(|it| !fields.contains_key(*it));
-                for name in fields.keys().chain(added) {
-                    collect_changed_keys(&old[name], &new[name], format!("{path}.{name}").trim_start_matches('.'), out);
-                }
-            }
-            None => out.push(path.to_owned()),
-        }
-    }
+    let old = serde_json::to_value(running).unwrap_or_default();
+    let new = serde_json::to_value(reloaded).unwrap_or_default();
+    let root_path = "";
     let mut keys = Vec::new();
-    let [old, new] = [running, reloaded].map(|settings| serde_json::to_value(settings).unwrap_or_default());
-    collect_changed_keys(&old, &new, "", &mut keys);
+    collect_restart_keys(&old, &new, root_path, &mut keys);
     keys
+}
+
+/// Compares the two values of the key `path`, descending into tables. Adds each changed key that is not reloadable to
+/// `keys`.
+fn collect_restart_keys(old: &serde_json::Value, new: &serde_json::Value, path: &str, keys: &mut Vec<String>) {
+    if old == new || is_reloadable_change(old, new, path) {
+        return;
+    }
+    let Some(old_fields) = old.as_object() else {
+        keys.push(path.to_owned());
+        return;
+    };
+    let mut names = Vec::from_iter(old_fields.keys());
+    if let Some(new_fields) = new.as_object() {
+        let added_names = new_fields.keys().filter(|name| !old_fields.contains_key(*name));
+        names.extend(added_names);
+    }
+    for name in names {
+        let field_path = format!("{path}.{name}");
+        collect_restart_keys(&old[name], &new[name], field_path.trim_start_matches('.'), keys);
+    }
+}
+
+/// Whether the key `path` can change from `old` to `new` while the server runs.
+fn is_reloadable_change(old: &serde_json::Value, new: &serde_json::Value, path: &str) -> bool {
+    // The database and Redis URLs are reloadable, but switching to or from SQLite, or Redis on or off, needs a restart.
+    if ["storage.url", "redis.url"].contains(&path) {
+        return is_server_url(old) && is_server_url(new);
+    }
+    RELOADABLE_KEYS.contains(&path)
+}
+
+/// Whether a URL is set and names a server rather than SQLite.
+fn is_server_url(value: &serde_json::Value) -> bool {
+    value.as_str().is_some_and(|url| url != "sqlite")
 }
 
 /// The former name of [`RELOAD_COUNTER`].

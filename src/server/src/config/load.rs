@@ -155,10 +155,12 @@ fn check_keys(table: &toml::Table, node: SchemaNode, path: &str, origin: &str) -
         let path_of = |name: String| if path.is_empty() { name } else { format!("{path}.{name}") };
         let key_path = path_of(name.clone());
         let Some(field) = node.field(name) else {
-            let known = node.properties().into_iter().flat_map(Map::keys);
-            let nearest = closest_name(name, known.map(String::as_str)).map(path_of);
-            // The key may be in the wrong table, so search all tables.
-            let nearest = nearest.or_else(|| nearest_path(name, &key_paths(root_schema())));
+            let known = node.properties().into_iter().flat_map(Map::keys).map(String::as_str);
+            let nearest = match closest_name(name, known) {
+                Some(similar) => Some(path_of(similar)),
+                // The key may be in the wrong table, so search all tables.
+                None => nearest_path(name, &key_paths(root_schema())),
+            };
             return Err(ConfigError::UnknownKey { origin: origin.into(), key: key_path, nearest });
         };
         match value {
@@ -192,6 +194,7 @@ pub(super) fn key_paths(table: SchemaNode) -> Vec<Vec<String>> {
     paths
 }
 
+/// The dotted path of the first key whose last part is `name`.
 fn nearest_path(name: &str, keys: &[Vec<String>]) -> Option<String> {
     keys.iter().find(|path| path.last().is_some_and(|last| last == name)).map(|path| path.join("."))
 }
@@ -205,13 +208,16 @@ pub(super) fn closest_name<'a>(name: &str, known: impl IntoIterator<Item = &'a s
 /// The Levenshtein distance.
 fn edit_distance(a: &str, b: &str) -> usize {
     let b: Vec<char> = b.chars().collect();
+    // After `i` letters of `a`, `row[j]` is their distance to the first `j` letters of `b`.
     let mut row: Vec<usize> = (0..=b.len()).collect();
     for (i, letter) in a.chars().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], i + 1);
+        let previous_row = row.clone();
+        row[0] = i + 1;
         for (j, other) in b.iter().enumerate() {
-            let substituted = diagonal + usize::from(letter != *other);
-            diagonal = row[j + 1];
-            row[j + 1] = substituted.min(diagonal + 1).min(row[j] + 1);
+            let substitution = previous_row[j] + usize::from(letter != *other);
+            let deletion = previous_row[j + 1] + 1;
+            let insertion = row[j] + 1;
+            row[j + 1] = substitution.min(deletion).min(insertion);
         }
     }
     row[b.len()]
@@ -226,7 +232,37 @@ pub(super) fn prepare_domain(key: &'static str, value: &str, domain: &str) -> Re
 
 /// Checks the constraints that the types cannot express.
 pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> {
-    let invalid = |key, reason: String| Err(ConfigError::Invalid { key, reason });
+    validate_basics(&settings)?;
+    validate_database_urls(&mut settings)?;
+    if settings.name.as_ref().is_some_and(|name| name.trim().is_empty()) {
+        settings.name = None;
+    }
+    validate_hosts(&mut settings)?;
+    super::web::validate(&mut settings)?;
+    settings.account_pages.validate()?;
+    validate_smtp(&settings)?;
+    #[cfg(feature = "bridges")]
+    super::bridges::declare_local_bridges(&mut settings);
+    super::peers::validate(&mut settings)?;
+    settings.plugins.validate().map_err(|reason| ConfigError::Coded { key: "plugins", reason })?;
+    super::extensions::validate_config(&settings)?;
+    validate_administration(&settings)?;
+    settings.console.validate()?;
+    if settings.cluster.shards == 0 || settings.cluster.shards > SHARDS_MAX {
+        let reason = format!("must be 1 to {SHARDS_MAX}; 64 is recommended");
+        return Err(ConfigError::Invalid { key: "cluster.shards", reason });
+    }
+    validate_limits(&settings)?;
+    Ok(settings)
+}
+
+/// Fails the validation because of `key`.
+fn invalid(key: &'static str, reason: String) -> Result<(), ConfigError> {
+    Err(ConfigError::Invalid { key, reason })
+}
+
+/// Checks that a host exists, and the single numbers of `[rebalancing]` and `[telemetry]`.
+fn validate_basics(settings: &Settings) -> Result<(), ConfigError> {
     if settings.hosts.is_empty() {
         return invalid("hosts", "at least one virtual host is needed".into());
     }
@@ -236,6 +272,11 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
     if settings.telemetry.trace_ratio.is_nan() {
         return invalid("telemetry.trace_ratio", "set a number from 0.0 to 1.0".into());
     }
+    Ok(())
+}
+
+/// Checks that the database and Redis have one source for their URL each, and normalizes the URL `sqlite`.
+fn validate_database_urls(settings: &mut Settings) -> Result<(), ConfigError> {
     if settings.storage.url.eq_ignore_ascii_case("sqlite") {
         settings.storage.url.make_ascii_lowercase();
     }
@@ -245,9 +286,11 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
     if settings.redis.url_file.is_some() && settings.redis.url.is_some() {
         return invalid("redis.url_file", "set either redis.url or redis.url_file".into());
     }
-    if settings.name.as_ref().is_some_and(|name| name.trim().is_empty()) {
-        settings.name = None;
-    }
+    Ok(())
+}
+
+/// Normalizes the hosts' domains, and checks each host's certificate, modules and authentication.
+fn validate_hosts(settings: &mut Settings) -> Result<(), ConfigError> {
     let mut seen = std::collections::BTreeSet::new();
     for host in &mut settings.hosts {
         host.domain = prepare_domain("hosts.domain", &host.domain, &host.domain)?;
@@ -264,10 +307,13 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
         }
     }
     for host in &settings.hosts {
-        super::authentication::Authentication::for_host(&settings, host)?.validate(&host.domain)?;
+        super::authentication::Authentication::for_host(settings, host)?.validate(&host.domain)?;
     }
-    super::web::validate(&mut settings)?;
-    settings.account_pages.validate()?;
+    Ok(())
+}
+
+/// Checks `[smtp]`. A secret from the file must never go to a server that was chosen at run time.
+fn validate_smtp(settings: &Settings) -> Result<(), ConfigError> {
     let has_secret_in_file = ["smtp.password", "smtp.password_file", "smtp.oauth.refresh_token_file"]
         .iter()
         .any(|key| settings.explicit.sets(key));
@@ -279,16 +325,17 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
     }
     // Without a host, `[smtp]` is usually not validated, so that its keys can be set one by one at run time. But if the
     // file sets one of these keys, it must set the host too: its password must not go to a host chosen at run time.
-    let is_in_file =
-        ["smtp.from", "smtp.username", "smtp.password", "smtp.password_file"].map(|key| settings.explicit.sets(key));
-    if settings.smtp.host.is_some() || is_in_file.contains(&true) {
+    let has_login_in_file = ["smtp.from", "smtp.username", "smtp.password", "smtp.password_file"]
+        .iter()
+        .any(|key| settings.explicit.sets(key));
+    if settings.smtp.host.is_some() || has_login_in_file {
         settings.smtp.validate().map_err(|(key, reason)| ConfigError::Invalid { key, reason })?;
     }
-    #[cfg(feature = "bridges")]
-    super::bridges::declare_local_bridges(&mut settings);
-    super::peers::validate(&mut settings)?;
-    settings.plugins.validate().map_err(|reason| ConfigError::Coded { key: "plugins", reason })?;
-    super::extensions::validate_config(&settings)?;
+    Ok(())
+}
+
+/// Checks the administrators' accounts and the retention of the audit log.
+fn validate_administration(settings: &Settings) -> Result<(), ConfigError> {
     let is_account = |text: &String| vesta_xmpp::BareJid::parse(text).is_ok_and(|jid| jid.local().is_some());
     if let Some(wrong) = settings.administration.admins.iter().find(|text| !is_account(text)) {
         return invalid("administration.admins", format!("{wrong:?} is not an account such as ann@example.com"));
@@ -299,11 +346,12 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
             "set at least 1 day, or leave it out to keep every entry".into(),
         );
     }
-    super::first_admin::parse(&settings)?;
-    settings.console.validate()?;
-    if settings.cluster.shards == 0 || settings.cluster.shards > SHARDS_MAX {
-        return invalid("cluster.shards", format!("must be 1 to {SHARDS_MAX}; 64 is recommended"));
-    }
+    super::first_admin::parse(settings)?;
+    Ok(())
+}
+
+/// Checks that the counts, sizes and rates of `[limits]` are in their ranges.
+fn validate_limits(settings: &Settings) -> Result<(), ConfigError> {
     if settings.limits.login_attempts < 2 {
         return invalid("limits.login_attempts", "must be at least 2 (RFC 6120 §6.4.5)".into());
     }
@@ -328,7 +376,7 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
             return invalid(key, format!("the rate must be above 0, not {rate}"));
         }
     }
-    Ok(settings)
+    Ok(())
 }
 
 /// One host's module configuration: `common`, overridden by the host's own table.
@@ -359,6 +407,7 @@ pub(super) fn with_overrides<T: Clone + serde::Serialize + serde::de::Deserializ
     toml::Value::Table(merged).try_into().map_err(|error: toml::de::Error| invalid(error.to_string()))
 }
 
+/// Writes `overrides` into `base`. Tables are merged key by key, and any other value is replaced.
 fn merge(base: &mut toml::Table, overrides: &toml::Table) {
     for (key, value) in overrides {
         match (base.get_mut(key), value) {

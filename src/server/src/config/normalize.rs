@@ -38,19 +38,18 @@ fn is_whole(number: f64) -> bool {
     (number as i64) as f64 == number
 }
 
+/// Converts a single value to a list. A text is split into its items.
+fn to_list(value: &Value) -> Vec<Value> {
+    let Value::String(text) = value else { return vec![value.clone()] };
+    // Split at line breaks if there are any, so that items such as LDAP DNs can contain commas.
+    let separator = if text.contains('\n') { '\n' } else { ',' };
+    text.split(separator).map(str::trim).filter(|item| !item.is_empty()).map(Value::from).collect()
+}
+
+/// Rewrites the value of `key` to the type of its schema `field`.
 fn normalize_value(key: &str, value: &mut Value, field: SchemaNode) {
     if field.has_type("array") && !value.is_array() {
-        *value = Value::Array(match &*value {
-            Value::String(text) => {
-                // Split at line breaks if there are any, so that items such as LDAP DNs can contain commas.
-                text.split(if text.contains('\n') { '\n' } else { ',' })
-                    .map(str::trim)
-                    .filter(|item| !item.is_empty())
-                    .map(Value::from)
-                    .collect()
-            }
-            single => vec![single.clone()],
-        });
+        *value = Value::Array(to_list(value));
     }
     // Helm writes every number as a float.
     if let Value::Float(number) = *value
@@ -77,11 +76,13 @@ fn normalize_value(key: &str, value: &mut Value, field: SchemaNode) {
     }
 }
 
+/// Parses `text` as the boolean, number or enum variant that `field` expects.
 fn value_from_text(key: &str, text: &str, field: SchemaNode) -> Option<Value> {
     if field.has_type("boolean") {
         text.to_ascii_lowercase().parse().ok().map(Value::Boolean)
     } else if field.has_type("integer") && key.ends_with("bytes_max") {
-        Size::try_from(text.to_owned()).ok()?.0.try_into().ok().map(Value::Integer)
+        let Size(bytes) = Size::try_from(text.to_owned()).ok()?;
+        i64::try_from(bytes).ok().map(Value::Integer)
     } else if field.has_type("integer") {
         text.parse().ok().map(Value::Integer)
     } else if field.has_type("number") {

@@ -147,18 +147,26 @@ impl std::fmt::Debug for External {
 /// # Errors
 /// `text` has none of these forms.
 pub fn parse_route(text: &str) -> Result<Route, ConfigError> {
-    let (text, is_direct_tls) = text.trim().strip_prefix("tls://").map_or((text.trim(), false), |rest| (rest, true));
-    let url = url::Url::parse(&format!("xmpp://{text}"))
-        .ok()
-        .filter(|url| url.path().is_empty() && url.username().is_empty());
-    let route = url.and_then(|url| {
-        let host = url.host_str()?.trim_matches(['[', ']']).to_owned();
-        let port = url.port().unwrap_or(if is_direct_tls { DIRECT_TLS_PORT } else { STARTTLS_PORT });
-        Some(Route { host, port, is_direct_tls })
-    });
-    let reason =
-        || format!("{text:?} is not a route such as \"xmpp.example.net:5269\" or \"tls://[2001:db8::1]:5270\"");
-    route.ok_or_else(|| ConfigError::Invalid { key: "federation.routes", reason: reason() })
+    let text = text.trim();
+    let is_direct_tls = text.starts_with("tls://");
+    let authority = text.strip_prefix("tls://").unwrap_or(text);
+    route_to(authority, is_direct_tls).ok_or_else(|| ConfigError::Invalid {
+        key: "federation.routes",
+        reason: format!(
+            "{authority:?} is not a route such as \"xmpp.example.net:5269\" or \"tls://[2001:db8::1]:5270\""
+        ),
+    })
+}
+
+/// Parses `host` or `host:port`.
+fn route_to(authority: &str, is_direct_tls: bool) -> Option<Route> {
+    let url = url::Url::parse(&format!("xmpp://{authority}")).ok()?;
+    if !url.path().is_empty() || !url.username().is_empty() {
+        return None;
+    }
+    let host = url.host_str()?.trim_matches(['[', ']']).to_owned();
+    let default_port = if is_direct_tls { DIRECT_TLS_PORT } else { STARTTLS_PORT };
+    Some(Route { host, port: url.port().unwrap_or(default_port), is_direct_tls })
 }
 
 fn normalize_domain(key: &'static str, domain: &str) -> Result<String, ConfigError> {
@@ -167,8 +175,18 @@ fn normalize_domain(key: &'static str, domain: &str) -> Result<String, ConfigErr
 
 /// Validates `[federation]` and `[components]`, normalizes their domains, and assigns each component to a virtual host.
 pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
-    let Settings { federation, components, hosts, modules, .. } = settings;
-    let invalid = |key, reason: String| Err(ConfigError::Invalid { key, reason });
+    normalize_federation_domains(&mut settings.federation)?;
+    validate_federation_limits(&settings.federation)?;
+    validate_components(settings)
+}
+
+/// Fails the validation because of `key`.
+fn invalid(key: &'static str, reason: String) -> Result<(), ConfigError> {
+    Err(ConfigError::Invalid { key, reason })
+}
+
+/// Normalizes the domains in the lists and routes of `[federation]`, and checks that each route parses.
+fn normalize_federation_domains(federation: &mut Federation) -> Result<(), ConfigError> {
     for (key, list) in [
         ("federation.allow", &mut federation.allow),
         ("federation.deny", &mut federation.deny),
@@ -177,11 +195,18 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
     ] {
         *list = list.iter().map(|domain| normalize_domain(key, domain)).collect::<Result<_, _>>()?;
     }
-    let routes = federation
-        .routes
-        .iter()
-        .map(|(domain, to)| parse_route(to).and(Ok((normalize_domain("federation.routes", domain)?, to.clone()))));
-    federation.routes = routes.collect::<Result<_, _>>()?;
+    let mut routes = BTreeMap::new();
+    for (domain, route) in &federation.routes {
+        let domain = normalize_domain("federation.routes", domain)?;
+        parse_route(route)?;
+        routes.insert(domain, route.clone());
+    }
+    federation.routes = routes;
+    Ok(())
+}
+
+/// Checks that the sizes and rates of `[federation]` are in their ranges.
+fn validate_federation_limits(federation: &Federation) -> Result<(), ConfigError> {
     if !(10_000..=4 << 20).contains(&federation.stanza.0) {
         return invalid("federation.stanza", "set 10000 B to 4 MiB".into());
     }
@@ -197,22 +222,33 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
     if federation.queue_messages == 0 {
         return invalid("federation.queue_messages", "set a number above 0".into());
     }
-    let has_component_listener = !components.listen.is_empty() || !components.direct_tls.is_empty();
-    if !components.external.is_empty() && !has_component_listener {
-        return invalid("components.listen", "components need a listener, such as [\"127.0.0.1:5275\"]".into());
-    }
+    Ok(())
+}
 
-    let mut used_domains = BTreeSet::new();
-    if !components.external.is_empty() {
-        for host in hosts.iter() {
-            let modules = super::load::host_modules_config(modules, host)?;
-            used_domains.insert(host.domain.clone());
-            used_domains.extend(service_domains(&modules, &host.domain));
-            if modules.upload.enabled {
-                used_domains.insert(format!("upload.{}", host.domain));
-            }
+/// The domains of all virtual hosts and of their enabled services. No component can have one of them.
+fn built_in_domains(settings: &Settings) -> Result<BTreeSet<String>, ConfigError> {
+    let mut domains = BTreeSet::new();
+    for host in &settings.hosts {
+        let modules = super::load::host_modules_config(&settings.modules, host)?;
+        domains.insert(host.domain.clone());
+        domains.extend(service_domains(&modules, &host.domain));
+        if modules.upload.enabled {
+            domains.insert(format!("upload.{}", host.domain));
         }
     }
+    Ok(domains)
+}
+
+/// Checks that components have a listener and unique domains, and assigns each to a virtual host.
+fn validate_components(settings: &mut Settings) -> Result<(), ConfigError> {
+    if settings.components.external.is_empty() {
+        return Ok(());
+    }
+    if settings.components.listen.is_empty() && settings.components.direct_tls.is_empty() {
+        return invalid("components.listen", "components need a listener, such as [\"127.0.0.1:5275\"]".into());
+    }
+    let mut used_domains = built_in_domains(settings)?;
+    let Settings { components, hosts, .. } = settings;
     for component in &mut components.external {
         let domain = normalize_domain("components.external.domain", &component.domain)?;
         if !used_domains.insert(domain.clone()) {
@@ -222,10 +258,8 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
             );
         }
         let parent = hosts.iter().filter(|host| is_within(&domain, &host.domain)).max_by_key(|host| host.domain.len());
-        let host = normalize_domain(
-            "components.external.host",
-            component.host.as_ref().unwrap_or(&parent.unwrap_or(&hosts[0]).domain),
-        )?;
+        let default_host = &parent.unwrap_or(&hosts[0]).domain;
+        let host = normalize_domain("components.external.host", component.host.as_ref().unwrap_or(default_host))?;
         if hosts.iter().all(|it| it.domain != host) {
             return invalid("components.external.host", format!("{host} is not a virtual host"));
         }
@@ -238,9 +272,11 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
 /// The domains of a virtual host's MUC and pubsub services, which other servers can address.
 pub fn service_domains(modules: &vesta_modules::Config, host: &str) -> Vec<String> {
     let rooms = if modules.muc.enabled { modules.muc.subdomains() } else { Vec::new() };
-    let rooms = rooms.into_iter();
-    let pubsub = modules.pubsub.enabled.then(|| modules.pubsub.subdomain.clone());
-    rooms.chain(pubsub).map(|subdomain| format!("{subdomain}.{host}")).collect()
+    let mut domains = Vec::from_iter(rooms.into_iter().map(|subdomain| format!("{subdomain}.{host}")));
+    if modules.pubsub.enabled {
+        domains.push(format!("{}.{host}", modules.pubsub.subdomain));
+    }
+    domains
 }
 
 /// The former name of [`parse_route`].

@@ -102,17 +102,19 @@ impl Record {
         for key in keys {
             // Copy by the first two parts of the key only. A deeper name may itself contain dots, and no deeper key is
             // reloadable.
-            copy_key(Some(&running.explicit.0), &mut effective.explicit.0, &Vec::from_iter(key.split('.').take(2)));
+            let path = Vec::from_iter(key.split('.').take(2));
+            copy_key(Some(&running.explicit.0), &mut effective.explicit.0, &path);
         }
         Self::new(&effective, data)
     }
 
     /// Reads the record of a data directory or a backup. A backup that was made without any configuration has none.
     pub(crate) fn read(data: &Path) -> Result<Option<Self>, ConfigError> {
-        match Self::read_file(data.join(RECORDED_CONFIGURATION))? {
-            None => Ok(Self::read_file(data.join(BACKUP_CONFIGURATION))?.filter(|it| !it.configuration.is_empty())),
-            record => Ok(record),
+        if let Some(record) = Self::read_file(data.join(RECORDED_CONFIGURATION))? {
+            return Ok(Some(record));
         }
+        let backup_record = Self::read_file(data.join(BACKUP_CONFIGURATION))?;
+        Ok(backup_record.filter(|record| !record.configuration.is_empty()))
     }
 
     fn read_file(path: PathBuf) -> Result<Option<Self>, ConfigError> {
@@ -138,8 +140,8 @@ impl Record {
     pub(crate) fn move_to(&mut self, data: &Path) {
         let data = data.canonicalize().unwrap_or_else(|_| data.into());
         for path in paths_in(&mut self.configuration) {
-            if let Some(rest) =
-                Path::new(path.as_str()).strip_prefix(&self.data).ok().filter(|rest| !rest.starts_with(".."))
+            if let Ok(rest) = Path::new(path.as_str()).strip_prefix(&self.data)
+                && !rest.starts_with("..")
             {
                 *path = data.join(rest).to_string_lossy().into_owned();
             }
@@ -148,7 +150,7 @@ impl Record {
         self.data = data;
     }
 
-    /// Removes the database and the file storage, so that a backup never leads to those of its origin.
+    /// Removes the keys that locate the stored data, so that a backup never points to the original server's storage.
     pub(crate) fn without_locations(mut self) -> Self {
         LOCATIONS.iter().for_each(|location| location.remove_from(&mut self.configuration));
         self
@@ -179,6 +181,7 @@ impl Record {
         load_table(configuration, origin, environment)
     }
 
+    /// The content of the record's file, without the secrets that no command needs.
     pub(crate) fn to_text(&self) -> io::Result<String> {
         let mut record = self.clone();
         redact(&mut record.configuration);

@@ -33,13 +33,10 @@ pub const RENAMED_KEYS: &[(&str, &str, &str)] = &[
 /// A key is set under both of its names.
 pub(super) fn rename_keys(root: &mut Table) -> Result<(), String> {
     for (path, old, new) in RENAMED_KEYS {
-        let Some(table) = path.split('.').try_fold(&mut *root, |table, step| table.get_mut(step)?.as_table_mut())
-        else {
-            continue;
-        };
-        if let Some(value) = table.remove(*old)
-            && table.insert((*new).to_owned(), value).is_some()
-        {
+        let Some(table) = table_at(root, path) else { continue };
+        let Some(value) = table.remove(*old) else { continue };
+        let value_under_new_name = table.insert((*new).to_owned(), value);
+        if value_under_new_name.is_some() {
             return Err(format!("{path}.{old} is the old name of {path}.{new}: set only one of them"));
         }
     }
@@ -50,6 +47,15 @@ pub(super) fn rename_keys(root: &mut Table) -> Result<(), String> {
         None => &mut [],
     };
     hosts.iter_mut().filter_map(Value::as_table_mut).try_for_each(rename_keys)
+}
+
+/// The nested table with this dotted path.
+fn table_at<'a>(root: &'a mut Table, path: &str) -> Option<&'a mut Table> {
+    let mut table = root;
+    for name in path.split('.') {
+        table = table.get_mut(name)?.as_table_mut()?;
+    }
+    Some(table)
 }
 
 /// The former name of [`RENAMED_KEYS`].

@@ -57,18 +57,24 @@ static CONFIG_SCHEMA: LazyLock<serde_json::Value> = LazyLock::new(schema);
 
 /// The keys that can change at run time, with their documentation.
 static RUNTIME_KEYS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
-    let describe = |path: Vec<String>| {
+    let mut keys = Vec::new();
+    for path in key_paths(root_schema()) {
+        let Some(node) = path.iter().try_fold(root_schema(), |node, name| node.field(name)) else { continue };
         let key = path.join(".");
-        let node = path.iter().try_fold(root_schema(), |node, name| node.field(name))?;
         let is_scalar_or_list = !node.has_type("object") && node.items().is_none_or(|item| item.properties().is_none());
-        let is_changeable = is_secret_setting(&key)
-            || OPTIONAL_GLOBAL_KEYS.contains(&key.as_str())
-            || (is_per_host(&key) && !FILE_ONLY_KEY_PARTS.iter().any(|part| key.contains(part)));
-        (is_scalar_or_list && (is_changeable || GLOBAL_KEYS.contains(&key.as_str())))
-            .then(|| (key, node.description().unwrap_or_default().replace('\n', " ")))
-    };
-    key_paths(root_schema()).into_iter().filter_map(describe).collect()
+        if is_scalar_or_list && may_change_at_run_time(&key) {
+            keys.push((key, node.description().unwrap_or_default().replace('\n', " ")));
+        }
+    }
+    keys
 });
+
+/// Whether administrators may store a value for a key of this name.
+fn may_change_at_run_time(key: &str) -> bool {
+    let is_global = GLOBAL_KEYS.contains(&key) || OPTIONAL_GLOBAL_KEYS.contains(&key);
+    let is_file_only = FILE_ONLY_KEY_PARTS.iter().any(|part| key.contains(part));
+    is_global || is_secret_setting(key) || (is_per_host(key) && !is_file_only)
+}
 
 pub(super) fn is_runtime_key(key: &str) -> bool {
     RUNTIME_KEYS.iter().any(|(known, _)| known == key)
@@ -101,10 +107,17 @@ impl ExplicitKeys {
         let Some((section, path)) = key.split_once('.') else { return Vec::new() };
         let hosts = self.0.get("hosts").and_then(Value::as_array).into_iter().flatten();
         let sections = hosts.filter_map(|host| host.get(section)).chain(self.0.get(section));
-        let lists = sections.filter_map(|section| path.split('.').try_fold(section, |table, name| table.get(name)));
-        // A host's table is not normalized yet, so its list may be one string.
-        let joined = lists.clone().filter_map(Value::as_str).flat_map(|text| text.split([',', '\n']));
-        lists.filter_map(Value::as_array).flatten().filter_map(Value::as_str).chain(joined).map(str::to_owned).collect()
+        let mut listed = Vec::new();
+        let mut split_from_text = Vec::new();
+        for section in sections {
+            match path.split('.').try_fold(section, |table, name| table.get(name)) {
+                Some(Value::Array(items)) => listed.extend(items.iter().filter_map(Value::as_str)),
+                // A host's table is not normalized yet, so its list may be one string.
+                Some(Value::String(text)) => split_from_text.extend(text.split([',', '\n'])),
+                _ => {}
+            }
+        }
+        listed.into_iter().chain(split_from_text).map(str::to_owned).collect()
     }
 
     /// Whether the file or the environment sets this key.
@@ -113,6 +126,7 @@ impl ExplicitKeys {
     }
 }
 
+/// Whether `table` has a value at the dotted path `key`.
 pub(super) fn contains_path(table: &Table, key: &str) -> bool {
     match key.split_once('.') {
         Some((name, rest)) => table.get(name).and_then(Value::as_table).is_some_and(|table| contains_path(table, rest)),
@@ -120,6 +134,7 @@ pub(super) fn contains_path(table: &Table, key: &str) -> bool {
     }
 }
 
+/// Sets the dotted path `key` to `value`, unless it has a value already. Creates the tables on the way.
 pub(super) fn set_if_missing(table: &mut Table, key: &str, value: &str) {
     match key.split_once('.') {
         Some((name, rest)) => {
@@ -157,27 +172,13 @@ pub(super) fn host_table<'a>(file: &'a Settings, domain: &str) -> Option<&'a Tab
 /// # Errors
 /// The result is invalid.
 pub fn effective_settings(file: &Settings, entries: &[Entry]) -> Result<Settings, Notice> {
-    let added_hosts =
-        entries.iter().filter(|it| it.key == HOST_KEY && file.hosts.iter().all(|host| host.domain != it.scope));
-    let changes =
-        |scope: &str| Vec::from_iter(entries.iter().filter(|it| it.scope == scope && is_runtime_key(&it.key)));
-    let host = |domain: &String| {
-        let mut table = host_table(file, domain).cloned().unwrap_or_default();
-        table.insert("domain".into(), domain.as_str().into());
-        // A global LDAP setting overrides the host's preset, even if it equals the default.
-        let inherited = changes(GLOBAL_SCOPE).into_iter().filter(|it| it.key.starts_with("authentication.ldap."));
-        let own_and_inherited = changes(domain).into_iter().chain(inherited);
-        for entry in own_and_inherited.filter(|entry| is_per_host(&entry.key) && !file.explicit.sets(&entry.key)) {
+    let mut table = file.explicit.0.clone();
+    table.insert("hosts".into(), Value::Array(effective_hosts(file, entries)));
+    for entry in entries_of_scope(entries, GLOBAL_SCOPE) {
+        let means_default = entry.value.trim().is_empty() && OPTIONAL_GLOBAL_KEYS.contains(&entry.key.as_str());
+        if !means_default {
             set_if_missing(&mut table, &entry.key, &entry.value);
         }
-        Value::Table(table)
-    };
-    let mut table = file.explicit.0.clone();
-    let domains = file.hosts.iter().map(|host| &host.domain).chain(added_hosts.map(|it| &it.scope));
-    table.insert("hosts".into(), Value::Array(domains.map(host).collect()));
-    let is_set = |it: &&Entry| !it.value.trim().is_empty() || !OPTIONAL_GLOBAL_KEYS.contains(&it.key.as_str());
-    for entry in changes(GLOBAL_SCOPE).into_iter().filter(is_set) {
-        set_if_missing(&mut table, &entry.key, &entry.value);
     }
     for entry in entries.iter().filter(|it| PLUGIN_LIST_KEYS.contains(&it.key.as_str())) {
         append_plugin(&mut table, entry).map_err(invalid_configuration)?;
@@ -188,6 +189,39 @@ pub fn effective_settings(file: &Settings, entries: &[Entry]) -> Result<Settings
     let filter = EnvFilter::builder().parse(&settings.telemetry.log);
     filter.map_err(|error| ConfigError::Invalid { key: "telemetry.log", reason: error.to_string() })?;
     Ok(validate(Settings { explicit: file.explicit.clone(), ..settings })?)
+}
+
+/// The stored values of known run-time keys in one scope.
+fn entries_of_scope<'a>(entries: &'a [Entry], scope: &str) -> Vec<&'a Entry> {
+    entries.iter().filter(|entry| entry.scope == scope && is_runtime_key(&entry.key)).collect()
+}
+
+/// The tables of the file's hosts, followed by those of the hosts that were added at run time.
+fn effective_hosts(file: &Settings, entries: &[Entry]) -> Vec<Value> {
+    let mut hosts = Vec::from_iter(file.hosts.iter().map(|host| effective_host(file, entries, &host.domain)));
+    for entry in entries.iter().filter(|entry| entry.key == HOST_KEY) {
+        let is_in_file = file.hosts.iter().any(|host| host.domain == entry.scope);
+        if !is_in_file {
+            hosts.push(effective_host(file, entries, &entry.scope));
+        }
+    }
+    hosts
+}
+
+/// One host's table from the file, with its stored values for the keys that the file does not set.
+fn effective_host(file: &Settings, entries: &[Entry], domain: &str) -> Value {
+    let mut table = host_table(file, domain).cloned().unwrap_or_default();
+    table.insert("domain".into(), domain.into());
+    let own = entries_of_scope(entries, domain);
+    // A global LDAP setting overrides the host's preset, even if it equals the default.
+    let mut inherited = entries_of_scope(entries, GLOBAL_SCOPE);
+    inherited.retain(|entry| entry.key.starts_with("authentication.ldap."));
+    for entry in own.into_iter().chain(inherited) {
+        if is_per_host(&entry.key) && !file.explicit.sets(&entry.key) {
+            set_if_missing(&mut table, &entry.key, &entry.value);
+        }
+    }
+    Value::Table(table)
 }
 
 /// Lists the run-time settings of one domain, or the global ones. `effective` is the [`effective_settings`] of `file`
@@ -201,6 +235,31 @@ pub fn list_settings(
     entries: &[Entry],
     domain: Option<&str>,
 ) -> Result<Vec<Setting>, ConfigError> {
+    let values = listed_values(effective, domain)?;
+    let mut settings = Vec::new();
+    for (key, description) in RUNTIME_KEYS.iter() {
+        if domain.is_none() || is_per_host(key) {
+            settings.push(Setting {
+                key: key.clone(),
+                value: value_text(&values, key),
+                source: source_of(file, entries, domain, key),
+                description: description.clone(),
+            });
+        }
+    }
+    for key in ["modules.muc.subdomain", "modules.pubsub.subdomain"] {
+        settings.push(Setting {
+            key: key.into(),
+            value: value_text(&values, key),
+            source: Source::File,
+            description: "The service's subdomain. Only the configuration file can change it.".into(),
+        });
+    }
+    Ok(settings)
+}
+
+/// The tables that have run-time keys, with the overrides of `domain`.
+fn listed_values(effective: &Settings, domain: Option<&str>) -> Result<serde_json::Value, ConfigError> {
     let mut values = serde_json::json!({
         "modules": effective.modules, "limits": effective.limits, "authentication": effective.authentication,
         "federation": effective.federation, "telemetry": { "log": effective.telemetry.log },
@@ -210,35 +269,37 @@ pub fn list_settings(
         values["authentication"] = serde_json::json!(Authentication::for_host(effective, host)?);
         values["modules"] = serde_json::json!(host_modules_config(&effective.modules, host)?);
     }
-    let value = |key: &str| match key.split('.').fold(&values, |value, name| &value[name]) {
-        serde_json::Value::String(_) if is_secret_setting(key) => "(hidden)".into(),
-        urls if is_url_key(key) => Vec::from_iter(text_of(urls).lines().map(redact_url)).join(", "),
-        list @ serde_json::Value::Array(_) => text_of(list).replace('\n', ", "),
-        other => text_of(other),
-    };
-    let setting = |(key, description): &(String, String)| {
-        let is_stored = |scope: &str| entries.iter().any(|entry| entry.scope == scope && entry.key == *key);
-        let source = match domain {
-            _ if file.explicit.sets(key) => Source::File,
-            Some(domain) if host_table(file, domain).is_some_and(|table| contains_path(table, key)) => Source::File,
-            _ if is_stored(domain.unwrap_or(GLOBAL_SCOPE)) => Source::Database,
-            _ if is_stored(GLOBAL_SCOPE) => Source::Inherited,
-            _ => Source::Default,
-        };
-        Setting { key: key.clone(), value: value(key), source, description: description.clone() }
-    };
-    let file_only_settings = ["modules.muc.subdomain", "modules.pubsub.subdomain"].map(|key| Setting {
-        key: key.into(),
-        value: value(key),
-        source: Source::File,
-        description: "The service's subdomain. Only the configuration file can change it.".into(),
-    });
-    Ok(RUNTIME_KEYS
-        .iter()
-        .filter(|(key, _)| domain.is_none() || is_per_host(key))
-        .map(setting)
-        .chain(file_only_settings)
-        .collect())
+    Ok(values)
+}
+
+/// The value of `key` as text without secrets.
+fn value_text(values: &serde_json::Value, key: &str) -> String {
+    let value = key.split('.').fold(values, |table, name| &table[name]);
+    if value.is_string() && is_secret_setting(key) {
+        "(hidden)".into()
+    } else if is_url_key(key) {
+        Vec::from_iter(text_of(value).lines().map(redact_url)).join(", ")
+    } else if value.is_array() {
+        text_of(value).replace('\n', ", ")
+    } else {
+        text_of(value)
+    }
+}
+
+/// Where the effective value of `key` comes from, for one domain or globally.
+fn source_of(file: &Settings, entries: &[Entry], domain: Option<&str>, key: &str) -> Source {
+    let is_stored = |scope: &str| entries.iter().any(|entry| entry.scope == scope && entry.key == key);
+    let own_table = domain.and_then(|domain| host_table(file, domain));
+    let is_set_by_host = own_table.is_some_and(|table| contains_path(table, key));
+    if file.explicit.sets(key) || is_set_by_host {
+        Source::File
+    } else if is_stored(domain.unwrap_or(GLOBAL_SCOPE)) {
+        Source::Database
+    } else if is_stored(GLOBAL_SCOPE) {
+        Source::Inherited
+    } else {
+        Source::Default
+    }
 }
 
 /// The former name of [`ExplicitKeys`].

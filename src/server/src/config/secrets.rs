@@ -80,7 +80,8 @@ pub fn redis_credentials(settings: &Settings) -> Result<Option<Credentials>, Con
 /// The file cannot be read or is empty.
 pub fn s3_credentials(settings: &Settings) -> Result<Option<(String, vesta_xmpp::Secret)>, ConfigError> {
     let secret = read_secret_file("files.s3_secret_file", settings.files.s3_secret_file.as_deref())?;
-    Ok(settings.files.s3_access_key_id.clone().zip(secret.map(|secret| secret.trim().into())))
+    let (Some(id), Some(secret)) = (&settings.files.s3_access_key_id, secret) else { return Ok(None) };
+    Ok(Some((id.clone(), secret.trim().into())))
 }
 
 /// The credentials for ACME's external account binding, if they are configured.
@@ -90,7 +91,7 @@ pub fn s3_credentials(settings: &Settings) -> Result<Option<(String, vesta_xmpp:
 pub fn acme_external_account(settings: &Settings) -> Result<Option<ExternalAccount>, ConfigError> {
     const KEY: &str = "acme.eab_key_file";
     let key = read_secret_file(KEY, settings.acme.eab_key_file.as_deref())?;
-    let Some((id, key)) = settings.acme.eab_key_id.as_ref().zip(key) else { return Ok(None) };
+    let (Some(id), Some(key)) = (&settings.acme.eab_key_id, key) else { return Ok(None) };
     let reason = "the file must hold only the CA's HMAC key, in base64url".into();
     ExternalAccount::new(id, &key).map(Some).ok_or(ConfigError::Invalid { key: KEY, reason })
 }
@@ -111,19 +112,23 @@ pub fn openfire_secret(settings: &Settings) -> Result<Option<vesta_xmpp::Secret>
 pub fn component_secrets(
     settings: &Settings,
 ) -> Result<std::collections::BTreeMap<String, vesta_xmpp::Secret>, ConfigError> {
-    let secret = |component: &super::peers::External| {
-        let from_file = read_secret_file("components.external.secret_file", component.secret_file.as_deref())?;
-        match (from_file, component.secret.clone()) {
-            (Some(secret), None) | (None, Some(secret)) if !secret.is_empty() => {
-                Ok((component.domain.clone(), secret.as_str().into()))
-            }
-            _ => Err(ConfigError::Invalid {
-                key: "components.external.secret",
-                reason: format!("{} needs either `secret` or `secret_file`", component.domain),
-            }),
-        }
-    };
-    settings.components.external.iter().map(secret).collect()
+    let mut secrets = std::collections::BTreeMap::new();
+    for component in &settings.components.external {
+        secrets.insert(component.domain.clone(), component_secret(component)?);
+    }
+    Ok(secrets)
+}
+
+/// The secret from exactly one of a component's keys `secret` and `secret_file`.
+fn component_secret(component: &super::peers::External) -> Result<vesta_xmpp::Secret, ConfigError> {
+    let from_file = read_secret_file("components.external.secret_file", component.secret_file.as_deref())?;
+    match (from_file, component.secret.clone()) {
+        (Some(secret), None) | (None, Some(secret)) if !secret.is_empty() => Ok(secret.as_str().into()),
+        _ => Err(ConfigError::Invalid {
+            key: "components.external.secret",
+            reason: format!("{} needs either `secret` or `secret_file`", component.domain),
+        }),
+    }
 }
 
 /// The headers of OTLP requests.

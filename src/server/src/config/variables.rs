@@ -51,20 +51,24 @@ fn is_test_variable(name: &str) -> bool {
 fn is_kubernetes_service_variable(name: &str, value: &str) -> bool {
     const PROTOCOLS: [&str; 3] = ["TCP", "UDP", "SCTP"];
     let words: Vec<&str> = name.split('_').collect();
-    let is_port =
-        |words: &[&str]| words[0] == "PORT" && words[1].parse::<u16>().is_ok() && PROTOCOLS.contains(&words[2]);
+    let is_port_and_protocol = |triple: &[&str]| match triple {
+        ["PORT", number, protocol] => number.parse::<u16>().is_ok() && PROTOCOLS.contains(protocol),
+        _ => false,
+    };
     let is_url = value.split_once("://").is_some_and(|(scheme, _)| PROTOCOLS.contains(&scheme.to_uppercase().as_str()));
     // The forms are `…_SERVICE_HOST`, `…_SERVICE_PORT…`, `…_PORT_5222_TCP…`, and `…_PORT` with a value such as
     // `tcp://…`.
     words.ends_with(&["SERVICE", "HOST"])
         || words.windows(2).any(|words| words == ["SERVICE", "PORT"])
-        || words.windows(3).any(is_port)
+        || words.windows(3).any(is_port_and_protocol)
         || (words.ends_with(&["PORT"]) && is_url)
 }
 
+/// Sets the key that the variable `name` stands for, and creates the tables that contain it.
 fn set_key(table: &mut toml::Table, keys: &[Vec<String>], name: &str, value: &str) -> Result<(), ConfigError> {
     let names: Vec<_> = keys.iter().map(|path| variable_name(&path.join("."))).collect();
-    let Some((last, tables)) = names.iter().position(|it| it == name).and_then(|at| keys[at].split_last()) else {
+    let index = names.iter().position(|known| known == name);
+    let Some((last, tables)) = index.and_then(|index| keys[index].split_last()) else {
         let nearest = closest_name(name, names.iter().map(String::as_str));
         return Err(ConfigError::UnknownKey { origin: "the environment".into(), key: name.into(), nearest });
     };
@@ -76,8 +80,16 @@ fn set_key(table: &mut toml::Table, keys: &[Vec<String>], name: &str, value: &st
             reason: format!("{step:?} is not a table in the file"),
         })?;
     }
-    // A value that is valid TOML keeps its type. Anything else is a string.
-    let parsed = format!("value = {value}").parse::<toml::Table>().ok().and_then(|mut it| it.remove("value"));
-    table.insert(last.clone(), parsed.unwrap_or_else(|| toml::Value::String(value.to_owned())));
+    table.insert(last.clone(), parse_value(value));
     Ok(())
+}
+
+/// Parses a variable's value. Valid TOML keeps its type, and anything else is a string.
+fn parse_value(text: &str) -> toml::Value {
+    if let Ok(mut document) = format!("value = {text}").parse::<toml::Table>()
+        && let Some(value) = document.remove("value")
+    {
+        return value;
+    }
+    toml::Value::String(text.to_owned())
 }

@@ -172,15 +172,23 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
         parse_base_url("files.s3_endpoint", endpoint)?;
     }
     parse_base_url("acme.directory", &acme.directory)?;
-    let is_s3_name = |name: &Option<String>| {
-        name.iter()
-            .all(|it| !it.contains("://") && it.chars().all(|it| it.is_ascii_alphanumeric() || "-._:/".contains(it)))
-    };
+    check_values(settings)
+}
+
+/// Whether `name` can be the name of a bucket or a region. A URL cannot.
+fn is_s3_name(name: &str) -> bool {
+    let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-._:/".contains(character);
+    !name.contains("://") && name.chars().all(is_allowed)
+}
+
+/// Checks the values other than URLs, and the keys that need or exclude each other.
+fn check_values(settings: &Settings) -> Result<(), ConfigError> {
+    let Settings { web, files, acme, .. } = settings;
     let invalid = |key, reason: &str| Err(ConfigError::Invalid { key, reason: reason.into() });
-    if !is_s3_name(&files.s3_bucket) {
+    if !files.s3_bucket.as_deref().is_none_or(is_s3_name) {
         return invalid("files.s3_bucket", "must be only the bucket's name, such as vesta-files");
     }
-    if !is_s3_name(&files.s3_region) {
+    if !files.s3_region.as_deref().is_none_or(is_s3_name) {
         return invalid("files.s3_region", "must be a region's code, such as eu-central-1");
     }
     if files.s3_access_key_id.as_ref().is_some_and(|id| id.contains(char::is_control)) {
