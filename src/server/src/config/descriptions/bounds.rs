@@ -35,19 +35,19 @@ pub(crate) fn warn_of_bad_values(settings: &[Setting]) {
 
 /// Checks a value in its stored form. The configuration's parser reports a wrong type.
 pub(crate) fn check_value(key: &str, text: &str) -> Result<(), Notice> {
-    match (range_of(key), text.trim().parse::<i128>()) {
-        (Some(range), Ok(number)) if !range.contains(&number) => {
-            let min = range.start();
-            let max = range.end();
-            Err(notice!("setting-out-of-range", "the value must be between {min} and {max}", min, max))
-        }
-        _ if key == "telemetry.log" => check_log_level(text),
-        _ => Ok(()),
+    if let Some(range) = range_of(key)
+        && let Ok(number) = text.trim().parse::<i128>()
+        && !range.contains(&number)
+    {
+        let min = range.start();
+        let max = range.end();
+        return Err(notice!("setting-out-of-range", "the value must be between {min} and {max}", min, max));
     }
+    if key == "telemetry.log" { check_log_level(text) } else { Ok(()) }
 }
 
-/// The filter reads a mistyped level, such as "warning", as a module's name, and then drops the lines of all other
-/// modules.
+/// Refuses a mistyped log level, such as "warning". The log filter would read it as a module's name, and then drop the
+/// lines of all other modules.
 fn check_log_level(directives: &str) -> Result<(), Notice> {
     let mut words = directives.split(',').map(str::trim).filter(|it| !it.is_empty() && !it.contains('='));
     let has_level = words.clone().any(|it| it.parse::<LevelFilter>().is_ok());

@@ -1,6 +1,6 @@
 //! Finds the value of every key and where it comes from, for one domain or for all.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 use vesta_admin::setting_details::{HIDDEN, SettingDetail, ValueKind, is_secret_key};
@@ -24,55 +24,106 @@ pub(crate) fn details(
     if let Some(ldap) = effective_ldap(file, entries, domain) {
         file_values["authentication"]["ldap"] = json!(ldap);
     }
-    // The run-time values by key, and then by scope. A scope is a domain, or empty for all domains.
     let mut stored: BTreeMap<&str, BTreeMap<&str, &str>> = BTreeMap::new();
     for entry in entries {
         stored.entry(&entry.key).or_default().insert(&entry.scope, &entry.value);
     }
-    let host_tables = BTreeMap::from_iter(
-        file.hosts.iter().filter_map(|host| Some((host.domain.as_str(), host_table(file, &host.domain)?))),
-    );
-    let detail = |key: &Key| {
-        let per_domain = is_per_host(&key.name);
-        let by_scope = if key.is_runtime { stored.get(key.name.as_str()) } else { None };
-        let stored_for = |scope: &str| Some(key.show_stored(by_scope?.get(scope)?));
-        let is_in_scope = per_domain || domain.is_none();
-        let own = if is_in_scope { stored_for(domain.unwrap_or_default()) } else { None };
-        let inherited = domain.and_then(|_| stored_for(""));
-        // The domains that have a value of their own. They are listed only in the view of all domains.
-        let in_file = host_tables.iter().filter(|(_, table)| per_domain && contains_path(table, &key.name));
-        let mut overriding = Vec::from_iter(in_file.map(|(host, _)| *host));
-        let is_set_by_file = file.explicit.sets(&key.name) || domain.is_some_and(|it| overriding.contains(&it));
-        if per_domain && !is_set_by_file {
-            overriding.extend(by_scope.into_iter().flat_map(|it| it.keys().copied()));
+    let mut host_tables = BTreeMap::new();
+    for host in &file.hosts {
+        if let Some(table) = host_table(file, &host.domain) {
+            host_tables.insert(host.domain.as_str(), table);
         }
-        overriding.retain(|scope| domain.is_none() && !scope.is_empty());
-        overriding.sort_unstable();
-        overriding.dedup();
-        let (source, value) = match (&own, &inherited) {
-            _ if is_set_by_file => (Source::File, key.show(&file_values)),
-            (Some(value), _) => (Source::Database, value.clone()),
-            (_, Some(value)) => (Source::Inherited, value.clone()),
-            _ => (Source::Default, key.show(&file_values)),
+    }
+    let view = SettingsView { domain, file, defaults, file_values, host_tables, stored };
+    let mut all = Vec::from_iter(KEYS.iter().map(|key| view.describe(key)));
+    add_extension_keys("extensions", &file.extensions, &mut all);
+    all.sort_by_cached_key(|detail| Place::of(&detail.key));
+    Ok(all)
+}
+
+/// The scope of a stored value that applies to all domains. Any other scope is a domain.
+const GLOBAL_SCOPE: &str = "";
+
+/// All sources of values, as one domain or all domains see them.
+struct SettingsView<'a> {
+    /// `None` selects the view of all domains.
+    domain: Option<&'a str>,
+    file: &'a Settings,
+    defaults: serde_json::Value,
+    /// The file's values for `domain`, including defaults.
+    file_values: serde_json::Value,
+    /// The file's `[[hosts]]` tables by domain.
+    host_tables: BTreeMap<&'a str, &'a toml::Table>,
+    /// The run-time values by key, and then by scope.
+    stored: BTreeMap<&'a str, BTreeMap<&'a str, &'a str>>,
+}
+
+impl SettingsView<'_> {
+    fn describe(&self, key: &Key) -> SettingDetail {
+        let per_domain = is_per_host(&key.name);
+        let is_in_scope = per_domain || self.domain.is_none();
+        let is_set_by_file = self.is_set_by_file(key);
+        let own = if is_in_scope { self.stored_value(key, self.domain.unwrap_or(GLOBAL_SCOPE)) } else { None };
+        let inherited = if self.domain.is_some() { self.stored_value(key, GLOBAL_SCOPE) } else { None };
+        let (source, value) = if is_set_by_file {
+            (Source::File, key.show(&self.file_values))
+        } else if let Some(value) = &own {
+            (Source::Database, value.clone())
+        } else if let Some(value) = &inherited {
+            (Source::Inherited, value.clone())
+        } else {
+            (Source::Default, key.show(&self.file_values))
         };
+        let item_schema = key.schema.items().unwrap_or(key.schema);
         SettingDetail {
-            choices: key.schema.items().unwrap_or(key.schema).variants().into_iter().map(str::to_owned).collect(),
-            default: key.show(&defaults),
+            choices: item_schema.variants().into_iter().map(str::to_owned).collect(),
+            default: key.show(&self.defaults),
             source,
             file_only: !key.is_runtime,
             per_domain,
             editable: key.is_runtime && is_in_scope && !is_set_by_file,
             resettable: own.is_some(),
             inherited,
-            overriding_domains: overriding.into_iter().map(str::to_owned).collect(),
+            overriding_domains: self.overriding_domains(key),
             description: key.schema.description().unwrap_or_default().replace('\n', " "),
             ..file_detail(key.name.clone(), key.place, key.kind, value)
         }
-    };
-    let mut all = Vec::from_iter(KEYS.iter().map(detail));
-    add_extension_keys("extensions", &file.extensions, &mut all);
-    all.sort_by_cached_key(|it| Place::of(&it.key));
-    Ok(all)
+    }
+
+    /// Whether the file sets the key, globally or for this view's domain.
+    fn is_set_by_file(&self, key: &Key) -> bool {
+        let host_table = self.domain.and_then(|domain| self.host_tables.get(domain));
+        let is_set_by_host = host_table.is_some_and(|table| contains_path(table, &key.name));
+        self.file.explicit.sets(&key.name) || (is_per_host(&key.name) && is_set_by_host)
+    }
+
+    /// The key's run-time value in `scope`, as administrators see it.
+    fn stored_value(&self, key: &Key, scope: &str) -> Option<String> {
+        if !key.is_runtime {
+            return None;
+        }
+        let text = self.stored.get(key.name.as_str())?.get(scope)?;
+        Some(key.show_stored(text))
+    }
+
+    /// The domains that have a value of their own. They are listed only in the view of all domains.
+    fn overriding_domains(&self, key: &Key) -> Vec<String> {
+        if self.domain.is_some() || !is_per_host(&key.name) {
+            return Vec::new();
+        }
+        let mut domains = BTreeSet::new();
+        for (domain, table) in &self.host_tables {
+            if contains_path(table, &key.name) {
+                domains.insert(*domain);
+            }
+        }
+        let uses_stored_values = key.is_runtime && !self.is_set_by_file(key);
+        if uses_stored_values && let Some(by_scope) = self.stored.get(key.name.as_str()) {
+            domains.extend(by_scope.keys().copied());
+        }
+        domains.remove(GLOBAL_SCOPE);
+        domains.into_iter().map(str::to_owned).collect()
+    }
 }
 
 /// The configuration file with its defaults, and with the overrides that it has for `domain`.
@@ -95,7 +146,7 @@ fn effective_ldap(file: &Settings, entries: &[Entry], domain: Option<&str>) -> O
     Some(settings.authentication.ldap)
 }
 
-/// An extension declares no schema, so any of its texts may be a secret.
+/// Describes the keys of an extension's table. An extension declares no schema, so any of its texts may be a secret.
 fn add_extension_keys(path: &str, table: &toml::Table, all: &mut Vec<SettingDetail>) {
     for (name, value) in table {
         let key = format!("{path}.{name}");

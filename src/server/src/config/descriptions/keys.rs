@@ -19,28 +19,31 @@ use crate::config::runtime::{is_runtime_key, root_schema, set_if_missing};
 
 /// The built-in keys, in the order of the schema.
 pub(super) static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
-    let key = |path: Vec<String>| {
-        let name = path.join(".");
-        let schema = path.iter().try_fold(root_schema(), |node, name| node.field(name))?;
-        Some(Key {
-            kind: kind_of(&name, schema),
-            place: Place::of(&name),
-            is_runtime: is_runtime_key(&name),
-            name,
-            schema,
-        })
-    };
-    key_paths(root_schema()).into_iter().filter_map(key).filter(|key| key.name != "extensions").collect()
+    let paths = key_paths(root_schema());
+    paths.iter().filter_map(|path| key_at(path)).filter(|key| key.name != "extensions").collect()
 });
 
+/// Looks up the key with this path in the schema.
+fn key_at(path: &[String]) -> Option<Key> {
+    let mut schema = root_schema();
+    for field in path {
+        schema = schema.field(field)?;
+    }
+    let name = path.join(".");
+    Some(Key { kind: kind_of(&name, schema), place: Place::of(&name), is_runtime: is_runtime_key(&name), name, schema })
+}
+
+/// A built-in configuration key.
 pub(super) struct Key {
     pub(super) name: String,
     pub(super) kind: ValueKind,
     pub(super) place: Place,
+    /// Whether administrators can change the key without editing the file.
     pub(super) is_runtime: bool,
     pub(super) schema: SchemaNode<'static>,
 }
 
+/// Chooses how a key's values are shown and entered, from its schema and its name. The first matching arm wins.
 fn kind_of(key: &str, node: SchemaNode) -> ValueKind {
     let ends_with = |endings: &[&str]| endings.iter().any(|ending| key.ends_with(ending));
     let is_integer = node.has_type("integer");
@@ -107,11 +110,12 @@ impl Key {
         table
     }
 
+    /// The parser's error for a configuration that gives this key the value `stored`.
     fn parse_error(&self, stored: &str) -> Option<toml::de::Error> {
         toml::Value::Table(self.table_with(stored)).try_into::<Settings>().err()
     }
 
-    /// Gives a parser's text the code for this key's type.
+    /// Wraps the parser's message `cause` in a notice whose code names the type that `value` should have.
     fn type_error(&self, value: &str, cause: &str) -> Notice {
         let wrong_item = || value.split(',').find(|item| self.parse_error(item).is_some()).unwrap_or(value);
         // A size that parses with zeros for its digits has overflowed.
@@ -127,28 +131,49 @@ impl Key {
         }
     }
 
+    /// Converts the value of an integer key to plain digits, and checks that it fits the key's type.
     fn stored_integer(&self, text: &str) -> Result<String, Notice> {
+        let number = self.parse_integer(text)?;
+        if number > u128::from(self.integer_max()) {
+            return Err(notice!("setting-too-large", "the value is too large for this setting"));
+        }
+        Ok(number.to_string())
+    }
+
+    /// Parses plain digits, a size with its unit into bytes, or a duration with its unit into seconds.
+    fn parse_integer(&self, text: &str) -> Result<u128, Notice> {
+        if let Ok(number) = text.parse() {
+            return Ok(number);
+        }
         let wrong_type = |cause: String| self.type_error(text, &cause);
-        let number = match (text.parse::<u128>(), self.kind) {
-            (Ok(number), _) => number,
-            (_, ValueKind::Size) => Size::try_from(text.to_owned()).map_err(wrong_type)?.0.into(),
-            (_, ValueKind::Duration) => match Period::try_from(text.to_owned()).map_err(wrong_type)?.0 {
-                period if period.subsec_nanos() == 0 => period.as_secs().into(),
-                _ => return Err(notice!("setting-not-seconds", "the value must be a whole number of seconds")),
-            },
-            _ => return Err(notice!("setting-not-number", "the value must be a whole number, 0 or more")),
-        };
-        let maximum = match self.schema.schema["format"].as_str() {
+        match self.kind {
+            ValueKind::Size => {
+                let Size(bytes) = Size::try_from(text.to_owned()).map_err(wrong_type)?;
+                Ok(bytes.into())
+            }
+            ValueKind::Duration => {
+                let Period(duration) = Period::try_from(text.to_owned()).map_err(wrong_type)?;
+                if duration.subsec_nanos() != 0 {
+                    return Err(notice!("setting-not-seconds", "the value must be a whole number of seconds"));
+                }
+                Ok(duration.as_secs().into())
+            }
+            _ => Err(notice!("setting-not-number", "the value must be a whole number, 0 or more")),
+        }
+    }
+
+    /// The largest value of this integer key.
+    fn integer_max(&self) -> u64 {
+        match self.schema.schema["format"].as_str() {
             Some("uint16") => u64::from(u16::MAX),
             Some("uint32") => u64::from(u32::MAX),
             // Durations are computed in milliseconds.
             _ if self.kind == ValueKind::Duration => i64::MAX.unsigned_abs() / 1000,
             _ => i64::MAX.unsigned_abs(),
-        };
-        let too_large = || notice!("setting-too-large", "the value is too large for this setting");
-        if number > u128::from(maximum) { Err(too_large()) } else { Ok(number.to_string()) }
+        }
     }
 
+    /// Converts a list to its stored form, without empty and repeated items.
     fn stored_list(&self, text: &str) -> String {
         // DNs, group names, passwords and URIs can contain commas. In other lists, a comma separates items too.
         let has_free_text = self.kind == ValueKind::List
@@ -189,14 +214,19 @@ pub(crate) fn stored_form(key: &str, text: &str) -> Result<String, Notice> {
     }
 }
 
-/// Gives the parser's `error`, which has no field, a code and a field if one of the `entries` does not fit its key's
-/// integer type.
+/// Makes an `error` that names no key more precise: if one of the `entries` does not fit its key's integer type, the
+/// result has a code and names that key.
 pub(crate) fn with_integer_code(error: Notice, entries: &[Entry]) -> Notice {
-    let is_wrong = |key: &&Key| entries.iter().any(|it| it.key == key.name && key.parse_error(&it.value).is_some());
-    match KEYS.iter().filter(|key| error.field().is_none() && key.schema.has_type("integer")).find(is_wrong) {
-        Some(key) => notice!("setting-not-integer", "{error}", key = key.name).at(&key.name),
-        None => error,
+    if error.field().is_some() {
+        return error;
     }
+    for key in KEYS.iter().filter(|key| key.schema.has_type("integer")) {
+        let mut own_entries = entries.iter().filter(|entry| entry.key == key.name);
+        if own_entries.any(|entry| key.parse_error(&entry.value).is_some()) {
+            return notice!("setting-not-integer", "{error}", key = key.name).at(&key.name);
+        }
+    }
+    error
 }
 
 #[cfg(test)]

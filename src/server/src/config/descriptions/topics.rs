@@ -65,9 +65,11 @@ const SECTIONS: &[(&str, &str, &[&str])] = &[
 /// Where a key is shown. Places sort in the order of [`SECTIONS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Place {
+    /// The section's index in [`SECTIONS`].
     row: usize,
     pub(super) topic: &'static str,
     pub(super) section: &'static str,
+    /// The position within the section.
     rank: usize,
 }
 
@@ -75,6 +77,7 @@ impl Place {
     /// The place of a key that no section lists.
     pub(super) const OTHER: Self = Self { row: usize::MAX, rank: 0, topic: "system", section: "other" };
 
+    /// Finds the place of a key by its longest prefix, in its module's manifest or else in [`SECTIONS`].
     pub(super) fn of(key: &str) -> Self {
         let (places, key) = match manifest_of_key(key) {
             Some((manifest, own_key)) => (manifest.settings.to_vec(), own_key),
@@ -90,6 +93,7 @@ impl Place {
     }
 }
 
+/// One place for each prefix in [`SECTIONS`]. The ranks 10, 20 and so on leave room for the keys of modules.
 fn places_of_own_keys() -> Vec<SettingsPlace> {
     let mut places = Vec::new();
     for &(topic, section, prefixes) in SECTIONS {
