@@ -66,8 +66,11 @@ impl Api {
     /// The ordinals that a StatefulSet should have pods for. Empty if it is scaled to zero or deleted.
     pub async fn desired_ordinals(&self, statefulset: &str) -> Result<Range<u64>, ApiError> {
         let path = ["apis", "apps", "v1", "namespaces", &self.namespace, "statefulsets", statefulset];
-        let set = self.send(self.request(Method::GET, &path)?).await?;
-        let Some(set) = set.filter(|set| set["metadata"]["deletionTimestamp"].is_null()) else { return Ok(0..0) };
+        let Some(set) = self.send(self.request(Method::GET, &path)?).await? else { return Ok(0..0) };
+        let is_being_deleted = !set["metadata"]["deletionTimestamp"].is_null();
+        if is_being_deleted {
+            return Ok(0..0);
+        }
         let first = set["spec"]["ordinals"]["start"].as_u64().unwrap_or(0);
         let replicas =
             set["spec"]["replicas"].as_u64().ok_or_else(|| ApiError("the StatefulSet has no spec.replicas".into()))?;
@@ -113,14 +116,15 @@ impl Api {
         let response = request.send().await.map_err(error_with_causes)?;
         let status = response.status();
         let body = response.json::<Value>().await;
-        match status {
-            StatusCode::NOT_FOUND => Ok(None),
-            _ if status.is_success() => body.map(Some).map_err(error_with_causes),
-            _ => Err(ApiError(format!(
-                "{status}: {}",
-                body.unwrap_or_default()["message"].as_str().unwrap_or("no details")
-            ))),
+        if status == StatusCode::NOT_FOUND {
+            return Ok(None);
         }
+        if !status.is_success() {
+            let details = body.unwrap_or_default();
+            let message = details["message"].as_str().unwrap_or("no details");
+            return Err(ApiError(format!("{status}: {message}")));
+        }
+        body.map(Some).map_err(error_with_causes)
     }
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{Api, ApiError};
 
-/// Longer than a server's own calls may take, because admission webhooks can delay a write.
+/// The timeout of these requests. It exceeds the client's default, because admission webhooks can delay a write.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A kind of namespaced object.
@@ -86,6 +86,7 @@ impl Api {
         self.send(request.json(&json!({ "propagationPolicy": propagation }))).await.map(drop)
     }
 
+    /// Builds a request for the object `name`, or without a name for the collection of its kind.
     pub(super) fn object_request(
         &self,
         method: Method,

@@ -13,21 +13,22 @@ use x509_parser::parse_x509_certificate;
 
 pub(super) type Certificate = CertificateDer<'static>;
 
+/// One day, in seconds.
 pub(super) const DAY: u64 = 86_400;
 /// Certificates are backdated by this much, so that a node with a slow clock accepts them.
 const CLOCK_SKEW: u64 = 3600;
 const SELF_SIGNED_DAYS: u64 = 3650;
-/// Makes 64 characters (RFC 7468 §2).
+/// The bytes per line of a PEM file. They make 64 characters of base64 (RFC 7468 §2).
 const PEM_LINE_BYTES: usize = 48;
 
-/// Identifies a list of certificates.
+/// Identifies a list of certificates by the first 8 bytes of their SHA-256 hash.
 pub fn fingerprint(certificates: &[CertificateDer<'_>]) -> String {
     let mut digest = Context::new(&SHA256);
     certificates.iter().for_each(|certificate| digest.update(certificate));
     hex::encode(&digest.finish().as_ref()[..8])
 }
 
-/// Returns no certificate if any is malformed, because a node would not load the file either.
+/// Parses a PEM file. Returns no certificate if any is malformed, because a node would not load the file either.
 pub(super) fn from_pem(pem: &str) -> Vec<Certificate> {
     Certificate::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>().unwrap_or_default()
 }
@@ -46,11 +47,13 @@ pub(super) fn is_signed_by(chain: &[Certificate], ca: &Certificate) -> bool {
     parse_x509_certificate(ca).is_ok_and(|(_, ca)| leaf.verify_signature(Some(ca.public_key())).is_ok())
 }
 
+/// The validity period of a certificate that is issued at `now` for `days`.
 pub(super) fn validity(now: u64, days: u64) -> Range<SystemTime> {
     let at = |seconds| SystemTime::UNIX_EPOCH + Duration::from_secs(seconds);
     at(now.saturating_sub(CLOCK_SKEW))..at(now + days * DAY)
 }
 
+/// Creates a key and a self-signed certificate for `domain`.
 pub(super) fn self_signed(domain: &str, now: u64) -> Result<PemCertificateAndKey, Box<dyn std::error::Error>> {
     let ascii_name = url::Host::parse(domain)?.to_string();
     let validity = validity(now, SELF_SIGNED_DAYS);

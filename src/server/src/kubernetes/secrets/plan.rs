@@ -10,13 +10,17 @@ use super::secret::{CERTIFICATE, Secret, TRUSTED};
 use super::spec::InternalTls;
 
 const CA_DAYS: u64 = 7300;
+/// The annotation that records `internalTls.caGeneration` at the CA's creation.
 const GENERATION: &str = "vesta-ca-generation";
-/// Identifies the CA that has that generation. A rollback restores an old CA, but keeps both annotations.
+/// The annotation that identifies the CA to which [`GENERATION`] refers. `helm rollback` restores an old CA, but keeps
+/// both annotations.
 const FINGERPRINT: &str = "vesta-ca-fingerprint";
-// Older charts read and write these two annotations too.
+/// The annotation with the chart values that a certificate was issued with. Older charts use it too.
 const SETTINGS: &str = "vesta-settings";
+/// The annotation with the time at which a certificate is renewed. Older charts use it too.
 const RENEW_AFTER: &str = "vesta-renew-after";
 
+/// The Secret with one role's certificate, its key and the CAs that it trusts.
 #[derive(Clone)]
 pub(super) struct RoleSecret {
     pub role: Role,
@@ -66,7 +70,9 @@ pub(super) struct Planner<'a> {
     pub tls: &'a InternalTls,
     pub ca: Secret,
     pub roles: Vec<RoleSecret>,
+    /// Whether this run may replace a CA whose generation is outdated.
     pub replace_ca: bool,
+    /// Seconds since 1970.
     pub now: u64,
 }
 
@@ -113,20 +119,27 @@ impl Planner<'_> {
         is_signed_by(&from_pem(&sample.certificate), &ca).then_some(ca)
     }
 
+    /// The first change that a role's Secret needs to agree with `ca` and the chart's values.
     fn needed_change(&self, RoleSecret { secret, .. }: &RoleSecret, ca: &Certificate) -> Option<Change> {
         let chain = secret.certificates(CERTIFICATE);
         let trusted = secret.certificates(TRUSTED);
         let renew_after: u64 = secret.annotation(RENEW_AFTER).parse().unwrap_or(0);
-        let rules = [
-            (Change::Create, chain.is_empty()),
-            (Change::TrustNewCa, !trusted.contains(ca)),
-            (Change::Reissue, !is_signed_by(&chain, ca)),
-            (Change::DropOldCa, trusted.len() > 1),
-            (Change::Renew, self.now >= renew_after || secret.annotation(SETTINGS) != self.settings()),
-        ];
-        rules.into_iter().find_map(|(change, is_needed)| is_needed.then_some(change))
+        if chain.is_empty() {
+            Some(Change::Create)
+        } else if !trusted.contains(ca) {
+            Some(Change::TrustNewCa)
+        } else if !is_signed_by(&chain, ca) {
+            Some(Change::Reissue)
+        } else if trusted.len() > 1 {
+            Some(Change::DropOldCa)
+        } else if self.now >= renew_after || secret.annotation(SETTINGS) != self.settings() {
+            Some(Change::Renew)
+        } else {
+            None
+        }
     }
 
+    /// Returns a copy of the role's Secret with the change made.
     fn apply(&self, change: Change, role: &RoleSecret, ca: &Certificate) -> Result<Secret, SecretsError> {
         let mut secret = role.secret.clone();
         match change {
@@ -163,6 +176,7 @@ impl Planner<'_> {
         )
     }
 
+    /// The value of the annotation [`SETTINGS`]. A change of it renews the certificates.
     fn settings(&self) -> String {
         format!("rotation={},days={}", self.tls.rotation, self.tls.days)
     }

@@ -33,7 +33,8 @@ pub(super) async fn find_outdated(
     Ok(None)
 }
 
-/// Includes a pod that is still starting, because its volumes are filled before its image is pulled.
+/// Whether the pod is scheduled and has not finished. A pod that is still starting counts, because its volumes are
+/// filled before its image is pulled.
 fn may_have_volumes(pod: &Value) -> bool {
     pod["spec"]["nodeName"].is_string() && !matches!(pod["status"]["phase"].as_str(), Some("Succeeded" | "Failed"))
 }
@@ -42,6 +43,7 @@ fn mounts(pod: &Value, secret: &str) -> bool {
     items(&pod["spec"]["volumes"]).any(|volume| volume["secret"]["secretName"] == secret)
 }
 
+/// Checks in the pod's metrics that it has loaded the role's Secret. The error says why the pod cannot confirm that.
 async fn confirm(api: &Api, pod: &Value, role: &RoleSecret) -> Result<(), String> {
     let port = metrics_port(pod).ok_or("it cannot report its certificates, so it must finish first")?;
     let ip = pod["status"]["podIP"].as_str().and_then(|ip| ip.parse().ok()).ok_or("it is starting")?;
@@ -60,6 +62,7 @@ fn metrics_port(pod: &Value) -> Option<u16> {
     port["containerPort"].as_u64()?.try_into().ok()
 }
 
+/// The items of a JSON array. Any other value has none.
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }

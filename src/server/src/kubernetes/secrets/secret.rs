@@ -11,24 +11,28 @@ use super::certificate::{self, Certificate};
 use super::spec::Metadata;
 use crate::kubernetes::{Api, ApiError, Kind};
 
+/// The Secret's key for the certificates of the trusted CAs.
 pub(super) const TRUSTED: &str = "ca.crt";
+/// The Secret's key for its own certificate chain.
 pub(super) const CERTIFICATE: &str = "tls.crt";
 const KEY: &str = "tls.key";
 
-/// Older charts render these Secrets. Helm 4 refuses to roll back to them if another field manager has changed a field.
+/// The field manager of ordinary writes. It is Helm's, because older charts render these Secrets, and Helm 4 refuses to
+/// roll back to such a chart if another field manager has changed a field.
 const FIELD_MANAGER: &str = "helm";
 /// The field manager that changes a CA. Helm 4 then refuses to restore the old CA, which the pods distrust and whose
 /// key may be stolen.
 const CA_FIELD_MANAGER: &str = "vesta-ca-replacement";
 /// The label that makes an object subject to `kubectl apply --prune --applyset`.
 const APPLY_SET: &str = "applyset.kubernetes.io/part-of";
-/// Makes an object subject to `kubectl apply --prune`, and holds a copy of its keys.
+/// The annotation that makes an object subject to `kubectl apply --prune`. It holds a copy of a Secret's data.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 #[derive(Clone)]
 pub(super) struct Secret {
     pub name: String,
     pub object: Value,
+    /// The name under which Kubernetes records the ownership of the fields that the next write changes.
     field_manager: &'static str,
 }
 
@@ -44,7 +48,11 @@ impl Secret {
 
     pub async fn read(api: &Api, name: &str) -> Result<Self, ApiError> {
         let found = api.get(Kind::SECRET, name).await?;
-        Ok(found.map_or_else(|| Self::missing(name), |object| Self { object, ..Self::missing(name) }))
+        let mut secret = Self::missing(name);
+        if let Some(object) = found {
+            secret.object = object;
+        }
+        Ok(secret)
     }
 
     /// A new Secret with the content that this one had at an earlier resource version, if it existed then.

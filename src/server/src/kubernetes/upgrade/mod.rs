@@ -26,6 +26,7 @@ pub struct Plan {
     replaced_autoscaler: Option<String>,
 }
 
+/// A Deployment or StatefulSet as the new manifests describe it.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Workload {
@@ -43,6 +44,7 @@ impl Workload {
         if self.kind == "StatefulSet" { STATEFUL_SET } else { DEPLOYMENT }
     }
 
+    /// An error that names this workload. `reason` continues the sentence.
     fn refusal(&self, reason: &str) -> ApiError {
         ApiError(format!("the {} {} {reason}", self.kind, self.name))
     }
@@ -51,6 +53,7 @@ impl Workload {
 impl Plan {
     /// Prepares the workloads that exist, and returns warnings. Changes nothing if one of them cannot be upgraded.
     pub async fn run(&self, api: &Api) -> Result<Vec<String>, ApiError> {
+        // Check every workload before the first change.
         let mut existing = Vec::new();
         for workload in &self.workloads {
             let Some(live) = api.get(workload.kind(), &workload.name).await? else { continue };

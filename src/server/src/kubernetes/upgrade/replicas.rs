@@ -13,6 +13,7 @@ const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 /// A patch conflicts if a controller has updated the workload's status meanwhile, so it is retried.
 const ATTEMPTS_MAX: u32 = 10;
 
+/// Removes all owners of the workload's `spec.replicas`.
 pub(super) async fn release(api: &Api, workload: &Workload) -> Result<(), ApiError> {
     for _ in 0..ATTEMPTS_MAX {
         let live = api.get(workload.kind(), &workload.name).await?;
@@ -28,8 +29,12 @@ pub(super) async fn release(api: &Api, workload: &Workload) -> Result<(), ApiErr
 /// The patch that removes the count's owners, if it has any.
 fn release_patch(metadata: &Value) -> Option<Value> {
     let mut released = metadata.clone();
-    for owner in released.get_mut("managedFields").and_then(Value::as_array_mut).into_iter().flatten() {
-        remove(owner, "/fieldsV1/f:spec", "f:replicas");
+    if let Some(owners) = released.get_mut("managedFields").and_then(Value::as_array_mut) {
+        for owner in owners.iter_mut() {
+            remove(owner, "/fieldsV1/f:spec", "f:replicas");
+        }
+        // An empty set of fields would mean the ownership of `spec` itself.
+        owners.retain(|owner| owner["fieldsV1"] != json!({ "f:spec": {} }));
     }
     if let Some(text) = metadata["annotations"][LAST_APPLIED].as_str()
         && let Ok(mut applied) = serde_json::from_str::<Value>(text)
@@ -37,13 +42,10 @@ fn release_patch(metadata: &Value) -> Option<Value> {
     {
         released["annotations"][LAST_APPLIED] = applied.to_string().into();
     }
-    // An empty set of fields would mean the ownership of `spec` itself.
-    if let Some(owners) = released.get_mut("managedFields").and_then(Value::as_array_mut) {
-        owners.retain(|owner| owner["fieldsV1"] != json!({ "f:spec": {} }));
-    }
-    (released != *metadata).then(|| json!({ "metadata": released }))
+    if released == *metadata { None } else { Some(json!({ "metadata": released })) }
 }
 
+/// Removes and returns `key` of the object at the JSON pointer `parent`.
 fn remove(object: &mut Value, parent: &str, key: &str) -> Option<Value> {
     object.pointer_mut(parent)?.as_object_mut()?.remove(key)
 }

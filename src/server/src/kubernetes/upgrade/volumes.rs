@@ -24,6 +24,7 @@ enum Change {
     Removed,
 }
 
+/// Compares the workload's new claim templates with those of the `live` StatefulSet.
 fn change(workload: &Workload, live: &Value) -> Change {
     let old = live["spec"]["volumeClaimTemplates"].as_array().map_or(&[][..], Vec::as_slice);
     let new = &workload.volume_claim_templates;
@@ -62,8 +63,8 @@ pub(super) fn check(workload: &Workload, live: &Value) -> Result<(), ApiError> {
     }
 }
 
-/// Lets the API server validate the replacement before the StatefulSet is deleted. Under its own name, that would be a
-/// forbidden update.
+/// Lets the API server validate the replacement before the StatefulSet is deleted. The dry run uses another name,
+/// because under the StatefulSet's own name it would be a forbidden update.
 pub(super) async fn validate_replacement(api: &Api, workload: &Workload, live: &Value) -> Result<(), ApiError> {
     if matches!(change(workload, live), Change::None | Change::Removed) {
         return Ok(());
@@ -98,6 +99,7 @@ pub(super) async fn expand_claims(api: &Api, workload: &Workload) -> Result<Vec<
     Ok(warnings)
 }
 
+/// Raises a claim to the size `wanted`. The error says why the claim keeps another size.
 async fn expand(api: &Api, name: &str, claim: &Value, wanted: &str) -> Result<(), String> {
     if bytes(wanted) < bytes(size(claim)) {
         return Err(format!("a volume cannot shrink, so only new claims get {wanted}"));
@@ -124,6 +126,7 @@ pub(super) async fn replace_templates(api: &Api, workload: &Workload, live: &Val
     }
 }
 
+/// Deletes the StatefulSet, and waits until it is gone.
 async fn delete(api: &Api, workload: &Workload, live: &Value, propagation: &str) -> Result<(), ApiError> {
     api.delete(STATEFUL_SET, &workload.name, propagation).await?;
     let is_old = |set: Value| set["metadata"]["uid"] == live["metadata"]["uid"];
@@ -146,6 +149,7 @@ fn replacement(name: &str, workload: &Workload, live: &Value) -> Value {
     set
 }
 
+/// Creates the deleted StatefulSet again, with the new claim templates.
 async fn recreate(api: &Api, workload: &Workload, live: &Value) -> Result<(), ApiError> {
     api.apply(STATEFUL_SET, &workload.name, &replacement(&workload.name, workload, live)).await?;
     // Return the fields to their owners, whose next apply would otherwise conflict.
@@ -153,6 +157,7 @@ async fn recreate(api: &Api, workload: &Workload, live: &Value) -> Result<(), Ap
     api.patch(STATEFUL_SET, &workload.name, &owners).await.map(drop)
 }
 
+/// The storage that a claim or a claim template requests, such as `10Gi`.
 fn size(claim: &Value) -> &str {
     claim["spec"]["resources"]["requests"]["storage"].as_str().unwrap_or_default()
 }
@@ -162,16 +167,29 @@ fn size(claim: &Value) -> &str {
 fn bytes(quantity: &str) -> Option<u64> {
     let number = quantity.trim_end_matches(char::is_alphabetic);
     let unit = &quantity[number.len()..];
-    let power = |units: [&str; 6], base: f64| {
-        let exponent = units.iter().position(|it| *it == unit)? + 1;
-        Some(base.powi(exponent as i32))
-    };
-    let factor = match unit {
-        "" => 1.0,
+    let total = (number.parse::<f64>().ok()? * bytes_per_unit(unit)?).round() as u64;
+    if total > 0 { Some(total) } else { None }
+}
+
+/// The factor that a quantity's suffix stands for.
+fn bytes_per_unit(unit: &str) -> Option<f64> {
+    Some(match unit {
         "m" => 0.001,
-        _ => power(["k", "M", "G", "T", "P", "E"], 1000.0).or(power(["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"], 1024.0))?,
-    };
-    Some((number.parse::<f64>().ok()? * factor).round() as u64).filter(|bytes| *bytes > 0)
+        "" => 1.0,
+        "k" => 1e3,
+        "M" => 1e6,
+        "G" => 1e9,
+        "T" => 1e12,
+        "P" => 1e15,
+        "E" => 1e18,
+        "Ki" => 1024.0,
+        "Mi" => 1024_f64.powi(2),
+        "Gi" => 1024_f64.powi(3),
+        "Ti" => 1024_f64.powi(4),
+        "Pi" => 1024_f64.powi(5),
+        "Ei" => 1024_f64.powi(6),
+        _ => return None,
+    })
 }
 
 #[cfg(test)]
