@@ -38,6 +38,7 @@ pub(crate) struct Probe {
 }
 
 impl Probe {
+    /// Runs all steps once, and records their durations and outcome. Discards an access token that the server rejects.
     pub(crate) async fn attempt(&mut self) -> Result<(), StepError> {
         let mut timer = StepTimer::new(self.timeout);
         let outcome = Box::pin(self.run_steps(&mut timer)).await;
@@ -64,6 +65,7 @@ impl Probe {
         outcome
     }
 
+    /// Builds the client's configuration from the current password, and renews the access token if that is due.
     async fn client_config(&mut self) -> Result<Config, String> {
         let password = self.read_password()?;
         let account = match &self.account {
@@ -84,12 +86,14 @@ impl Probe {
         Ok(config)
     }
 
+    /// Connects, negotiates TLS and logs in. A server with an unknown certificate is offered only SCRAM.
     async fn open_session(&mut self, config: Config, timer: &mut StepTimer) -> Result<Session, StepError> {
         let connection = timer.run(Step::Connect, self.connect()).await?;
         let mut stream = Stream::from_transport(connection, &config);
         let config = match timer.run(Step::Tls, Box::pin(self.tls.secure(&mut stream, &config))).await? {
             ServerIdentity::Verified => {
-                with_all_mechanisms(config, self.token.as_ref().map(|token| token.secret.clone()))
+                let token = self.token.as_ref().map(|token| token.secret.clone());
+                with_all_mechanisms(config, token)
             }
             ServerIdentity::Unknown => Config { mechanisms: Mechanism::ALL_SCRAM.to_vec(), ..config },
         };

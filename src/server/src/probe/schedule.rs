@@ -23,15 +23,14 @@ pub(crate) async fn run(mut probe: Probe, interval: Duration) -> Infallible {
         if outcome.is_ok() {
             working_password = Some(password.clone());
         }
-        // The probe's own account may not exist yet, and the domain may not admit it at all. Neither is an outage.
+        // A refusal is no outage until the probe's own account has logged in with this password: the account may not
+        // exist yet, or the domain may not admit it at all.
         let expects_access = probe.account.is_some() || working_password.as_ref() == Some(&password);
         let is_refused = matches!(outcome, Err(StepError { cause: Cause::Rejected(_) | Cause::Excluded(_), .. }));
         probe.metrics.set_awaiting_access(is_refused && !expects_access);
         probe.metrics.record_check(outcome.as_ref().err().map(|error| error.step));
-        match &outcome {
-            _ if last_outcome.as_ref() == Some(&outcome) => {}
-            Ok(()) => tracing::info!("the probe logged in and delivered a message"),
-            Err(error) => tracing::warn!(step = error.step.name(), cause = %error.cause, "the probe failed"),
+        if last_outcome.as_ref() != Some(&outcome) {
+            log_outcome(&outcome);
         }
         let is_rejected = matches!(outcome, Err(StepError { cause: Cause::Rejected(_), .. }));
         rejections = if is_rejected { rejections + 1 } else { 0 };
@@ -46,6 +45,13 @@ pub(crate) async fn run(mut probe: Probe, interval: Duration) -> Infallible {
                 break;
             }
         }
+    }
+}
+
+fn log_outcome(outcome: &Result<(), StepError>) {
+    match outcome {
+        Ok(()) => tracing::info!("the probe logged in and delivered a message"),
+        Err(error) => tracing::warn!(step = error.step.name(), cause = %error.cause, "the probe failed"),
     }
 }
 

@@ -5,10 +5,11 @@ use vesta_xmpp::payload::hint::Hint;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, FullJid, MessageType, StanzaType, ns};
 
-/// Gives 8 KiB of text. A value that fits into its old database page could be written even on a full volume.
+/// The storage check writes this many random numbers, which make 8 KiB of text. A smaller value could fit into its old
+/// database page, so its write would succeed even on a full volume.
 const STORED_RANDOM_NUMBERS: usize = 256;
 
-/// 128 random bits.
+/// 128 random bits, as 32 hexadecimal digits.
 pub(crate) fn random_hex() -> Result<String, String> {
     let mut bytes = [0; 16];
     aws_lc_rs::rand::fill(&mut bytes).map_err(|_| "the system provides no random numbers")?;

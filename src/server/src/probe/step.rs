@@ -40,7 +40,7 @@ impl Step {
 /// Why a step failed.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Cause {
-    /// Such failures count towards a ban of the probe's address, or a directory's lockout.
+    /// The login was rejected. Such failures count towards a ban of the probe's address, or a directory's lockout.
     #[error("the server rejects the account or its credentials: {0}")]
     Rejected(String),
     /// The domain's settings exclude the probe's network, or all of its SASL mechanisms.
@@ -91,6 +91,7 @@ impl StepTimer {
         Self { deadline: Instant::now() + timeout, durations: Default::default() }
     }
 
+    /// Runs `work` until the deadline at most, and adds its duration to that of `step`.
     pub(super) async fn run<T, E: Into<Cause>>(
         &mut self,
         step: Step,

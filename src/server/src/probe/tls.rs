@@ -36,6 +36,7 @@ pub(super) enum ServerIdentity {
 /// Trusts the system's CAs, and the certificates and CAs in files that are read for each connection.
 pub(crate) struct TlsConnector {
     files: Vec<PathBuf>,
+    /// Whether a handshake may succeed with a certificate that is not trusted.
     allows_unknown: bool,
     /// The contents of the files, newest first.
     versions: VecDeque<Certificates>,
@@ -57,7 +58,9 @@ impl TlsConnector {
             .with_custom_certificate_verifier(verifier.clone())
             .with_no_client_auth();
         request_tls(stream, config.account.domain()).await?;
-        stream.upgrade_to_tls(&config.clone().with_trust(Trust::Custom(Arc::new(tls))), false).await?;
+        let config = config.clone().with_trust(Trust::Custom(Arc::new(tls)));
+        let is_direct_tls = false;
+        stream.upgrade_to_tls(&config, is_direct_tls).await?;
         Ok(if verifier.has_verified.load(Ordering::Relaxed) {
             ServerIdentity::Verified
         } else {
@@ -65,6 +68,7 @@ impl TlsConnector {
         })
     }
 
+    /// Reads the files, and remembers their content if it has changed.
     fn reload(&mut self) -> Result<(), String> {
         let mut current = Certificates::new();
         for file in &self.files {
@@ -116,9 +120,11 @@ async fn request_tls(stream: &mut Stream, domain: &str) -> Result<(), Error> {
 #[derive(Debug)]
 struct Verifier {
     roots: RootCertStore,
+    /// Certificates that are accepted as they are, whatever their issuer and name.
     pinned: Certificates,
     allows_unknown: bool,
     algorithms: WebPkiSupportedAlgorithms,
+    /// Set during the handshake if the certificate is trusted.
     has_verified: AtomicBool,
 }
 
