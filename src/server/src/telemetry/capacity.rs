@@ -16,43 +16,55 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// The autoscaler's current target for `cpu` or `connections`, from a file that the chart mounts. 0 without an
 /// autoscaler.
 pub(crate) fn autoscaler_target(resource: &str) -> f64 {
-    let path = std::env::var("AUTOSCALER_TARGETS_DIR").map(|directory| format!("{directory}/autoscaler-{resource}"));
-    path.ok().and_then(|path| first_number(&read_file(&path)?)).unwrap_or(0.0)
+    let Ok(directory) = std::env::var("AUTOSCALER_TARGETS_DIR") else { return 0.0 };
+    let Some(text) = read_file(&format!("{directory}/autoscaler-{resource}")) else { return 0.0 };
+    first_number(&text).unwrap_or(0.0)
 }
 
-/// Never returns. As with the process metrics, a value is omitted if its file is missing.
+/// Samples all resources, and never returns. As with the process metrics, a value is omitted if its file is missing.
 pub(super) async fn sample_periodically() {
     let requested_millicores = std::env::var("AUTOSCALER_REQUEST_MILLICORES").ok().and_then(|text| first_number(&text));
     let requested_cores = requested_millicores.unwrap_or(0.0) / 1000.0;
     let workers = Handle::current().metrics().num_workers();
-    let cpu_seconds = || read_file("/proc/self/stat").and_then(|text| parse_stat(&text)).map(|stat| stat.cpu_seconds);
     loop {
-        let resident = read_file("/proc/self/status").and_then(|text| resident_bytes(&text));
-        if let Some((used, limit)) = resident.zip(memory_limit(read_file)) {
-            record("memory", used as f64, limit);
-        }
-        let before = cpu_seconds();
+        sample_memory();
+        let cpu_seconds_before = used_cpu_seconds();
         let started = Instant::now();
         sleep(INTERVAL).await;
-        if let Some((before, after)) = before.zip(cpu_seconds()) {
+        if let (Some(before), Some(after)) = (cpu_seconds_before, used_cpu_seconds()) {
             let cores = (after - before) / started.elapsed().as_secs_f64();
             record("cpu", cores, cpu_limit(read_file, workers));
+            // The autoscaler's target is a percentage of the requested cores.
             record("autoscaler_cpu", cores, requested_cores * autoscaler_target("cpu") / 100.0);
         }
-        // Older kernels list every socket, which must not block a worker.
+        // On older kernels, counting means listing every socket, which must not block a worker.
         if let Err(error) = tokio::task::spawn_blocking(sample_open_files).await {
             tracing::debug!(%error, "cannot count the open files");
         }
     }
 }
 
+/// The CPU time that this process has used since its start.
+fn used_cpu_seconds() -> Option<f64> {
+    let stat = parse_stat(&read_file("/proc/self/stat")?)?;
+    Some(stat.cpu_seconds)
+}
+
+fn sample_memory() {
+    let resident = read_file("/proc/self/status").and_then(|text| resident_bytes(&text));
+    if let (Some(used), Some(limit)) = (resident, memory_limit(read_file)) {
+        record("memory", used as f64, limit);
+    }
+}
+
 fn sample_open_files() {
     let limit = read_file("/proc/self/limits").and_then(|text| open_files_limit(&text));
-    if let Some((used, limit)) = open_file_count().zip(limit) {
+    if let (Some(used), Some(limit)) = (open_file_count(), limit) {
         record("files", used as f64, limit as f64);
     }
 }
 
+/// Reads a file by its path. Tests replace it.
 type ReadFile = fn(&str) -> Option<String>;
 
 /// A file's contents in the process's cgroup (version 2) and in each of its ancestors.
@@ -64,10 +76,11 @@ fn cgroup_files(read: ReadFile, name: &str) -> Vec<String> {
 
 /// The lowest of the machine's memory and the limits of the cgroups, of version 2 or 1.
 fn memory_limit(read: ReadFile) -> Option<f64> {
-    let machine = first_number(rest_of_line_after(&read("/proc/meminfo")?, "MemTotal:")?)? * 1024.0;
-    let limits =
-        cgroup_files(read, "memory.max").into_iter().chain(read("/sys/fs/cgroup/memory/memory.limit_in_bytes"));
-    Some(limits.filter_map(|text| first_number(&text)).fold(machine, f64::min))
+    let meminfo = read("/proc/meminfo")?;
+    let machine_bytes = first_number(rest_of_line_after(&meminfo, "MemTotal:")?)? * 1024.0;
+    let mut limits = cgroup_files(read, "memory.max");
+    limits.extend(read("/sys/fs/cgroup/memory/memory.limit_in_bytes"));
+    Some(limits.iter().filter_map(|text| first_number(text)).fold(machine_bytes, f64::min))
 }
 
 /// The lowest of the worker threads, the online cores and the cgroups' quotas.

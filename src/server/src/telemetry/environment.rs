@@ -60,29 +60,18 @@ impl ExportSettings {
         settings: &Telemetry,
         environment: impl IntoIterator<Item = (String, String)>,
     ) -> Result<Self, TelemetryError> {
-        let is_set = |(name, value): &(String, String)| name.starts_with("OTEL_") && !value.trim().is_empty();
-        let mut variables =
-            OtelVariables { values: environment.into_iter().filter(is_set).collect(), warnings: Vec::new() };
-        let invalid = |receiver: &String| TelemetryError::Receiver { receiver: receiver.clone() };
-        let configured =
-            settings.otlp.as_ref().map(|text| parse_http_url(text).ok_or_else(|| invalid(text))).transpose()?;
+        let mut variables = OtelVariables::from_environment(environment);
+        let configured = configured_endpoint(settings)?;
         let is_disabled = variables.get("OTEL_SDK_DISABLED", "true or false", parse_boolean) == Some(true);
         let [traces, metrics, logs] = ["traces", "metrics", "logs"].map(|signal| {
             let destination = variables.destination(signal, configured.as_ref(), settings.protocol);
             if is_disabled { None } else { destination }
         });
         let ratio = variables.sampling_ratio(settings.trace_ratio);
-        // Only cumulative metrics are supported, so this variable is read just to warn of any other value.
-        variables.get(
-            "OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE",
-            "cumulative",
-            choice_parser(&[("cumulative", ())]),
-        );
+        variables.warn_unless_cumulative();
         let interval = variables.get("OTEL_METRIC_EXPORT_INTERVAL", "a number of milliseconds", parse_milliseconds);
-        let [span_queue_size, log_queue_size] = ["OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_BLRP_MAX_QUEUE_SIZE"].map(|name| {
-            let size = |text: &str| text.parse().ok().filter(|size| (1..=QUEUE_SIZE_MAX).contains(size));
-            variables.get(name, "a number from 1 to 1048576", size).unwrap_or(DEFAULT_QUEUE_SIZE)
-        });
+        let span_queue_size = variables.queue_size("OTEL_BSP_MAX_QUEUE_SIZE");
+        let log_queue_size = variables.queue_size("OTEL_BLRP_MAX_QUEUE_SIZE");
         variables.warnings.sort();
         variables.warnings.dedup();
         Ok(Self {
@@ -103,12 +92,40 @@ impl ExportSettings {
     }
 }
 
+/// The URL in `telemetry.otlp`, if that key is set.
+fn configured_endpoint(settings: &Telemetry) -> Result<Option<Url>, TelemetryError> {
+    let Some(receiver) = &settings.otlp else { return Ok(None) };
+    let url = parse_http_url(receiver).ok_or_else(|| TelemetryError::Receiver { receiver: receiver.clone() })?;
+    Ok(Some(url))
+}
+
+/// The value of `OTEL_<SIGNAL>_EXPORTER`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ExporterChoice {
+    Otlp,
+    Disabled,
+}
+
+/// The endpoints that the variables give one signal.
+struct EndpointVariables {
+    /// From `OTEL_EXPORTER_OTLP_<SIGNAL>_ENDPOINT`.
+    per_signal: Option<Url>,
+    /// From `OTEL_EXPORTER_OTLP_ENDPOINT`.
+    general: Option<Url>,
+}
+
+/// The `OTEL_*` variables that are set, and the warnings about those that were read and found invalid.
 struct OtelVariables {
     values: HashMap<String, String>,
     warnings: Vec<String>,
 }
 
 impl OtelVariables {
+    fn from_environment(environment: impl IntoIterator<Item = (String, String)>) -> Self {
+        let is_set = |(name, value): &(String, String)| name.starts_with("OTEL_") && !value.trim().is_empty();
+        Self { values: environment.into_iter().filter(is_set).collect(), warnings: Vec::new() }
+    }
+
     /// Parses a variable, or records a warning if it is invalid. The warning omits the value, which may be a secret.
     fn get<T>(&mut self, name: &str, expected: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
         let value = parse(self.values.get(name)?.trim());
@@ -131,6 +148,7 @@ impl OtelVariables {
             .or_else(|| self.get(&format!("OTEL_EXPORTER_OTLP_{option}"), expected, &parse))
     }
 
+    /// The endpoint and connection options of one signal, or `None` if it is not exported.
     fn destination(
         &mut self,
         signal: &str,
@@ -140,27 +158,24 @@ impl OtelVariables {
         let (url, protocol) = self.endpoint(signal, configured, protocol)?;
         let mut path = |option| self.exporter_option(signal, option, "a path", |text| Some(PathBuf::from(text)));
         let ca_file = path("CERTIFICATE");
-        let client_certificate_and_key = path("CLIENT_CERTIFICATE").zip(path("CLIENT_KEY"));
+        let certificate = path("CLIENT_CERTIFICATE");
+        let key = path("CLIENT_KEY");
+        let headers = self.exporter_option(signal, "HEADERS", "name=value,name=value", Headers::from_variable);
+        let timeout = self.exporter_option(signal, "TIMEOUT", "a number of milliseconds", parse_milliseconds);
+        let parse_is_gzip = choice_parser(&[("gzip", true), ("none", false)]);
+        let is_gzip = self.exporter_option(signal, "COMPRESSION", "gzip or none", parse_is_gzip);
         Some(Destination {
             url,
             protocol,
-            headers: self
-                .exporter_option(signal, "HEADERS", "name=value,name=value", Headers::from_variable)
-                .unwrap_or_default(),
-            timeout: self
-                .exporter_option(signal, "TIMEOUT", "a number of milliseconds", parse_milliseconds)
-                .unwrap_or(DEFAULT_TIMEOUT),
-            gzip: self.exporter_option(
-                signal,
-                "COMPRESSION",
-                "gzip or none",
-                choice_parser(&[("gzip", true), ("none", false)]),
-            ) == Some(true),
+            headers: headers.unwrap_or_default(),
+            timeout: timeout.unwrap_or(DEFAULT_TIMEOUT),
+            gzip: is_gzip.unwrap_or(false),
             ca_file,
-            client_certificate_and_key,
+            client_certificate_and_key: certificate.zip(key),
         })
     }
 
+    /// The URL and protocol of one signal, or `None` if it is not exported. `configured` and `protocol` are the file's.
     fn endpoint(
         &mut self,
         signal: &str,
@@ -168,38 +183,25 @@ impl OtelVariables {
         protocol: Option<OtlpProtocol>,
     ) -> Option<(Url, OtlpProtocol)> {
         use OtlpProtocol::{Grpc, Http};
-        let signal_uppercase = signal.to_uppercase();
-        let exporter = self.get(
-            &format!("OTEL_{signal_uppercase}_EXPORTER"),
-            "otlp or none",
-            choice_parser(&[("otlp", true), ("none", false)]),
-        );
+        let exporters = choice_parser(&[("otlp", ExporterChoice::Otlp), ("none", ExporterChoice::Disabled)]);
+        let exporter = self.get(&format!("OTEL_{}_EXPORTER", signal.to_uppercase()), "otlp or none", exporters);
         let protocols = choice_parser(&[("grpc", Grpc), ("http/protobuf", Http)]);
         let protocol = self.exporter_option(signal, "PROTOCOL", "grpc or http/protobuf", protocols).or(protocol);
-        let scheme = if self.exporter_option(signal, "INSECURE", "true or false", parse_boolean) == Some(true) {
-            "http"
-        } else {
-            "https"
-        };
-        let url = |text: &str| {
-            if text.contains("://") { parse_http_url(text) } else { parse_http_url(&format!("{scheme}://{text}")) }
-        };
-        let per_signal =
-            self.get(&format!("OTEL_EXPORTER_OTLP_{signal_uppercase}_ENDPOINT"), "an http or https URL", url);
-        let general = self.get("OTEL_EXPORTER_OTLP_ENDPOINT", "an http or https URL", url);
+        let EndpointVariables { per_signal, general } = self.endpoint_variables(signal);
+        if exporter == Some(ExporterChoice::Disabled) {
+            return None;
+        }
         // A signal's own endpoint is used as it is. A general one still needs the signal's path.
         let has_path = per_signal.is_some();
-        // The default protocol is gRPC for an endpoint from `telemetry.otlp`, and HTTP for one from the `OTEL_*`
-        // variables.
-        // `exporter` is `Some(true)` for `otlp`, `Some(false)` for `none`, and `None` if the variable is unset.
-        let (mut url, default_protocol) = match (exporter, per_signal.or(general), configured) {
-            (Some(false), ..) | (None, None, None) => return None,
-            (_, Some(url), _) => (url, Http),
-            (_, None, Some(url)) => (url.clone(), Grpc),
-            (Some(true), None, None) => {
-                let port = if protocol == Some(Grpc) { GRPC_PORT } else { HTTP_PORT };
-                (parse_http_url(&format!("http://localhost:{port}"))?, Http)
-            }
+        let (mut url, default_protocol) = if let Some(url) = per_signal.or(general) {
+            (url, Http)
+        } else if let Some(url) = configured {
+            (url.clone(), Grpc)
+        } else if exporter == Some(ExporterChoice::Otlp) {
+            let port = if protocol == Some(Grpc) { GRPC_PORT } else { HTTP_PORT };
+            (parse_http_url(&format!("http://localhost:{port}"))?, Http)
+        } else {
+            return None;
         };
         let protocol = protocol.unwrap_or(match url.port() {
             Some(GRPC_PORT) => Grpc,
@@ -212,17 +214,63 @@ impl OtelVariables {
         Some((url, protocol))
     }
 
+    /// Reads the endpoint variables of one signal. The option `INSECURE` chooses the scheme of a value without one.
+    fn endpoint_variables(&mut self, signal: &str) -> EndpointVariables {
+        let is_insecure = self.exporter_option(signal, "INSECURE", "true or false", parse_boolean) == Some(true);
+        let scheme = if is_insecure { "http" } else { "https" };
+        let parse = |text: &str| {
+            if text.contains("://") { parse_http_url(text) } else { parse_http_url(&format!("{scheme}://{text}")) }
+        };
+        let per_signal_name = format!("OTEL_EXPORTER_OTLP_{}_ENDPOINT", signal.to_uppercase());
+        EndpointVariables {
+            per_signal: self.get(&per_signal_name, "an http or https URL", parse),
+            general: self.get("OTEL_EXPORTER_OTLP_ENDPOINT", "an http or https URL", parse),
+        }
+    }
+
     /// The sampling ratio, or `None` if no span is to be exported.
     fn sampling_ratio(&mut self, configured: f64) -> Option<f64> {
-        let fraction = |text: &str| text.parse().ok().filter(|ratio| (0.0..=1.0).contains(ratio));
+        let fraction = |text: &str| text.parse::<f64>().ok().filter(|ratio| (0.0..=1.0).contains(ratio));
         let argument = self.get("OTEL_TRACES_SAMPLER_ARG", "a number from 0 to 1", fraction);
-        let samplers = [("always_on", Some(1.0)), ("always_off", None), ("traceidratio", argument.or(Some(1.0)))];
-        let sampler = |text: &str| choice_parser(&samplers)(text.to_lowercase().trim_start_matches("parentbased_"));
         let expected = "always_on, always_off or traceidratio, with or without parentbased_";
-        self.get("OTEL_TRACES_SAMPLER", expected, sampler).unwrap_or(argument.or(Some(configured)))
+        match self.get("OTEL_TRACES_SAMPLER", expected, parse_sampler) {
+            Some(SamplerChoice::AlwaysOn) => Some(1.0),
+            Some(SamplerChoice::AlwaysOff) => None,
+            Some(SamplerChoice::TraceIdRatio) => Some(argument.unwrap_or(1.0)),
+            None => Some(argument.unwrap_or(configured)),
+        }
+    }
+
+    /// Records a warning if the variables ask for other than cumulative metrics, the only kind that Vesta exports.
+    fn warn_unless_cumulative(&mut self) {
+        let accept_cumulative = choice_parser(&[("cumulative", ())]);
+        self.get("OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE", "cumulative", accept_cumulative);
+    }
+
+    /// The queue size in the variable `name`, or the default.
+    fn queue_size(&mut self, name: &str) -> usize {
+        let parse = |text: &str| text.parse().ok().filter(|size| (1..=QUEUE_SIZE_MAX).contains(size));
+        self.get(name, "a number from 1 to 1048576", parse).unwrap_or(DEFAULT_QUEUE_SIZE)
     }
 }
 
+/// The value of `OTEL_TRACES_SAMPLER`.
+enum SamplerChoice {
+    AlwaysOn,
+    AlwaysOff,
+    TraceIdRatio,
+}
+
+fn parse_sampler(text: &str) -> Option<SamplerChoice> {
+    match text.to_lowercase().trim_start_matches("parentbased_") {
+        "always_on" => Some(SamplerChoice::AlwaysOn),
+        "always_off" => Some(SamplerChoice::AlwaysOff),
+        "traceidratio" => Some(SamplerChoice::TraceIdRatio),
+        _ => None,
+    }
+}
+
+/// A parser that maps each name in `choices`, in any letter case, to its value.
 fn choice_parser<T: Copy>(choices: &[(&str, T)]) -> impl Fn(&str) -> Option<T> {
     |text| choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(text)).map(|(_, value)| *value)
 }

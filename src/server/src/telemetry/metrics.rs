@@ -148,7 +148,8 @@ fn substitute_baselines(families: &mut [prometheus::MetricFamily], reading: &mut
     for family in families {
         for metric in &mut family.metric {
             let labels = Vec::from_iter(metric.label.iter().map(|label| (&label.name, &label.value)));
-            if reading.add(&family.name, labels, previous) && has_events(metric) {
+            let is_new_series = reading.add(&family.name, labels, previous);
+            if is_new_series && has_events(metric) {
                 set_to_zero(metric);
                 metric.timestamp_ms = previous.unix_millis() as i64;
                 has_baselines = true;
@@ -158,6 +159,7 @@ fn substitute_baselines(families: &mut [prometheus::MetricFamily], reading: &mut
     has_baselines
 }
 
+/// Whether the series is a counter or histogram that has counted anything.
 fn has_events(metric: &prometheus::Metric) -> bool {
     metric.counter.as_ref().is_some_and(|it| it.value > 0.0)
         || metric.histogram.as_ref().is_some_and(|it| it.sample_count > 0)

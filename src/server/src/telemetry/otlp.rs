@@ -35,6 +35,7 @@ use super::{BoxedLayer, TelemetryError, logs as log_lines};
 use crate::config::node::{Roles, node_name};
 use crate::config::{Settings, secrets};
 
+/// The libraries that the export itself uses. Their log events are not exported.
 const EXPORT_LIBRARIES: [&str; 7] = ["h2", "hyper", "opentelemetry", "reqwest", "rustls", "tonic", "tower"];
 
 /// Builds one of the SDK's exporters on a [`Connection`]. Their builders have the same methods, but no common trait.
@@ -93,11 +94,17 @@ impl OtlpExporters {
         };
         let traces = connect("traces", &export.traces, export.span_queue_size)?;
         let logs = connect("logs", &export.logs, export.log_queue_size)?;
+        let span_provider = match traces {
+            Some((connection, signal)) => Some(tracer_provider(&connection, signal, &resource, export)?),
+            None => None,
+        };
+        let log_provider = match logs {
+            Some((connection, signal)) => Some(logger_provider(&connection, signal, &resource)?),
+            None => None,
+        };
         Ok(Some(Self {
-            spans: traces
-                .map(|(connection, signal)| tracer_provider(&connection, signal, &resource, export))
-                .transpose()?,
-            logs: logs.map(|(connection, signal)| logger_provider(&connection, signal, &resource)).transpose()?,
+            spans: span_provider,
+            logs: log_provider,
             // Metrics are not queued, so their queue limit is unused.
             metrics: connect("metrics", &export.metrics, 0)?,
             metrics_interval: export.metrics_interval,
@@ -146,13 +153,14 @@ impl OtlpExporters {
         self.stop.cancel();
         self.tasks.close();
         let Self { spans, logs, tasks, .. } = self;
-        let (metrics, spans, logs) = tokio::join!(
+        let (metrics_flush, spans_flush, logs_flush) = tokio::join!(
             tokio::time::timeout(timeout, tasks.wait()),
             // The providers' shutdown calls block until their export threads end.
             tokio::task::spawn_blocking(move || spans.map_or(Ok(()), |spans| spans.shutdown_with_timeout(timeout))),
             tokio::task::spawn_blocking(move || logs.map_or(Ok(()), |logs| logs.shutdown_with_timeout(timeout))),
         );
-        if metrics.is_err() || !matches!((spans, logs), (Ok(Ok(())), Ok(Ok(())))) {
+        let is_flushed = metrics_flush.is_ok() && matches!(spans_flush, Ok(Ok(()))) && matches!(logs_flush, Ok(Ok(())));
+        if !is_flushed {
             tracing::warn!("exiting before all telemetry was exported; check that the OTLP receiver is reachable");
         }
     }

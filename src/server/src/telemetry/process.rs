@@ -43,23 +43,29 @@ impl Collector for ProcessCollector {
         let limit = read_file("/proc/self/limits").and_then(|text| open_files_limit(&text));
         encode_gauge(encoder, "process_max_fds", "Limit on open files and sockets.", limit)?;
         if let Some(stat) = read_file("/proc/self/stat").and_then(|text| parse_stat(&text)) {
-            encode_counter(encoder, "process_cpu_seconds", "CPU time used.", stat.cpu_seconds)?;
-            let start_time = read_file("/proc/stat")
-                .and_then(|text| boot_time(&text))
-                .map(|booted_at| booted_at + stat.start_time_seconds);
-            encode_gauge(
-                encoder,
-                "process_start_time_seconds",
-                "Start time of the process, in seconds since 1970.",
-                start_time,
-            )?;
-            let age = read_file("/proc/uptime")
-                .and_then(|text| first_number(&text))
-                .map(|uptime| uptime - stat.start_time_seconds);
-            encode_gauge(encoder, "process_uptime_seconds", "Time since the process started.", age)?;
+            encode_times(encoder, &stat)?;
         }
-        self.runtime.as_ref().map_or(Ok(()), |runtime| encode_runtime(encoder, runtime))
+        if let Some(runtime) = &self.runtime {
+            encode_runtime(encoder, runtime)?;
+        }
+        Ok(())
     }
+}
+
+/// Encodes the process's CPU time, start time and age.
+fn encode_times(encoder: &mut DescriptorEncoder<'_>, stat: &ProcStat) -> fmt::Result {
+    encode_counter(encoder, "process_cpu_seconds", "CPU time used.", stat.cpu_seconds)?;
+    let booted_at = read_file("/proc/stat").and_then(|text| boot_time(&text));
+    let start_time = booted_at.map(|booted_at| booted_at + stat.start_time_seconds);
+    encode_gauge(
+        encoder,
+        "process_start_time_seconds",
+        "Start time of the process, in seconds since 1970.",
+        start_time,
+    )?;
+    let machine_uptime = read_file("/proc/uptime").and_then(|text| first_number(&text));
+    let age = machine_uptime.map(|uptime| uptime - stat.start_time_seconds);
+    encode_gauge(encoder, "process_uptime_seconds", "Time since the process started.", age)
 }
 
 fn encode_runtime(encoder: &mut DescriptorEncoder<'_>, runtime: &RuntimeMetrics) -> fmt::Result {
@@ -122,8 +128,10 @@ pub(super) fn parse_stat(stat: &str) -> Option<ProcStat> {
 
     let (_, after_name) = stat.rsplit_once(')')?;
     let fields: Vec<&str> = after_name.split_whitespace().collect();
-    let seconds =
-        |field: usize| Some(fields.get(field - FIRST_FIELD_AFTER_NAME)?.parse::<u64>().ok()? as f64 / TICKS_PER_SECOND);
+    let seconds = |field: usize| {
+        let ticks: u64 = fields.get(field - FIRST_FIELD_AFTER_NAME)?.parse().ok()?;
+        Some(ticks as f64 / TICKS_PER_SECOND)
+    };
     Some(ProcStat {
         cpu_seconds: seconds(USER_TIME)? + seconds(SYSTEM_TIME)?,
         start_time_seconds: seconds(START_TIME)?,

@@ -26,6 +26,7 @@ thread_local! {
     static IS_ADMITTED: Cell<bool> = const { Cell::new(true) };
 }
 
+/// The lines that one call site has logged and suppressed in this interval.
 #[derive(Debug, Default)]
 struct Site {
     logged: Vec<String>,
@@ -38,6 +39,7 @@ struct Site {
 pub(super) struct RepeatLimiter(Arc<Mutex<HashMap<Identifier, Site>>>);
 
 impl RepeatLimiter {
+    /// Records the event, and returns whether it may be logged.
     fn admit(&self, event: &Event<'_>) -> bool {
         let text = event_text(event);
         let mut sites = self.0.lock();
@@ -73,8 +75,8 @@ impl RepeatLimiter {
     }
 }
 
-/// The filter of one log output. A global filter that rejects an event would leave the per-layer filters in a stale
-/// state.
+/// Applies the limit to one log output. Each output has its own filter, because a global filter that rejects an event
+/// would leave the per-layer filters of `tracing-subscriber` in a stale state.
 pub(super) enum RepeatFilter {
     /// The first output asks the limiter.
     Decide(RepeatLimiter),
@@ -87,8 +89,8 @@ impl Filter<Registry> for RepeatFilter {
         true
     }
 
-    /// `tracing-subscriber` lets `event_enabled` reject an event only after a call to `enabled`, which
-    /// `Interest::always` skips.
+    /// Answers `sometimes` for warnings and errors. `tracing-subscriber` lets `event_enabled` reject an event only
+    /// after a call to `enabled`, and `Interest::always` would skip that call.
     fn callsite_enabled(&self, metadata: &'static Metadata<'static>) -> Interest {
         if *metadata.level() > Level::WARN { Interest::always() } else { Interest::sometimes() }
     }

@@ -23,6 +23,7 @@ impl SharedProcessor {
         Self(Arc::new(processor))
     }
 
+    /// Converts a finished span to the SDK's form, and queues it for export.
     pub(super) fn export(&self, span: FinishedSpan) {
         let time = |micros| UNIX_EPOCH + Duration::from_micros(micros);
         let attribute = |(key, value): (&'static str, AttributeValue)| match value {
@@ -32,8 +33,9 @@ impl SharedProcessor {
         let error_type = span.error.map(|error| ("error.type", AttributeValue::Text(error)));
         let trace_id = span.trace_id.into();
         let span_id = span.span_id.into();
+        let is_remote = false;
         self.on_end(SpanData {
-            span_context: SpanContext::new(trace_id, span_id, TraceFlags::SAMPLED, false, TraceState::NONE),
+            span_context: SpanContext::new(trace_id, span_id, TraceFlags::SAMPLED, is_remote, TraceState::NONE),
             parent_span_id: span.parent_id.map_or(SpanId::INVALID, SpanId::from),
             parent_span_is_remote: false,
             span_kind: if span.parent_id.is_none() { SpanKind::Server } else { SpanKind::Internal },

@@ -13,7 +13,7 @@ use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder, WorkerGuar
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::fmt::writer::MakeWriterExt;
 
-/// The maximum number of queued lines (P7). Further lines are dropped and counted.
+/// The maximum number of queued lines. Further lines are dropped and counted.
 const QUEUED_LINES_MAX: usize = 8_192;
 
 static IS_QUIET: AtomicBool = AtomicBool::new(false);
@@ -35,9 +35,13 @@ pub(super) fn non_blocking_writer(
     dropped: Counter,
 ) -> (impl for<'writer> MakeWriter<'writer> + Send + Sync, WorkerGuard) {
     let (queue, guard) = QueuedWriter::new(io::stderr(), dropped);
-    (io::stderr.with_max_level(Level::ERROR).or_else(move || queue.clone()).with_filter(is_shown), guard)
+    // Errors go straight to stderr, and all other lines through the queue.
+    let errors = io::stderr.with_max_level(Level::ERROR);
+    let all_lines = errors.or_else(move || queue.clone());
+    (all_lines.with_filter(is_shown), guard)
 }
 
+/// Passes lines to the writing thread, and counts those that a full queue drops.
 #[derive(Clone)]
 struct QueuedWriter {
     lines: NonBlocking,
@@ -56,6 +60,7 @@ impl Write for QueuedWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let written = self.lines.write(line);
         let dropped = self.lines.error_counter().dropped_lines() as u64;
+        // The queue reports a running total, so the metric is raised to it.
         self.dropped_lines.inner().fetch_max(dropped, Ordering::Relaxed);
         written
     }

@@ -73,15 +73,29 @@ impl Connection {
     /// Sends a metrics export request directly, because the SDK's metrics exporter accepts only the SDK's own
     /// instruments.
     pub(super) async fn export_metrics(&self, request: ExportMetricsServiceRequest) -> Result<(), HttpError> {
-        let Destination { url, gzip, .. } = &self.destination;
-        if let Transport::Grpc(channel) = &self.transport {
-            // The Collector compresses its response like the request.
-            let client = MetricsServiceClient::with_interceptor(channel.clone(), self.clone())
-                .accept_compressed(CompressionEncoding::Gzip);
-            let mut client = if *gzip { client.send_compressed(CompressionEncoding::Gzip) } else { client };
-            client.export(request).await?;
-            return Ok(());
+        match &self.transport {
+            Transport::Grpc(channel) => self.export_metrics_over_grpc(channel.clone(), request).await,
+            Transport::Http(_) => self.export_metrics_over_http(request).await,
         }
+    }
+
+    async fn export_metrics_over_grpc(
+        &self,
+        channel: Channel,
+        request: ExportMetricsServiceRequest,
+    ) -> Result<(), HttpError> {
+        // The Collector compresses its response like the request.
+        let mut client =
+            MetricsServiceClient::with_interceptor(channel, self.clone()).accept_compressed(CompressionEncoding::Gzip);
+        if self.destination.gzip {
+            client = client.send_compressed(CompressionEncoding::Gzip);
+        }
+        client.export(request).await?;
+        Ok(())
+    }
+
+    async fn export_metrics_over_http(&self, request: ExportMetricsServiceRequest) -> Result<(), HttpError> {
+        let Destination { url, gzip, .. } = &self.destination;
         let mut post = http::Request::post(url.as_str()).header(CONTENT_TYPE, "application/x-protobuf");
         let mut body = request.encode_to_vec();
         if *gzip {
@@ -111,8 +125,8 @@ impl HttpClient for Connection {
         let mut headers = MetadataMap::from_headers(head.headers);
         self.add_headers(&mut headers);
         let request = client.post(self.destination.url.clone()).headers(headers.into_headers()).body(body);
-        let response = AbortOnDropHandle::new(self.runtime.spawn(async { request.send().await })).await?;
-        let response = response.map_err(|error| format_with_causes(&error.without_url()))?;
+        let sending = AbortOnDropHandle::new(self.runtime.spawn(async { request.send().await }));
+        let response = sending.await?.map_err(|error| format_with_causes(&error.without_url()))?;
         let mut empty_response = http::Response::new(Bytes::new());
         *empty_response.status_mut() = response.status();
         *empty_response.headers_mut() = response.headers().clone();
@@ -151,8 +165,8 @@ fn http_client(destination: &Destination) -> Result<reqwest::Client, HttpError> 
         builder = builder.tls_certs_only(reqwest::Certificate::from_pem_bundle(&read_file(ca)?)?);
     }
     if let Some((certificate, key)) = &destination.client_certificate_and_key {
-        builder =
-            builder.identity(reqwest::Identity::from_pem(&[read_file(certificate)?, read_file(key)?].join(&b'\n'))?);
+        let pem = [read_file(certificate)?, read_file(key)?].join(&b'\n');
+        builder = builder.identity(reqwest::Identity::from_pem(&pem)?);
     }
     Ok(builder.build()?)
 }
