@@ -143,21 +143,24 @@ impl From<sqlx::Error> for DatabaseFault {
             | sqlx::Error::BeginFailed => DatabaseFault::Unavailable(reason),
             sqlx::Error::Tls(tls) => DatabaseFault::Refused(format!("TLS error: {tls}")),
             sqlx::Error::Configuration(_) => DatabaseFault::Refused(reason),
-            sqlx::Error::Database(database) => match database.code() {
-                Some(code) if code == TLS_HANDSHAKE_FAILED || code == TLS_SETTINGS_UNUSABLE => {
-                    DatabaseFault::Refused(format!("TLS error: {}", database.message()))
-                }
-                Some(_) if database.try_downcast_ref().is_some_and(is_worker_failure) => {
-                    // The further lines are libpq's general advice.
-                    let cause = database.message().lines().next().unwrap_or_default();
-                    DatabaseFault::Contended(format!("a Citus worker has failed: {cause}"))
-                }
-                Some(code) => fault_from_code(&code, reason),
-                None => DatabaseFault::Broken(reason),
-            },
+            sqlx::Error::Database(database) => fault_from_server_error(database.as_ref(), reason),
             _ => DatabaseFault::Broken(reason),
         }
     }
+}
+
+/// Classifies an error that the database server or the TLS tunnel has reported.
+fn fault_from_server_error(error: &(dyn sqlx::error::DatabaseError + 'static), reason: String) -> DatabaseFault {
+    let Some(code) = error.code() else { return DatabaseFault::Broken(reason) };
+    if code == TLS_HANDSHAKE_FAILED || code == TLS_SETTINGS_UNUSABLE {
+        return DatabaseFault::Refused(format!("TLS error: {}", error.message()));
+    }
+    if error.try_downcast_ref().is_some_and(is_worker_failure) {
+        // The further lines are libpq's general advice.
+        let cause = error.message().lines().next().unwrap_or_default();
+        return DatabaseFault::Contended(format!("a Citus worker has failed: {cause}"));
+    }
+    fault_from_code(&code, reason)
 }
 
 /// PostgreSQL's error codes (appendix A of its manual). The first two characters of a code are its class.

@@ -31,6 +31,7 @@ label_set! {
     struct ConnectionLabel { state: &'static str = ["used", "idle"] }
 }
 
+/// The metrics, which the help texts in the `register` functions below describe.
 #[derive(Default)]
 pub(crate) struct Metrics {
     pub(crate) database_up: Gauge,
@@ -71,6 +72,8 @@ impl Metrics {
         self.messages.get_or_create(&MessageLabel { kind: "offline" }).inc_by(offline as u64);
     }
 
+    /// `counts` has the numbers of workers that are reached directly, that are reached through the coordinator, and
+    /// whose direct connection has failed.
     pub(crate) fn record_workers(&self, counts: [usize; 3]) {
         for (route, count) in ["direct", "coordinator", "failed"].into_iter().zip(counts) {
             self.workers.get_or_create(&RouteLabel { route }).set(count as i64);
@@ -108,11 +111,25 @@ impl Metrics {
 pub fn register(registry: &mut Registry) {
     let metrics = &*METRICS;
     let registry = registry.sub_registry_with_prefix("vesta_database");
+    register_partitions(registry, metrics);
+    register_operations(registry, metrics);
+    register_workers(registry, metrics);
+    let help = "Messages written for the archive or for offline delivery. A message can count as both";
+    registry.register("stored_messages", help, metrics.messages.clone());
+    register_connections(registry, metrics);
+}
+
+/// Registers the metrics of the archive's partitions.
+fn register_partitions(registry: &mut Registry, metrics: &Metrics) {
     registry.register("archive_partitions", "Partitions of the archive. 0 on SQLite", metrics.partitions.clone());
     let help = "Expired partitions of the archive that this router has dropped";
     registry.register("archive_partitions_dropped", help, metrics.dropped_partitions.clone());
     let help = "Time since any node last maintained the archive's partitions successfully. 0 on SQLite";
     registry.register("archive_maintenance_age_seconds", help, metrics.maintenance_age.clone());
+}
+
+/// Registers the metrics of health checks, reads and writes.
+fn register_operations(registry: &mut Registry, metrics: &Metrics) {
     registry.register(
         "up",
         "1 if the database answered the last health check and accepts writes, 0 if not",
@@ -129,6 +146,10 @@ pub fn register(registry: &mut Registry) {
         metrics.sqlite_steps.clone(),
     );
     registry.register("batched_reads", "Reads of the kinds that can share a statement", metrics.batched_reads.clone());
+}
+
+/// Registers the metrics of Citus workers.
+fn register_workers(registry: &mut Registry, metrics: &Metrics) {
     let help = "Transactions committed on Citus workers. Each uses exactly one worker";
     registry.register("worker_transactions", help, metrics.worker_transactions.clone());
     let help = "Transactions on Citus workers that have bypassed the coordinator";
@@ -140,8 +161,10 @@ pub fn register(registry: &mut Registry) {
     );
     let help = "Times that a Citus worker was found to have lost committed messages";
     registry.register("worker_rollbacks", help, metrics.worker_rollbacks.clone());
-    let help = "Messages written for the archive or for offline delivery. A message can count as both";
-    registry.register("stored_messages", help, metrics.messages.clone());
+}
+
+/// Registers the metrics of the primary, the replicas and the read pool.
+fn register_connections(registry: &mut Registry, metrics: &Metrics) {
     registry.register("primary_changes", "Moves to another host of `storage.url`", metrics.primary_changes.clone());
     registry.register("replicas", "Hosts of `storage.replica_url`, by state", metrics.replicas.clone());
     let help = "Reads that were meant for a replica, by the server that they went to";
