@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use percent_encoding::percent_decode_str;
 
+const INVALID_IPV6: &str = "invalid IPv6 address";
 const INVALID_PORT: &str = "invalid port number (in a password, write / as %2F)";
 
 /// One entry of a URL's list of hosts. Missing parts have their defaults.
@@ -36,7 +37,7 @@ impl AddressLists {
         Ok(Self { hosts: hosts.join(","), ips: String::new(), ports: ports.join(",") })
     }
 
-    /// Returns at least one address. A single port applies to all hosts.
+    /// Combines the three lists by position, into at least one address. A single port applies to all hosts.
     pub fn pair(&self) -> Result<Vec<Address>, String> {
         let hosts = parse_list::<String>(&self.hosts, "invalid host")?;
         let ips = parse_list(&self.ips, "hostaddr must list IP addresses")?;
@@ -48,25 +49,36 @@ impl AddressLists {
         if ports.len() > 1 && ports.len() != count {
             return Err(format!("it has {} ports for {count} hosts; give one port, or one for each host", ports.len()));
         }
-        let address = |index: usize| Address {
-            host: hosts.get(index).cloned().flatten(),
-            ip: ips.get(index).copied().flatten(),
-            port: ports.get(index).or(ports.first()).copied().flatten(),
-        };
-        Ok((0..count).map(address).collect())
+        let mut addresses = Vec::new();
+        for index in 0..count {
+            let port_index = if ports.len() == 1 { 0 } else { index };
+            addresses.push(Address {
+                host: item_at(&hosts, index),
+                ip: item_at(&ips, index),
+                port: item_at(&ports, port_index),
+            });
+        }
+        Ok(addresses)
     }
 }
 
+/// The item at `index`. `None` if it is empty, or if the list is too short.
+fn item_at<T: Clone>(list: &[Option<T>], index: usize) -> Option<T> {
+    list.get(index)?.clone()
+}
+
+/// Splits `host:port` or `[IPv6]:port` into the host and the port. A missing port is empty.
 fn split_port(entry: &str) -> Result<(&str, &str), &'static str> {
     let Some(bracketed) = entry.strip_prefix('[') else { return Ok(entry.split_once(':').unwrap_or((entry, ""))) };
-    match bracketed.split_once(']').filter(|(host, _)| host.parse::<Ipv6Addr>().is_ok()) {
-        Some((host, "")) => Ok((host, "")),
-        Some((host, rest)) => Ok((host, rest.strip_prefix(':').ok_or(INVALID_PORT)?)),
-        None => Err("invalid IPv6 address"),
+    let (host, rest) = bracketed.split_once(']').ok_or(INVALID_IPV6)?;
+    if host.parse::<Ipv6Addr>().is_err() {
+        return Err(INVALID_IPV6);
     }
+    let port = if rest.is_empty() { "" } else { rest.strip_prefix(':').ok_or(INVALID_PORT)? };
+    Ok((host, port))
 }
 
-/// An empty item is `None`.
+/// Parses a comma-separated list. An empty item is `None`.
 fn parse_list<T: std::str::FromStr>(list: &str, error: &'static str) -> Result<Vec<Option<T>>, &'static str> {
     if list.is_empty() {
         return Ok(Vec::new());

@@ -58,10 +58,7 @@ pub(super) async fn request_password(client: &mut UnixStream) -> io::Result<Secr
 pub(super) async fn authenticate(server: &mut TlsStream<TcpStream>, password: Secret) -> Result<(), Failure> {
     let offer = read_step(server, Step::Sasl).await?;
     let mechanisms = Vec::from_iter(String::from_utf8_lossy(&offer).split('\0').map(str::to_owned));
-    let (_socket, tls) = server.get_ref();
-    let hash = tls.peer_certificates().and_then(|chain| certificate_hash(chain.first()?));
-    let hash = hash.ok_or_else(|| refusal("the server's certificate is not signed with RSA or ECDSA and SHA-2"))?;
-    let bindings = ChannelBindings { tls_exporter: None, tls_server_end_point: Some(hash) };
+    let bindings = bindings_of(server)?;
     let input =
         SelectionInput { mechanisms: &mechanisms, binding_types: None, bindings: &bindings, allowed: &[MECHANISM] };
     let choice = select_mechanism(&input).ok_or_else(|| refusal(NOT_OFFERED))?;
@@ -71,15 +68,26 @@ pub(super) async fn authenticate(server: &mut TlsStream<TcpStream>, password: Se
     // The server takes the user's name from the start-up message.
     let credentials = Credentials { username: String::new(), password };
     let (mut exchange, client_first) = Exchange::start(&choice, &credentials, &bindings, encode_base64(&nonce));
+    // `SASLInitialResponse` holds the name of the mechanism, a NUL, and the first message with its length.
     let length = (client_first.len() as u32).to_be_bytes();
     let initial_response = [MECHANISM.name().as_bytes(), b"\0", &length, &client_first].concat();
     message::write(server, PASSWORD, &initial_response).await?;
 
     let challenge = read_step(server, Step::SaslContinue).await?;
+    // Deriving the key from the password takes thousands of hash iterations, which must not block a worker.
     let hashing = tokio::task::spawn_blocking(move || (exchange.handle_challenge(&challenge), exchange));
     let (proof, mut exchange) = hashing.await.map_err(io::Error::other)?;
     message::write(server, PASSWORD, &proof.map_err(refusal)?).await?;
-    exchange.verify_success(&read_step(server, Step::SaslFinal).await?).map_err(refusal)
+    let server_proof = read_step(server, Step::SaslFinal).await?;
+    exchange.verify_success(&server_proof).map_err(refusal)
+}
+
+/// The channel binding of this connection, which is a hash of the server's certificate.
+fn bindings_of(server: &TlsStream<TcpStream>) -> Result<ChannelBindings, Failure> {
+    let (_socket, tls) = server.get_ref();
+    let hash = tls.peer_certificates().and_then(|chain| certificate_hash(chain.first()?));
+    let hash = hash.ok_or_else(|| refusal("the server's certificate is not signed with RSA or ECDSA and SHA-2"))?;
+    Ok(ChannelBindings { tls_exporter: None, tls_server_end_point: Some(hash) })
 }
 
 /// Reads the data of the expected step. Any other step, such as an early success, is refused.

@@ -20,15 +20,21 @@ const CANNOT_CONNECT: &str = "08001";
 pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<(u8, Vec<u8>)> {
     let kind = stream.read_u8().await?;
     let length = stream.read_u32().await?;
-    let length = length.checked_sub(LENGTH_FIELD_BYTES).filter(|&length| length <= MAX_BODY_BYTES);
-    let mut body = vec![0; length.ok_or_else(|| io::Error::other("a message has an invalid length"))? as usize];
+    let body_length = match length.checked_sub(LENGTH_FIELD_BYTES) {
+        Some(body_length) if body_length <= MAX_BODY_BYTES => body_length,
+        _ => return Err(io::Error::other("a message has an invalid length")),
+    };
+    let mut body = vec![0; body_length as usize];
     stream.read_exact(&mut body).await?;
     Ok((kind, body))
 }
 
 pub(super) async fn write(stream: &mut (impl AsyncWrite + Unpin), kind: u8, body: &[u8]) -> io::Result<()> {
     let length = body.len() as u32 + LENGTH_FIELD_BYTES;
-    stream.write_all(&[&[kind][..], &length.to_be_bytes(), body].concat()).await?;
+    let mut message = vec![kind];
+    message.extend_from_slice(&length.to_be_bytes());
+    message.extend_from_slice(body);
+    stream.write_all(&message).await?;
     stream.flush().await
 }
 

@@ -92,7 +92,7 @@ impl PostgresConnector {
     /// Uses other hosts and credentials for new connections. The host in use stays first if it is still listed.
     pub(crate) fn set_hosts(&self, mut new: HostList) {
         let mut hosts = self.hosts.lock();
-        new.targets.sort_by_key(|target| target.name != hosts.targets[0].name);
+        move_to_front(&mut new.targets, &hosts.targets[0].name);
         *hosts = new;
     }
 
@@ -138,8 +138,7 @@ impl PostgresConnector {
         while let Some((name, outcome)) = attempts.next().await {
             match outcome.unwrap_or_else(|_| Err(DatabaseFault::timed_out("connecting"))) {
                 Ok(found) => {
-                    // `false` sorts first, so this host moves to the front and the others keep their order.
-                    self.hosts.lock().targets.sort_by_key(|target| target.name != *name);
+                    move_to_front(&mut self.hosts.lock().targets, name);
                     self.has_connected.store(true, Ordering::Relaxed);
                     return Ok(found);
                 }
@@ -149,6 +148,7 @@ impl PostgresConnector {
         Err(self.summarize(&failures))
     }
 
+    /// Connects to one host, and keeps the connection only if the server has `role`.
     async fn try_host(&self, target: &Arc<Target>, role: Role) -> Result<(PgConnection, Endpoint), DatabaseFault> {
         let (mut connection, endpoint) = self.dialer.dial(target).await?;
         let state = connection.fetch_one(Role::SELECT_STATE).await.map_err(DatabaseFault::from_connect_error)?;
@@ -159,8 +159,9 @@ impl PostgresConnector {
         Err(DatabaseFault::Unavailable(mismatch.into()))
     }
 
-    /// Names each host's failure. At start-up, one refusal suggests wrong credentials. Later, a misconfigured standby
-    /// must not turn a failover into an error that is not retried.
+    /// Combines the failures of all hosts into one fault. `Refused` is not retried, so it needs a refusal by every
+    /// host: a misconfigured standby must not make a failover fatal. Before the first connection, one refusal is
+    /// enough, because it suggests wrong credentials.
     fn summarize(&self, failures: &[(&str, DatabaseFault)]) -> DatabaseFault {
         let reason = Vec::from_iter(failures.iter().map(|(name, fault)| format!("{name}: {fault}"))).join("; ");
         let refusals = failures.iter().filter(|(_, fault)| matches!(fault, DatabaseFault::Refused(_))).count();
@@ -171,4 +172,10 @@ impl PostgresConnector {
             DatabaseFault::Unavailable(reason)
         }
     }
+}
+
+/// Makes the host `name` the first to be tried. The other hosts keep their order.
+fn move_to_front(targets: &mut [Arc<Target>], name: &str) {
+    // The sort is stable, and `false` sorts first.
+    targets.sort_by_key(|target| target.name != name);
 }

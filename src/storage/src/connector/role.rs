@@ -17,6 +17,7 @@ pub(crate) enum Role {
 }
 
 impl Role {
+    /// Asks a server whether it is a standby, and whether it is read-only.
     pub(crate) const SELECT_STATE: &str = "SELECT pg_is_in_recovery(), current_setting('transaction_read_only') = 'on'";
 
     /// Parses a value of libpq's `target_session_attrs` or of JDBC's `targetServerType`.

@@ -124,15 +124,8 @@ fn invalid(reason: impl ToString) -> OpenError {
 }
 
 impl Target {
-    fn new(mut url: Url, address: Address, parameters: &Parameters, password: Option<&str>) -> Result<Self, OpenError> {
-        // sqlx searches `.pgpass` for the host and port while it parses the URL.
-        if let Some(host) = address.ip.map(|ip| ip.to_string()).or(address.host.clone()) {
-            url.query_pairs_mut().append_pair("host", &host);
-        }
-        if let Some(port) = address.port {
-            url.query_pairs_mut().append_pair("port", &port.to_string());
-        }
-        let options = PgConnectOptions::from_url(&url).map_err(invalid)?;
+    fn new(url: Url, address: Address, parameters: &Parameters, password: Option<&str>) -> Result<Self, OpenError> {
+        let options = driver_options(url, &address)?;
         let server_name = address.host.unwrap_or_else(|| options.get_host().to_owned());
         // PgBouncer refuses the start-up parameter `extra_float_digits`, and no column is a float.
         let mut options = options.application_name("vesta").extra_float_digits(None);
@@ -143,13 +136,7 @@ impl Target {
         let (mode, trust) =
             if is_unix_socket { (PgSslMode::Disable, Trust::Anyone) } else { parameters.mode_and_trust()? };
         let requires_channel_binding = parameters.requires_channel_binding()?;
-        let mode = match (mode, requires_channel_binding) {
-            (PgSslMode::Disable, true) => {
-                return Err(invalid("channel_binding=require needs TLS, so neither sslmode=disable nor a Unix socket"));
-            }
-            (PgSslMode::Allow | PgSslMode::Prefer, true) => PgSslMode::Require,
-            _ => mode,
-        };
+        let mode = if requires_channel_binding { mode_for_channel_binding(mode)? } else { mode };
         if trust == Trust::System {
             options = options.ssl_root_cert_from_pem(system_roots_pem());
         }
@@ -183,6 +170,32 @@ impl Target {
     }
 }
 
+/// sqlx's options for one address of a URL.
+fn driver_options(mut url: Url, address: &Address) -> Result<PgConnectOptions, OpenError> {
+    // The host and port go into the URL, because sqlx searches `.pgpass` for them while it parses the URL.
+    if let Some(ip) = address.ip {
+        url.query_pairs_mut().append_pair("host", &ip.to_string());
+    } else if let Some(host) = &address.host {
+        url.query_pairs_mut().append_pair("host", host);
+    }
+    if let Some(port) = address.port {
+        url.query_pairs_mut().append_pair("port", &port.to_string());
+    }
+    PgConnectOptions::from_url(&url).map_err(invalid)
+}
+
+/// Makes TLS mandatory, because channel binding needs it.
+fn mode_for_channel_binding(mode: PgSslMode) -> Result<PgSslMode, OpenError> {
+    match mode {
+        PgSslMode::Disable => {
+            Err(invalid("channel_binding=require needs TLS, so neither sslmode=disable nor a Unix socket"))
+        }
+        PgSslMode::Allow | PgSslMode::Prefer => Ok(PgSslMode::Require),
+        _ => Ok(mode),
+    }
+}
+
+/// The host and port as messages show them. The address is added if it differs from the server's name.
 fn display_name(options: &PgConnectOptions, server_name: &str) -> String {
     let port = options.get_port();
     match (options.get_socket(), options.get_host()) {
@@ -205,8 +218,12 @@ fn parse_url(text: &str) -> Result<(Url, String), OpenError> {
         let authority = &url[Position::BeforeHost..Position::AfterPort];
         return Ok((url_without_hosts(login, &url[Position::BeforePath..])?, authority.into()));
     }
-    let login_end = rest.split('/').next().and_then(|authority| authority.rfind('@'));
-    let (login, rest) = login_end.map_or(("", rest), |end| (&rest[..end], &rest[end + 1..]));
+    // Only libpq would accept this URL, so it is split by hand. The login ends at the last `@` before the path.
+    let before_path = rest.split('/').next().unwrap_or(rest);
+    let (login, rest) = match before_path.rfind('@') {
+        Some(login_end) => (&rest[..login_end], &rest[login_end + 1..]),
+        None => ("", rest),
+    };
     let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
     Ok((url_without_hosts(login, path)?, authority.into()))
 }
@@ -215,37 +232,47 @@ fn parse_url(text: &str) -> Result<(Url, String), OpenError> {
 fn url_without_hosts(login: &str, path: &str) -> Result<Url, OpenError> {
     let mut url = Url::parse(&format!("postgres://{path}")).map_err(invalid)?;
     let (user, password) = login.split_once(':').unwrap_or((login, ""));
-    let moved = [("user", user), ("password", password)].into_iter().filter(|(_, value)| !value.is_empty());
-    let moved = moved.map(|(name, value)| format!("{name}={}&", value.replace('&', "%26").replace('+', "%2B")));
-    let query = String::from_iter(moved) + url.query().unwrap_or_default();
+    let mut query = String::new();
+    for (name, value) in [("user", user), ("password", password)] {
+        if !value.is_empty() {
+            let escaped = value.replace('&', "%26").replace('+', "%2B");
+            query += &format!("{name}={escaped}&");
+        }
+    }
+    query += url.query().unwrap_or_default();
     url.set_query(Some(&query));
     Ok(url)
+}
+
+/// Translates the name that sqlx or JDBC gives a parameter to the name that this module uses.
+fn canonical_name(name: String, is_jdbc: bool) -> String {
+    match name.as_str() {
+        "ssl-mode" | "ssl-cert" | "ssl-key" | "ssl-root-cert" => name.replace('-', ""),
+        "ssl-ca" => "sslrootcert".into(),
+        "channelBinding" => "channel_binding".into(),
+        "connectTimeout" => "connect_timeout".into(),
+        "loadBalanceHosts" => "load_balance_hosts".into(),
+        "targetServerType" => "target_session_attrs".into(),
+        "currentSchema" if is_jdbc => "options[search_path]".into(),
+        _ => name,
+    }
 }
 
 /// The values of [`OWN_PARAMETERS`].
 struct Parameters(HashMap<String, String>);
 
 impl Parameters {
-    /// Leaves only sqlx's parameters in `url`.
+    /// Takes this module's parameters out of `url`, and leaves only those of sqlx there.
     fn take_from(url: &mut Url, is_jdbc: bool) -> Self {
         let mut own = HashMap::new();
         let mut driver = Vec::new();
         for (name, value) in url.query_pairs().into_owned() {
-            let name = match name.as_str() {
-                "ssl-mode" | "ssl-cert" | "ssl-key" | "ssl-root-cert" => name.replace('-', ""),
-                "ssl-ca" => "sslrootcert".into(),
-                "channelBinding" => "channel_binding".into(),
-                "connectTimeout" => "connect_timeout".into(),
-                "loadBalanceHosts" => "load_balance_hosts".into(),
-                "targetServerType" => "target_session_attrs".into(),
-                "currentSchema" if is_jdbc => "options[search_path]".into(),
-                _ => name,
-            };
+            let name = canonical_name(name, is_jdbc);
             match (name.as_str(), value.as_str()) {
                 ("ssl", "true") | ("requiressl", "1") => {
                     own.entry("sslmode".into()).or_insert(if is_jdbc { "verify-full" } else { "require" }.into());
                 }
-                // Vesta always behaves like this.
+                // Vesta never uses GSSAPI encryption.
                 ("gssencmode", "disable") => {}
                 (known, _) if OWN_PARAMETERS.contains(&known) => drop(own.insert(name, value)),
                 (known, _) if DRIVER_PARAMETERS.contains(&known) || known.starts_with("options[") => {
@@ -288,7 +315,7 @@ impl Parameters {
         }
     }
 
-    /// With zero or less, libpq waits forever. Here, the default then applies.
+    /// The timeout for each host. `None` selects the default, also for zero or less, with which libpq waits forever.
     fn connect_timeout(&self) -> Result<Option<Duration>, OpenError> {
         let text = self.0.get("connect_timeout").cloned().or_else(|| std::env::var("PGCONNECT_TIMEOUT").ok());
         let Some(text) = text.filter(|text| !text.is_empty()) else { return Ok(None) };
@@ -304,14 +331,22 @@ impl Parameters {
         }
     }
 
+    /// The value of `sslmode`, which is `prefer` by default.
+    fn ssl_mode(&self) -> Result<PgSslMode, OpenError> {
+        // `get` alone would skip an empty `sslmode=`, as from an unset variable in a template. That must be an error,
+        // and not mean `prefer`.
+        let Some(text) = self.0.get("sslmode").cloned().or_else(|| self.get("sslmode")) else {
+            return Ok(PgSslMode::Prefer);
+        };
+        text.parse().map_err(|_| {
+            invalid("sslmode or PGSSLMODE must be disable, allow, prefer, require, verify-ca or verify-full")
+        })
+    }
+
+    /// The effective TLS mode and the trusted CAs, which follow from `sslmode` and `sslrootcert` together.
     fn mode_and_trust(&self) -> Result<(PgSslMode, Trust), OpenError> {
         use PgSslMode::{Prefer, Require, VerifyCa, VerifyFull};
-        // An empty `sslmode=`, as from an unset variable in a template, must not mean `prefer`.
-        let mode =
-            self.0.get("sslmode").cloned().or_else(|| self.get("sslmode")).map_or(Ok(Prefer), |mode| mode.parse());
-        let mode = mode.map_err(|_| {
-            invalid("sslmode or PGSSLMODE must be disable, allow, prefer, require, verify-ca or verify-full")
-        })?;
+        let mode = self.ssl_mode()?;
         match (mode, self.get("sslrootcert").as_deref()) {
             (VerifyFull | Prefer, Some("system")) => Ok((VerifyFull, Trust::System)),
             (_, Some("system")) => Err(invalid("sslrootcert=system needs sslmode=verify-full")),

@@ -34,7 +34,8 @@ pub(super) struct TlsSettings {
 }
 
 impl TlsSettings {
-    /// Reads the files, and blocks meanwhile. Each connection calls it, so renewed certificates need no restart.
+    /// Builds the TLS configuration. It blocks while it reads the files. Each connection calls it, so renewed
+    /// certificates need no restart.
     pub fn load(&self) -> Result<ClientConfig, String> {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let verifier = Verifier {
@@ -50,12 +51,16 @@ impl TlsSettings {
             .with_custom_certificate_verifier(Arc::new(verifier));
         let Some(certificate) = &self.certificate else { return Ok(builder.with_no_client_auth()) };
         let chain = read_pem("sslcert", certificate)?;
-        let key = read_pem::<PrivateKeyDer<'_>>("sslkey", self.key.as_ref().ok_or("sslcert needs sslkey")?)?.remove(0);
-        let key = provider.key_provider.load_private_key(key).map_err(|error| format!("cannot use sslkey: {error}"))?;
+        let key_source = self.key.as_ref().ok_or("sslcert needs sslkey")?;
+        let key_der = read_pem::<PrivateKeyDer<'_>>("sslkey", key_source)?.remove(0);
+        let key =
+            provider.key_provider.load_private_key(key_der).map_err(|error| format!("cannot use sslkey: {error}"))?;
         // `with_client_auth_cert` would refuse a version 1 certificate, which PostgreSQL accepts.
-        Ok(builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain, key)))))
+        let resolver = SingleCertAndKey::from(CertifiedKey::new(chain, key));
+        Ok(builder.with_client_cert_resolver(Arc::new(resolver)))
     }
 
+    /// Reads the trusted CAs and the revocation lists. `None` if any certificate is accepted.
     fn load_roots(&self, provider: &Arc<CryptoProvider>) -> Result<Option<Roots>, String> {
         let certificates = match &self.trust {
             Trust::Anyone => return Ok(None),
@@ -67,9 +72,12 @@ impl TlsSettings {
         if self.trust == Trust::System {
             store.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
         }
-        let lists = self.revocation_list.as_ref().map(|path| read_pem("sslcrl", path)).transpose()?;
+        let revocation_lists = match &self.revocation_list {
+            Some(path) => read_pem("sslcrl", path)?,
+            None => Vec::new(),
+        };
         let chains = WebPkiServerVerifier::builder_with_provider(store.into(), provider.clone())
-            .with_crls(lists.unwrap_or_default())
+            .with_crls(revocation_lists)
             .enforce_revocation_expiration()
             .build()
             .map_err(|error| format!("cannot use sslrootcert or sslcrl: {error}"))?;
@@ -84,8 +92,10 @@ fn read_pem<T: PemObject>(parameter: &str, source: &str) -> Result<Vec<T>, Strin
     } else {
         std::fs::read(source).map_err(|error| format!("cannot read {parameter} {source}: {error}"))?
     };
-    let items = T::pem_slice_iter(&pem).collect::<Result<Vec<_>, _>>().ok().filter(|items| !items.is_empty());
-    items.ok_or_else(|| format!("{parameter} has no usable content; it must be an unencrypted PEM file"))
+    match T::pem_slice_iter(&pem).collect::<Result<Vec<_>, _>>() {
+        Ok(items) if !items.is_empty() => Ok(items),
+        _ => Err(format!("{parameter} has no usable content; it must be an unencrypted PEM file")),
+    }
 }
 
 /// The operating system's CA certificates in the form that sqlx takes.

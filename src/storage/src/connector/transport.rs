@@ -21,10 +21,12 @@ enum Transport {
     Plaintext,
     /// sqlx's own TLS. With `sslmode=prefer`, it is plaintext if the server offers no TLS.
     Direct,
+    /// TLS through the tunnel in this process, which follows the rules of libpq.
     Tunnel,
 }
 
 impl Transport {
+    /// The transport that is tried first.
     fn first(target: &Target) -> Self {
         match target.options.get_ssl_mode() {
             PgSslMode::Disable | PgSslMode::Allow => Self::Plaintext,
@@ -63,7 +65,7 @@ pub(crate) struct Endpoint {
 /// Opens connections, and owns the tunnels that they pass through.
 #[derive(Default)]
 pub(super) struct Dialer {
-    /// By the name of the target. Each starts at its first use.
+    /// The tunnels by the name of their target. Each starts at its first use.
     tunnels: Mutex<HashMap<String, Tunnel>>,
 }
 
@@ -76,7 +78,7 @@ impl Dialer {
     /// Tries the transports that `sslmode` allows.
     pub async fn dial(&self, target: &Arc<Target>) -> Result<(PgConnection, Endpoint), DatabaseFault> {
         let mut transport = Transport::first(target);
-        let mut earlier = None::<DatabaseFault>;
+        let mut earlier: Option<DatabaseFault> = None;
         loop {
             let endpoint = self.endpoint(target, transport)?;
             let outcome = Box::pin(endpoint.options.connect()).await;
@@ -103,6 +105,7 @@ impl Dialer {
         }
     }
 
+    /// The options that reach `target` by `transport`. Starts the target's tunnel if it is needed and does not run yet.
     fn endpoint(&self, target: &Arc<Target>, transport: Transport) -> Result<Endpoint, DatabaseFault> {
         let options = match transport {
             Transport::Plaintext => target.options.clone().ssl_mode(PgSslMode::Disable),

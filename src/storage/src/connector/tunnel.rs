@@ -28,11 +28,15 @@ const PORT: u16 = 5432;
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// Dropping the tunnel closes its connections.
+/// The tunnel to one server. Dropping it closes its connections.
 pub(super) struct Tunnel {
+    /// The directory of the Unix socket. On Linux it begins with NUL, which makes the socket abstract.
     directory: PathBuf,
+    /// The settings for new connections. A reload of the URL replaces them.
     target: Arc<Mutex<Arc<Target>>>,
+    /// Deletes the directory when it is dropped.
     _temporary: Option<TempDir>,
+    /// Aborts the task that accepts connections when it is dropped.
     _task: JoinSet<()>,
 }
 
@@ -45,8 +49,9 @@ impl Tunnel {
             Some(temporary) => temporary.path().into(),
             None => format!("\0vesta-{:x}", RandomState::new().hash_one(std::process::id())).into(),
         };
+        let listener = UnixListener::bind(directory.join(format!(".s.PGSQL.{PORT}")))?;
         let mut task = JoinSet::new();
-        task.spawn(accept(UnixListener::bind(directory.join(format!(".s.PGSQL.{PORT}")))?, target.clone()));
+        task.spawn(accept(listener, target.clone()));
         Ok(Self { directory, target, _temporary: temporary, _task: task })
     }
 
@@ -57,12 +62,16 @@ impl Tunnel {
     }
 }
 
+/// Forwards each of this process's connections in a task of its own.
 async fn accept(listener: UnixListener, target: Arc<Mutex<Arc<Target>>>) {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
             accepted = listener.accept() => match accepted {
-                Ok((client, _)) if is_own_process(&client) => drop(connections.spawn(forward(client, target.lock().clone()))),
+                Ok((client, _)) if is_own_process(&client) => {
+                    let current_target = target.lock().clone();
+                    connections.spawn(forward(client, current_target));
+                }
                 Ok(_) => tracing::debug!("refused another process at the database's TLS tunnel"),
                 Err(error) => {
                     tracing::warn!(%error, "cannot open a database connection; check the limit on open files");
@@ -76,17 +85,14 @@ async fn accept(listener: UnixListener, target: Arc<Mutex<Arc<Target>>>) {
     }
 }
 
-/// Another process must not log in with Vesta's client certificate.
+/// Whether this process has opened the connection. Another process must not log in with Vesta's client certificate.
 fn is_own_process(client: &UnixStream) -> bool {
     client.peer_cred().is_ok_and(|peer| peer.pid() == Some(std::process::id().cast_signed()))
 }
 
 /// Connects to the server for one of sqlx's connections, and then copies bytes in both directions.
 async fn forward(mut client: UnixStream, target: Arc<Target>) -> io::Result<()> {
-    // Read the start-up message. Its length includes the four bytes of the length itself.
-    let length = client.read_u32().await?;
-    let mut startup = length.to_be_bytes().to_vec();
-    (&mut client).take(length.saturating_sub(4).into()).read_to_end(&mut startup).await?;
+    let startup = read_startup_message(&mut client).await?;
     let password = if target.requires_channel_binding {
         Some(channel_binding::request_password(&mut client).await?)
     } else {
@@ -105,10 +111,25 @@ async fn forward(mut client: UnixStream, target: Arc<Target>) -> io::Result<()> 
         // because its caller has timed out.
         closed = client.read_u8() => return closed.map(drop),
     };
-    let (mut from_server, mut to_server) = match server {
-        Ok(server) => tokio::io::split(server),
-        Err(Failure(body)) => return message::write(&mut client, ERROR_RESPONSE, &body).await,
-    };
+    match server {
+        Ok(server) => relay(&mut client, server).await,
+        Err(Failure(body)) => message::write(&mut client, ERROR_RESPONSE, &body).await,
+    }
+}
+
+/// Reads the whole start-up message, including its length field.
+async fn read_startup_message(client: &mut UnixStream) -> io::Result<Vec<u8>> {
+    let length = client.read_u32().await?;
+    let mut startup = length.to_be_bytes().to_vec();
+    // The length includes the four bytes of the length field itself.
+    let body_length = length.saturating_sub(4);
+    client.take(body_length.into()).read_to_end(&mut startup).await?;
+    Ok(startup)
+}
+
+/// Copies bytes in both directions.
+async fn relay(client: &mut UnixStream, server: TlsStream<TcpStream>) -> io::Result<()> {
+    let (mut from_server, mut to_server) = tokio::io::split(server);
     let (mut from_client, mut to_client) = client.split();
     // The first direction to end closes both, because a partitioned server never closes its side.
     tokio::select! {
@@ -135,11 +156,11 @@ async fn connect(target: Arc<Target>, startup: &[u8]) -> Result<TlsStream<TcpStr
     };
     let config = tokio::task::spawn_blocking(move || target.tls.load()).await.map_err(io::Error::other)?;
     let mut server = TlsConnector::from(Arc::new(config.map_err(unusable)?)).connect(name, socket).await?;
-    let sent = async {
+    let sending = async {
         server.write_all(startup).await?;
         server.flush().await
     };
-    let sent = sent.await;
+    let sent = sending.await;
     // In TLS 1.3, the refusal of a client certificate arrives after the handshake. It also explains a failed write.
     server.fill_buf().await?;
     sent?;

@@ -44,7 +44,8 @@ fn verify_pinned(der: &CertificateDer<'_>, name: &ServerName<'_>, now: UnixTime)
     if now > certificate.validity().not_after.timestamp() {
         return Err(CertificateError::Expired.into());
     }
-    if !matches!(certificate.subject_alternative_name(), Ok(None)) {
+    let lacks_alternative_names = matches!(certificate.subject_alternative_name(), Ok(None));
+    if !lacks_alternative_names {
         return verify_server_name(&ParsedCertificate::try_from(der)?, name);
     }
     let common_name = certificate.subject().iter_common_name().next().and_then(|it| it.as_str().ok());
@@ -65,7 +66,8 @@ impl ServerCertVerifier for Verifier {
         let Some(roots) = &self.roots else { return Ok(ServerCertVerified::assertion()) };
         let certificate = parse(der)?;
         let is_self_issued = certificate.subject().as_raw() == certificate.issuer().as_raw();
-        let outcome = if is_self_issued && roots.certificates.iter().any(|root| root[..] == der[..]) {
+        let is_pinned = is_self_issued && roots.certificates.iter().any(|root| root[..] == der[..]);
+        let outcome = if is_pinned {
             verify_pinned(der, name, now)
         } else if is_self_issued && certificate.is_ca() {
             Err(UnknownIssuer.into())
@@ -97,17 +99,15 @@ impl ServerCertVerifier for Verifier {
         // signature is verified here.
         let certificate = parse(der)?;
         let key = &certificate.public_key().subject_public_key.data;
-        let mut algorithms = self
-            .algorithms
-            .mapping
-            .iter()
-            .filter(|(scheme, _)| *scheme == signed.scheme)
-            .flat_map(|(_, algorithms)| *algorithms);
-        if algorithms.any(|algorithm| algorithm.verify_signature(key, message, signed.signature()).is_ok()) {
-            Ok(HandshakeSignatureValid::assertion())
-        } else {
-            Err(CertificateError::BadSignature.into())
+        for (scheme, algorithms) in self.algorithms.mapping {
+            if *scheme != signed.scheme {
+                continue;
+            }
+            if algorithms.iter().any(|algorithm| algorithm.verify_signature(key, message, signed.signature()).is_ok()) {
+                return Ok(HandshakeSignatureValid::assertion());
+            }
         }
+        Err(CertificateError::BadSignature.into())
     }
 
     fn verify_tls13_signature(
@@ -116,7 +116,10 @@ impl ServerCertVerifier for Verifier {
         der: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature_with_raw_key(message, &parse(der)?.public_key().raw.into(), signed, &self.algorithms)
+        // The bare key also works for a certificate that rustls cannot parse.
+        let certificate = parse(der)?;
+        let key = certificate.public_key().raw;
+        verify_tls13_signature_with_raw_key(message, &key.into(), signed, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
