@@ -10,9 +10,10 @@ use super::session::PoolMode;
 use super::{Database, Value};
 use crate::fault::DatabaseFault;
 
-/// A router raises its progress at least once per second (see [`crate::store::rollback`]). The rows are watched for
-/// five seconds.
+/// The time between two reads of the routers' progress rows.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The rows are watched for five seconds in total. A running router raises its progress at least once per second (see
+/// [`crate::store::rollback`]).
 const POLL_COUNT: usize = 20;
 /// A backend counts as older than an instant only if it has started at least this much earlier.
 const AGE_MARGIN_MILLIS: u64 = 100;

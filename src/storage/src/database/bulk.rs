@@ -31,6 +31,7 @@ pub(crate) enum ColumnType {
 pub(crate) struct BulkStatement {
     column_types: Vec<ColumnType>,
     postgres_sql: String,
+    /// One statement for each size in [`SQLITE_CHUNK_ROWS`].
     sqlite_sql: [String; SQLITE_CHUNK_ROWS.len()],
 }
 
@@ -49,19 +50,31 @@ impl BulkStatement {
     /// no transaction.
     pub(crate) fn per_dialect(columns: &[(&str, ColumnType)], postgres: &str, sqlite: &str) -> Self {
         let names: Vec<_> = columns.iter().map(|(name, _)| *name).collect();
-        let with = |rows: String, statement: &str| format!("WITH rows ({}) AS ({rows}) {statement}", names.join(", "));
-        // `unnest` goes in the select list. In FROM, PostgreSQL would first materialize each array row by row and then
-        // read it back.
-        let arrays: Vec<_> =
-            (1..).zip(columns).map(|(index, (_, kind))| format!("unnest(${index}::{})", kind.array_type())).collect();
-        let row = format!("({})", vec!["?"; columns.len()].join(", "));
+        let names = names.join(", ");
+        let with_rows = |rows: String, statement: &str| format!("WITH rows ({names}) AS ({rows}) {statement}");
         Self {
             column_types: columns.iter().map(|(_, kind)| *kind).collect(),
-            postgres_sql: with(format!("SELECT {}", arrays.join(", ")), postgres),
+            postgres_sql: with_rows(postgres_input_rows(columns), postgres),
             sqlite_sql: SQLITE_CHUNK_ROWS
-                .map(|size| with(format!("VALUES {}", vec![row.as_str(); size].join(", ")), sqlite)),
+                .map(|row_count| with_rows(sqlite_input_rows(columns.len(), row_count), sqlite)),
         }
     }
+}
+
+/// The query that turns one array parameter per column into rows. `unnest` goes in the select list. In FROM, PostgreSQL
+/// would first materialize each array row by row and then read it back.
+fn postgres_input_rows(columns: &[(&str, ColumnType)]) -> String {
+    let mut arrays = Vec::new();
+    for (index, (_, kind)) in columns.iter().enumerate() {
+        arrays.push(format!("unnest(${}::{})", index + 1, kind.array_type()));
+    }
+    format!("SELECT {}", arrays.join(", "))
+}
+
+/// A `VALUES` list with one parameter for each value.
+fn sqlite_input_rows(column_count: usize, row_count: usize) -> String {
+    let row = format!("({})", vec!["?"; column_count].join(", "));
+    format!("VALUES {}", vec![row.as_str(); row_count].join(", "))
 }
 
 impl ColumnType {
@@ -181,18 +194,20 @@ impl<'v> Chunk<'v, '_> {
 }
 
 impl BulkStatement {
+    /// Splits the input rows among SQLite statements, each of the smallest size that fits its rows.
     fn split_into_chunks<'v, 'a>(&'static self, values: &'v [Value<'a>]) -> impl Iterator<Item = Chunk<'v, 'a>> {
         let columns = self.column_types.len();
         values.chunks(Self::ATOMIC_ROWS_MAX * columns).filter_map(move |values| {
-            let size = SQLITE_CHUNK_ROWS.iter().position(|size| size * columns >= values.len())?;
+            let size_index = SQLITE_CHUNK_ROWS.iter().position(|size| size * columns >= values.len())?;
             Some(Chunk {
-                sql: self.sqlite_sql[size].as_str(),
+                sql: self.sqlite_sql[size_index].as_str(),
                 values,
-                padding: SQLITE_CHUNK_ROWS[size] * columns - values.len(),
+                padding: SQLITE_CHUNK_ROWS[size_index] * columns - values.len(),
             })
         })
     }
 
+    /// Builds the PostgreSQL query, with each column of the input rows as one array parameter.
     fn bind_arrays<'q>(&'static self, values: &[Value<'_>]) -> Result<Query<'q, Postgres, PgArguments>, DatabaseFault> {
         crate::metrics::METRICS.statements.inc();
         let mut arguments = PgArguments::default();

@@ -16,7 +16,8 @@ use crate::fault::DatabaseFault;
 const WAIT_MAX: Duration = Duration::from_millis(200);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// With `synchronous_commit = off`, a commit is visible before it is flushed. A table's OID tells schemas apart.
+/// Selects a [`WalPosition`]. With `synchronous_commit = off`, a commit is visible before it is flushed, so the insert
+/// position is used. The identity includes a table's OID, which tells schemas apart.
 const SELECT_POSITION: &str = "SELECT pg_is_in_recovery() AS is_standby, \
     (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
           WHEN current_setting('synchronous_commit') = 'off' THEN pg_current_wal_insert_lsn() \
@@ -40,11 +41,14 @@ pub(crate) enum Unusable {
     Fault(#[from] DatabaseFault),
 }
 
+/// The position of one server in its write-ahead log, and the facts that decide whether two positions are comparable.
 struct WalPosition {
     is_standby: bool,
+    /// The bytes that a primary has committed, or that a standby has replayed.
     wal_bytes: i64,
     /// The cluster, database and schema.
     identity: String,
+    /// Whether Citus sends this server's reads to the standbys of its workers.
     reads_other_standbys: bool,
 }
 
@@ -69,12 +73,16 @@ impl WalPosition {
 
     /// How many bytes this server has to replay to reach `primary`. Negative if it is ahead.
     fn lag_behind(&self, primary: &Self) -> Result<i64, Unusable> {
-        match self {
-            _ if self.identity != primary.identity => Err(Unusable::Foreign),
-            Self { is_standby: false, .. } => Err(Unusable::Primary),
-            Self { reads_other_standbys: true, .. } => Err(Unusable::UnknownLag),
-            _ => Ok(primary.wal_bytes - self.wal_bytes),
+        if self.identity != primary.identity {
+            return Err(Unusable::Foreign);
         }
+        if !self.is_standby {
+            return Err(Unusable::Primary);
+        }
+        if self.reads_other_standbys {
+            return Err(Unusable::UnknownLag);
+        }
+        Ok(primary.wal_bytes - self.wal_bytes)
     }
 }
 

@@ -22,12 +22,17 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The interval if the database has the extension.
 const CITUS_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
+const SELECT_IF_HAS_EXTENSION: &str = "SELECT 1 FROM pg_extension WHERE extname = 'citus'";
+const SELECT_IF_DISTRIBUTED: &str = "SELECT 1 FROM pg_dist_partition WHERE logicalrelid = to_regclass('log_entries')";
+/// Selects the active workers. Each row also says whether routers may write to workers directly, and identifies the
+/// coordinator's last rollback.
 const SELECT_WORKERS: &str = "SELECT groupid::bigint, nodename, nodeport, (SELECT archive_allows_claims()) AS allows_claims, \
     (SELECT value FROM deployment_secrets WHERE name = 'rollback') AS last_rollback FROM pg_dist_node \
     WHERE groupid <> 0 AND isactive AND noderole = 'primary' AND nodecluster = 'default'";
 
 /// What this process knows about the archive of one PostgreSQL server.
 pub(crate) struct ArchiveLayout {
+    /// Whether the Citus extension is installed.
     has_extension: AtomicBool,
     /// Never cleared, because the routers are stopped before a distribution is undone.
     is_distributed: AtomicBool,
@@ -66,18 +71,14 @@ impl Database {
             return Ok(true);
         }
         // The extension is checked first, because Citus's catalog does not exist without it.
-        for (condition, flag) in [
-            ("SELECT 1 FROM pg_extension WHERE extname = 'citus'", &server.archive.has_extension),
-            (
-                "SELECT 1 FROM pg_dist_partition WHERE logicalrelid = to_regclass('log_entries')",
-                &server.archive.is_distributed,
-            ),
-        ] {
-            if self.fetch_rows(condition, &[]).await?.is_empty() {
-                return Ok(false);
-            }
-            flag.store(true, Ordering::Relaxed);
+        if self.fetch_rows(SELECT_IF_HAS_EXTENSION, &[]).await?.is_empty() {
+            return Ok(false);
         }
+        server.archive.has_extension.store(true, Ordering::Relaxed);
+        if self.fetch_rows(SELECT_IF_DISTRIBUTED, &[]).await?.is_empty() {
+            return Ok(false);
+        }
+        server.archive.is_distributed.store(true, Ordering::Relaxed);
         info!("the archive is distributed; writing to each Citus worker separately");
         Ok(true)
     }
@@ -101,7 +102,10 @@ impl Database {
         for row in self.fetch_rows(SELECT_WORKERS, &[]).await? {
             server.archive.allows_claims.fetch_or(row.get("allows_claims")?, Ordering::Relaxed);
             server.archive.locations.lock().clear_after(row.get("last_rollback")?);
-            addresses.insert(WorkerId(row.get("groupid")?), (row.get("nodename")?, row.get::<i32>("nodeport")? as u16));
+            let id = WorkerId(row.get("groupid")?);
+            let host = row.get("nodename")?;
+            let port = row.get::<i32>("nodeport")? as u16;
+            addresses.insert(id, (host, port));
         }
         Box::pin(server.archive.workers.connect(server, addresses)).await;
         Ok(())

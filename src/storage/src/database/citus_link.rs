@@ -19,9 +19,11 @@ const SELECT_IF_WORKER: &str = "SELECT 1 FROM pg_dist_local_group, pg_dist_parti
 /// A worker's host and port in `pg_dist_node`.
 pub(super) type Address = (String, u16);
 
+/// A pool of connections that reach one Citus worker without the coordinator.
 pub(crate) struct Link {
     pub(crate) database: Database,
     address: Address,
+    /// The coordinator's URL when the link was opened. The link's credentials come from it.
     coordinator: HostList,
     /// Reads queue here and not in the pool, whose timeout would end a link that is only busy.
     read_permits: Semaphore,
@@ -31,6 +33,7 @@ pub(crate) struct Link {
 }
 
 impl Link {
+    /// Connects to the worker with the id `group`, and checks that `address` really leads to that worker.
     pub(super) async fn open(
         server: &Server,
         group: i64,
@@ -46,7 +49,8 @@ impl Link {
         let database = Database::Postgres(worker);
         let group = [Value::Integer(group)];
         let rows = timeout(server.options.connect_timeout, database.fetch_rows(SELECT_IF_WORKER, &group)).await;
-        if rows.map_err(|_| DatabaseFault::timed_out("a query"))??.is_empty() {
+        let rows = rows.map_err(|_| DatabaseFault::timed_out("a query"))??;
+        if rows.is_empty() {
             let reason = "the server is not this worker, lacks Citus's metadata, or has another search_path";
             return Err(DatabaseFault::Unsuitable(reason.into()));
         }
@@ -78,6 +82,7 @@ impl Link {
         outcome
     }
 
+    /// Makes one attempt at a read on the worker.
     pub(crate) async fn fetch_rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, DatabaseFault> {
         let started = Instant::now();
         let _permit = self.read_permits.acquire().await;

@@ -32,10 +32,12 @@ pub(crate) struct Claim {
     pub(crate) token: i64,
 }
 
+/// The locations of the most recently used accounts.
 pub(crate) struct LocationCache {
     accounts: LruCache<Box<str>, Location>,
     /// By Citus shard, so that one lookup after a move corrects all of the shard's accounts.
     workers: HashMap<i64, WorkerId>,
+    /// The marker of the coordinator's last rollback when the entries were cached.
     last_rollback: Option<Vec<u8>>,
 }
 
@@ -44,19 +46,24 @@ impl LocationCache {
         Self { accounts: LruCache::new(ACCOUNTS_MAX), workers: HashMap::new(), last_rollback: None }
     }
 
+    /// An account's cached location, with the last known worker of its Citus shard.
     pub(crate) fn get(&mut self, account: &str) -> Option<Location> {
         let location = *self.accounts.get(account)?;
         Some(Location { worker: *self.workers.get(&location.citus_shard)?, ..location })
     }
 
-    /// Records the result of a lookup. One without a claim keeps the owner's earlier claim.
+    /// Records the result of a lookup. A location without a claim keeps the owner's earlier claim.
     pub(crate) fn set(&mut self, account: &str, location: Option<Location>) {
         let old = self.accounts.remove(account);
-        if let Some(mut new) = location {
-            new.claim = new.claim.or(old.filter(|old| old.owner == new.owner).and_then(|old| old.claim));
-            self.workers.insert(new.citus_shard, new.worker);
-            self.accounts.insert(account.into(), new);
+        let Some(mut new) = location else { return };
+        if new.claim.is_none()
+            && let Some(old) = old
+            && old.owner == new.owner
+        {
+            new.claim = old.claim;
         }
+        self.workers.insert(new.citus_shard, new.worker);
+        self.accounts.insert(account.into(), new);
     }
 
     pub(crate) fn forget_claim(&mut self, account: &str) {

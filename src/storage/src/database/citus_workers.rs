@@ -23,7 +23,8 @@ use crate::metrics::METRICS;
 const FAIL_FAST_PERIOD: Duration = Duration::from_millis(250);
 /// After a failure, operations that can do without a worker avoid it for this long.
 const AVOIDANCE_PERIOD: Duration = Duration::from_secs(10);
-/// How long they wait for it otherwise. This must stay below `idle_in_transaction_session_timeout`.
+/// How long an operation that can do without a worker waits for its answer. This must stay below
+/// `idle_in_transaction_session_timeout`.
 const OPTIONAL_READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A worker's `groupid` in `pg_dist_node`. It stays the same after a failover.
@@ -34,6 +35,7 @@ impl WorkerId {
     pub(crate) const COORDINATOR: Self = Self(0);
 }
 
+/// The state of all Citus workers of one coordinator.
 pub(crate) struct Workers {
     by_id: Mutex<HashMap<WorkerId, Arc<Worker>>>,
     /// The number of each link's connections for reads. With 0, there are no links.
@@ -48,6 +50,7 @@ impl Workers {
         Self { by_id: Mutex::default(), pool_size: 0.into(), forwarded_reads_max, outage_timeout: options.patience }
     }
 
+    /// A worker's state, which is created on first use.
     pub(crate) fn get(&self, id: WorkerId) -> Arc<Worker> {
         let new_worker = || Worker {
             link: Mutex::default(),
@@ -60,24 +63,14 @@ impl Workers {
 
     /// Opens the missing links to these workers, and ends all others.
     pub(super) async fn connect(&self, server: &Server, addresses: BTreeMap<WorkerId, Address>) {
-        for (id, worker) in self.by_id.lock().iter() {
-            match (worker.link(), addresses.get(id)) {
-                (Some(link), Some(address)) if link.is_current(server, address) => {}
-                (None, Some(_)) => {}
-                // The worker is gone, or its address or the credentials have changed.
-                _ => {
-                    if let Some(Ok(link)) = worker.link.lock().take() {
-                        link.ended.cancel();
-                    }
-                }
-            }
-        }
+        self.end_outdated_links(server, &addresses);
         let pool_size = self.pool_size.load(Ordering::Relaxed);
         let missing = || addresses.iter().filter(|(id, _)| self.get(**id).link().is_none());
         let uses_links = pool_size > 0 && server.archive.allows_claims.load(Ordering::Relaxed);
         if uses_links {
-            join_all(Vec::from_iter(missing().map(|(id, address)| self.open_link(server, *id, address, pool_size))))
-                .await;
+            let attempts =
+                Vec::from_iter(missing().map(|(id, address)| self.open_link(server, *id, address, pool_size)));
+            join_all(attempts).await;
         }
         let unlinked = missing().count();
         let linked = addresses.len() - unlinked;
@@ -86,6 +79,21 @@ impl Workers {
         METRICS.record_workers([linked, not_attempted, failed]);
     }
 
+    /// Ends the link of each worker that is gone, or whose address or credentials have changed.
+    fn end_outdated_links(&self, server: &Server, addresses: &BTreeMap<WorkerId, Address>) {
+        for (id, worker) in self.by_id.lock().iter() {
+            let is_outdated = match (worker.link(), addresses.get(id)) {
+                (_, None) => true,
+                (Some(link), Some(address)) => !link.is_current(server, address),
+                (None, Some(_)) => false,
+            };
+            if is_outdated && let Some(Ok(link)) = worker.link.lock().take() {
+                link.ended.cancel();
+            }
+        }
+    }
+
+    /// Tries to connect to a worker, and stores the link or the reason for the failure.
     async fn open_link(&self, server: &Server, id: WorkerId, address: &Address, pool_size: u32) {
         let worker = self.get(id);
         let (host, port) = address;
@@ -101,9 +109,13 @@ impl Workers {
         if link.is_ok() {
             *worker.last_failure.lock() = None;
         }
-        let name = format!("{host}:{port}: ");
-        *worker.link.lock() =
-            Some(link.map(Arc::new).map_err(|fault| name.clone() + fault.to_string().trim_start_matches(&name)));
+        // The reason begins with the address exactly once, whether or not the fault names it.
+        let prefix = format!("{host}:{port}: ");
+        let outcome = match link {
+            Ok(link) => Ok(Arc::new(link)),
+            Err(fault) => Err(format!("{prefix}{}", fault.to_string().trim_start_matches(&prefix))),
+        };
+        *worker.link.lock() = Some(outcome);
     }
 
     /// Why links could not be opened, with their addresses.
@@ -119,7 +131,7 @@ impl Workers {
 pub(crate) struct Worker {
     /// The outcome of the last attempt to connect.
     link: Mutex<Option<Result<Arc<Link>, String>>>,
-    /// A worker that hangs must leave the coordinator's pool to logins and to the other workers.
+    /// Limits the reads through the coordinator, so that a hung worker leaves connections for logins and other workers.
     forwarded_reads: Semaphore,
     last_failure: Mutex<Option<(Instant, StoreError)>>,
     /// Tracks this worker's outages apart from the coordinator's.
@@ -127,8 +139,12 @@ pub(crate) struct Worker {
 }
 
 impl Worker {
+    /// The direct link to this worker, if one is open.
     pub(crate) fn link(&self) -> Option<Arc<Link>> {
-        self.link.lock().as_ref()?.as_ref().ok().filter(|link| !link.ended.is_cancelled()).cloned()
+        match &*self.link.lock() {
+            Some(Ok(link)) if !link.ended.is_cancelled() => Some(link.clone()),
+            _ => None,
+        }
     }
 
     fn record_failure(&self, error: StoreError) {

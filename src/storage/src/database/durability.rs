@@ -96,14 +96,8 @@ async fn read_settings(database: &Database) -> Result<Settings, StoreError> {
     Ok(settings)
 }
 
-fn assess_durability(settings: &Settings) -> Durability {
-    let waits_for_standby = matches!(settings.synchronous_commit.as_str(), "on" | "remote_apply" | "remote_write");
-    // Neon's local disk is only a cache. A commit waits for a quorum of safekeepers, which appear as a standby.
-    if waits_for_standby && (settings.is_neon || settings.synchronous_standby_names == "walproposer") {
-        let note =
-            notice!("durability-neon", "Neon has each commit at a quorum of its safekeepers before it is acknowledged");
-        return Durability { crash: true, failover: true, note };
-    }
+/// Describes each setting with which a crash can lose acknowledged writes.
+fn crash_risks(settings: &Settings) -> Vec<&'static str> {
     let mut risks = Vec::new();
     if settings.synchronous_commit == "off" {
         risks.push("synchronous_commit is off: a crash loses the most recently acknowledged writes");
@@ -117,6 +111,19 @@ fn assess_durability(settings: &Settings) -> Durability {
     if settings.data_sync_retry == "on" {
         risks.push("data_sync_retry is on: failed disk writes may be lost silently");
     }
+    risks
+}
+
+/// Decides which failures the commits of a PostgreSQL server with these settings survive.
+fn assess_durability(settings: &Settings) -> Durability {
+    let waits_for_standby = matches!(settings.synchronous_commit.as_str(), "on" | "remote_apply" | "remote_write");
+    // Neon's local disk is only a cache. A commit waits for a quorum of safekeepers, which appear as a standby.
+    if waits_for_standby && (settings.is_neon || settings.synchronous_standby_names == "walproposer") {
+        let note =
+            notice!("durability-neon", "Neon has each commit at a quorum of its safekeepers before it is acknowledged");
+        return Durability { crash: true, failover: true, note };
+    }
+    let risks = crash_risks(settings);
     let crash = risks.is_empty();
     let failover = crash && waits_for_standby && !settings.synchronous_standby_names.is_empty();
     let note = match (crash, failover) {

@@ -170,14 +170,15 @@ impl Database {
     ) -> Result<Vec<Row>, DatabaseFault> {
         Ok(match self {
             Database::Sqlite { pool, .. } => {
-                let rows =
-                    fetch_on_pooled_connection(pool.acquire().await?, bind::<Sqlite>(sql, values)?, profile.timeout)
-                        .await?;
+                let connection = pool.acquire().await?;
+                let query = bind::<Sqlite>(sql, values)?;
+                let rows = fetch_on_pooled_connection(connection, query, profile.timeout).await?;
                 rows.into_iter().map(Row::Sqlite).collect()
             }
             Database::Postgres(server) => {
-                let rows =
-                    server.session.fetch(server.acquire().await?, profile, bind::<Postgres>(sql, values)?).await?;
+                let connection = server.acquire().await?;
+                let query = bind::<Postgres>(sql, values)?;
+                let rows = server.session.fetch(connection, profile, query).await?;
                 rows.into_iter().map(Row::Postgres).collect()
             }
         })
@@ -209,11 +210,12 @@ impl Database {
     }
 }
 
-/// Adds a connection's work to the metrics.
+/// Counts the steps of SQLite's virtual machine on this connection in the metrics.
 async fn count_steps(connection: &mut sqlx::SqliteConnection) -> sqlx::Result<()> {
     const STEPS_PER_CALL: u8 = 100;
     connection.lock_handle().await?.set_progress_handler(STEPS_PER_CALL.into(), || {
         METRICS.sqlite_steps.inc_by(STEPS_PER_CALL.into());
+        // `false` would interrupt the statement.
         true
     });
     Ok(())
@@ -375,6 +377,7 @@ where
     Ok(query)
 }
 
+/// Runs a database operation with a time limit. `operation_name` names it in the timeout error.
 pub(super) async fn with_timeout<T>(
     limit: Duration,
     operation_name: &str,
@@ -386,6 +389,7 @@ pub(super) async fn with_timeout<T>(
     }
 }
 
+/// Parses the row's column `account`.
 pub(crate) fn read_account_jid(row: &Row) -> Result<BareJid, DatabaseFault> {
     let account = row.get::<String>("account")?;
     BareJid::parse(&account).map_err(|error| DatabaseFault::Broken(format!("account {account}: {error}")))

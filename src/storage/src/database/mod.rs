@@ -4,7 +4,7 @@
 //! Reads take a connection from a pool. Each writer has its own [`Connection`]. The writer keeps it after a rejected
 //! statement and drops it after any other error, which makes the database roll back.
 //!
-//! A Citus coordinator is a server that owns a server for each worker (`citus_layout`).
+//! With Citus, the coordinator's `Server` holds a further `Server` for each worker (`citus_layout`).
 //!
 //! Frequent statements write `LIMIT $n + 0`. With a plain parameter there, SQLite parses and plans the statement again
 //! for each execution.

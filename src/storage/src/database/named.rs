@@ -34,11 +34,13 @@ pub(crate) fn bind_by_name<'a>(
     if let Some(sql) = texts.get(&signature) {
         return Ok(BoundStatement { sql, values });
     }
-    let sql = number_parameters(sql, &signature.1)?.leak();
+    let (_, names) = &signature;
+    let sql = number_parameters(sql, names)?.leak();
     texts.insert(signature, sql);
     Ok(BoundStatement { sql, values })
 }
 
+/// Replaces each `$name` with `$n`, where `n` is the position of the name in `names`, counted from 1.
 fn number_parameters(sql: &str, names: &[&str]) -> Result<String, DatabaseFault> {
     let mut numbered = String::new();
     let mut rest = sql;

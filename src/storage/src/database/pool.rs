@@ -46,6 +46,7 @@ impl HostPool {
     }
 }
 
+/// Applies the session's settings to a new connection. Retires the host's connections if the host is read-only.
 async fn configure_or_retire(
     connection: &mut PgConnection,
     session: Session,
@@ -130,12 +131,17 @@ impl Pool {
 
     async fn acquire_once(&self) -> Result<PoolConnection<Postgres>, DatabaseFault> {
         let outcome = timeout(self.options.get_acquire_timeout(), self.acquire_from_next_usable_host()).await;
-        outcome.unwrap_or(Err(sqlx::Error::PoolTimedOut)).map_err(|error| {
-            match (DatabaseFault::from_connect_error(error), self.search_failure.lock().as_ref()) {
-                (DatabaseFault::Unavailable(_), Some(cause)) => DatabaseFault::Unavailable(cause.to_string()),
-                (fault, _) => fault,
-            }
-        })
+        let error = match outcome {
+            Ok(Ok(connection)) => return Ok(connection),
+            Ok(Err(error)) => error,
+            Err(_) => sqlx::Error::PoolTimedOut,
+        };
+        let fault = DatabaseFault::from_connect_error(error);
+        // A failed search for a host explains an outage better than the pool's own error.
+        match (fault, self.search_failure.lock().as_ref()) {
+            (DatabaseFault::Unavailable(_), Some(cause)) => Err(DatabaseFault::Unavailable(cause.to_string())),
+            (fault, _) => Err(fault),
+        }
     }
 
     async fn acquire_from_next_usable_host(&self) -> sqlx::Result<PoolConnection<Postgres>> {
@@ -159,7 +165,8 @@ impl Pool {
         // After an outage, the same address may lead to another machine, and the old connections would hang.
         let follows_outage = matches!(failure.take(), Some(DatabaseFault::Unavailable(_)));
         let current = self.current();
-        if follows_outage || current.retired.is_cancelled() || current.host != endpoint.name {
+        let needs_new_pool = follows_outage || current.retired.is_cancelled() || current.host != endpoint.name;
+        if needs_new_pool {
             self.current.send_replace(HostPool::new(endpoint, self.options.clone(), self.session));
             current.retired.cancel();
         } else {
@@ -199,6 +206,7 @@ impl Pool {
         Ok(connection.close().await?)
     }
 
+    /// Checks that the host answers and still has the required role. Retires its connections if the role has changed.
     async fn check_host(&self, pool: &HostPool) -> Result<(), DatabaseFault> {
         let mut connection = super::with_timeout(CHECK_INTERVAL, "connecting", pool.connections.acquire()).await?;
         let state = self.probe(&mut connection, Role::SELECT_STATE).await?;

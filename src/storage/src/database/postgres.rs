@@ -66,7 +66,8 @@ impl Server {
     /// A replica of this server.
     pub(crate) fn replica(&self, host: HostList) -> Result<Self, OpenError> {
         let session = Session { accepts_standby: true, ..self.session };
-        Ok(Self { primary: Some(self.pool.clone()), ..Self::for_hosts(host, &self.options, session)? })
+        let replica = Self::for_hosts(host, &self.options, session)?;
+        Ok(Self { primary: Some(self.pool.clone()), ..replica })
     }
 
     /// A Citus worker of this server.

@@ -54,20 +54,24 @@ impl<const N: usize> RepeatedStatement<N> {
         Ok(rows)
     }
 
-    /// Derives the bulk form from `sql` at its first use.
+    /// The bulk form, which is built at its first use.
     fn bulk(&self) -> &BulkStatement {
         self.bulk.get_or_init(|| {
-            let sql = self.sql.replace('$', "rows.p");
-            let sql = match sql.split(' ').next() {
-                Some("UPDATE") => sql.replacen(" WHERE ", &[" FROM", INPUT_ROWS, "WHERE "].join(" "), 1),
-                Some("DELETE") => sql.replacen(" WHERE ", &[" USING", INPUT_ROWS, "WHERE "].join(" "), 1),
-                // OFFSET keeps the planner from merging the subquery into a join.
-                _ => format!("SELECT found.* FROM rows, LATERAL ({sql} OFFSET 0) found"),
-            };
-            BulkStatement::new(
-                &Vec::from_iter(PARAMETER_COLUMNS.into_iter().zip(self.types)),
-                self.bulk_sql.unwrap_or(&sql),
-            )
+            let columns = Vec::from_iter(PARAMETER_COLUMNS.into_iter().zip(self.types));
+            let derived_sql = derive_bulk_sql(self.sql);
+            BulkStatement::new(&columns, self.bulk_sql.unwrap_or(&derived_sql))
         })
+    }
+}
+
+/// Rewrites a statement so that it runs once for each input row: `$1` becomes `rows.p1`, and `rows` is joined in.
+fn derive_bulk_sql(single_sql: &str) -> String {
+    let sql = single_sql.replace('$', "rows.p");
+    let first_keyword = sql.split(' ').next();
+    match first_keyword {
+        Some("UPDATE") => sql.replacen(" WHERE ", &format!(" FROM {INPUT_ROWS} WHERE "), 1),
+        Some("DELETE") => sql.replacen(" WHERE ", &format!(" USING {INPUT_ROWS} WHERE "), 1),
+        // OFFSET keeps the planner from merging the subquery into a join.
+        _ => format!("SELECT found.* FROM rows, LATERAL ({sql} OFFSET 0) found"),
     }
 }

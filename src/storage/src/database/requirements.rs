@@ -68,10 +68,11 @@ async fn pooler_shares_backends(first: &mut PgConnection, second: &mut PgConnect
     let first_pid = backend_pid(first).await?;
     let first_pid_again = backend_pid(first).await?;
     let second_pid = backend_pid(second).await?;
-    Ok(first_pid != first_pid_again
-        || first_pid == second_pid
-        || backend_pid(first).await? != first_pid
-        || backend_pid(second).await? != second_pid)
+    if first_pid != first_pid_again || first_pid == second_pid {
+        return Ok(true);
+    }
+    // A pooler may move a connection only after the other one has been used, so ask both again.
+    Ok(backend_pid(first).await? != first_pid || backend_pid(second).await? != second_pid)
 }
 
 #[cfg(test)]

@@ -95,8 +95,9 @@ impl RetryState<'_> {
     /// Backs off after an attempt that found the database unavailable. Returns `false` if the operation must not be
     /// retried.
     pub(crate) async fn wait_before_retry(&mut self) -> bool {
-        let unavailable_since =
-            self.policy.availability.lock().unavailable_since.unwrap_or(self.started_at).min(self.started_at);
+        let outage_start = self.policy.availability.lock().unavailable_since;
+        // The timeout counts from the start of the outage or of this operation, whichever is earlier.
+        let unavailable_since = outage_start.unwrap_or(self.started_at).min(self.started_at);
         if unavailable_since.elapsed() >= self.policy.timeout {
             return false;
         }

@@ -29,6 +29,7 @@ pub(crate) enum Readiness {
     Ready,
 }
 
+/// Loads the embedded migrations of `sqlite` or `postgres`.
 fn load(database: &str) -> Migrator {
     let directory = FILES.get_dir(database).expect("each database has a directory of migrations");
     let files = directory.files().filter(|file| file.path().extension().is_some_and(|it| it == "sql"));
@@ -37,26 +38,37 @@ fn load(database: &str) -> Migrator {
     )
 }
 
+/// Reads a file named `VERSION_NAME.sql`.
 fn parse(file: &'static File<'static>) -> Option<Migration> {
     let (version, name) = file.path().file_stem()?.to_str()?.split_once('_')?;
     let sql = file.contents_utf8()?.into_sql_str();
-    Some(Migration::new(version.parse().ok()?, name.replace('_', " ").into(), MigrationType::Simple, sql, false))
+    let description = name.replace('_', " ");
+    let runs_without_transaction = false;
+    Some(Migration::new(
+        version.parse().ok()?,
+        description.into(),
+        MigrationType::Simple,
+        sql,
+        runs_without_transaction,
+    ))
 }
 
-/// Logs each migration of an existing file, because it can take minutes.
+/// Applies the missing migrations. For an existing file it logs each one, because a migration can take minutes.
 pub(super) async fn migrate_sqlite(options: &SqliteConnectOptions) -> Result<(), DatabaseFault> {
     // A migration may sort a large archive, so keep temporary data in files. sqlx would warn of it as a slow statement.
     let mut connection = options.clone().pragma("temp_store", "FILE").disable_statement_logging().connect().await?;
     let mut migrator = Migrator { migrations: SQLITE_MIGRATIONS.migrations.clone(), ..Migrator::DEFAULT };
     migrator.set_ignore_missing(true);
     connection.ensure_migrations_table(&migrator.table_name).await?;
+    // sqlx can record a migration as applied without running it.
+    let skips_sql = false;
     if let Some(last) = connection.list_applied_migrations(&migrator.table_name).await?.pop() {
         for migration in migrator.iter().filter(|it| it.version > last.version) {
             info!(version = migration.version, name = %migration.description, "applying a migration");
-            migrator.run_direct(Some(migration.version), &mut connection, false).await?;
+            migrator.run_direct(Some(migration.version), &mut connection, skips_sql).await?;
         }
     }
-    Ok(migrator.run_direct(None, &mut connection, false).await?)
+    Ok(migrator.run_direct(None, &mut connection, skips_sql).await?)
 }
 
 impl From<MigrateError> for DatabaseFault {

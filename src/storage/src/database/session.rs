@@ -93,8 +93,11 @@ impl Session {
     pub(crate) async fn configure(self, connection: &mut PgConnection) -> sqlx::Result<()> {
         match self.pool_mode {
             PoolMode::Session => {
-                let overrides = settings_sql("SESSION", if self.is_worker { &WORKER_SETTINGS } else { &[] });
-                self.execute_and_check_server(connection, usual_settings_sql("SESSION") + &overrides).await
+                let mut sql = usual_settings_sql("SESSION");
+                if self.is_worker {
+                    sql += &settings_sql("SESSION", &WORKER_SETTINGS);
+                }
+                self.execute_and_check_server(connection, sql).await
             }
             PoolMode::Transaction => Ok(()),
         }
@@ -122,10 +125,11 @@ impl Session {
     ) -> sqlx::Result<Vec<PgRow>> {
         let mut guard = TransactionGuard { connection, has_ended: false };
         self.begin(&mut guard.connection, profile).await?;
-        let rows = self.adapt(query).fetch_all(&mut *guard.connection).await;
-        let rows = end_transaction(&mut guard.connection, rows).await?;
+        let outcome = self.adapt(query).fetch_all(&mut *guard.connection).await;
+        // `?` returns only if the transaction could not be ended. The query's own error is returned below.
+        let outcome = end_transaction(&mut guard.connection, outcome).await?;
         guard.has_ended = true;
-        rows
+        outcome
     }
 
     /// Begins a transaction, in one round trip.
@@ -168,6 +172,7 @@ fn usual_settings_sql(scope: &str) -> String {
     settings_sql(scope, &TIMEOUT_SETTINGS) + &settings_sql(scope, &PLANNER_SETTINGS)
 }
 
+/// A `SET` statement for each setting. `scope` is `SESSION` or `LOCAL`.
 fn settings_sql(scope: &str, settings: &[(&str, &str)]) -> String {
     settings.iter().map(|(name, value)| format!("SET {scope} {name} = '{value}';")).collect()
 }
@@ -236,6 +241,7 @@ impl DedicatedConnection {
         self.after_statement(outcome).await
     }
 
+    /// Whether a statement must get a transaction of its own, to stay on one backend of the pooler.
     fn statement_needs_transaction(&self) -> bool {
         self.session.pool_mode == PoolMode::Transaction && !self.is_in_transaction
     }

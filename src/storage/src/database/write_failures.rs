@@ -16,6 +16,7 @@ const COUNT_MIN: u64 = 3;
 /// A series ends after this time without a failure.
 const QUIET_PERIOD: Duration = Duration::from_secs(20);
 
+/// Failed writes that have followed each other without a quiet period.
 #[derive(Debug)]
 struct Series {
     first: Instant,
@@ -50,9 +51,13 @@ impl WriteFailures {
     pub(crate) fn record(&self, cause: &str) {
         let mut series = self.0.lock();
         let now = Instant::now();
-        let current = series.take().filter(Series::is_ongoing);
-        let (first, count) = current.map_or((now, 0), |it| (it.first, it.count));
-        *series = Some(Series { first, last: now, count: count + 1, cause: cause.to_owned() });
+        let cause = cause.to_owned();
+        *series = Some(match series.take() {
+            Some(ongoing) if ongoing.is_ongoing() => {
+                Series { first: ongoing.first, last: now, count: ongoing.count + 1, cause }
+            }
+            _ => Series { first: now, last: now, count: 1, cause },
+        });
     }
 
     pub(crate) fn clear(&self) {

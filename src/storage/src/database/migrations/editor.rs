@@ -25,6 +25,8 @@ const BACKOFF_MAX: Duration = Duration::from_secs(3);
 /// How often a running statement is checked for blockers. The interval grows with the statement's age.
 const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(50);
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(1);
+
+// PostgreSQL's error codes.
 const LOCK_NOT_AVAILABLE: &str = "55P03";
 const DEADLOCK_DETECTED: &str = "40P01";
 const QUERY_CANCELED: &str = "57014";
@@ -35,6 +37,7 @@ pub(crate) struct SchemaEditor {
     /// `None` while a new schema is created. `connection` then holds the lock, and runs all steps in one transaction.
     lock: Option<MigrationLock>,
     pub(crate) connection: PgConnection,
+    /// When `run_monitored` last renewed the lock's lease.
     renewed_at: Instant,
 }
 
@@ -58,31 +61,33 @@ impl<'a> Attempts<'a> {
 
     fn log_blockers(&self) {
         let sessions: Vec<_> = self.blockers.iter().map(|it| it.description.as_str()).collect();
+        let blocked_by = if sessions.is_empty() { None } else { Some(sessions.join("; ")) };
         warn!(
             step = self.purpose,
             table = self.blockers.iter().find_map(|it| it.table.as_deref()),
-            blocked_by = (!sessions.is_empty()).then(|| sessions.join("; ")),
+            blocked_by,
             "the migration waits for another database session; running nodes keep working"
         );
     }
 
     /// Statements that make a blocking autovacuum yield. Reads and writes do not queue behind this lock mode.
     fn interrupt_autovacuum(&self) -> String {
-        match self.blockers.iter().find(|it| it.is_autovacuum).and_then(|it| it.table.as_ref()) {
-            Some(table) => format!(
-                "SET LOCAL lock_timeout = '{AUTOVACUUM_LOCK_TIMEOUT}'; LOCK TABLE {table} IN SHARE UPDATE EXCLUSIVE MODE;"
-            ),
-            None => String::new(),
-        }
+        let autovacuum = self.blockers.iter().find(|it| it.is_autovacuum);
+        let Some(Blocker { table: Some(table), .. }) = autovacuum else { return String::new() };
+        format!(
+            "SET LOCAL lock_timeout = '{AUTOVACUUM_LOCK_TIMEOUT}'; LOCK TABLE {table} IN SHARE UPDATE EXCLUSIVE MODE;"
+        )
     }
 }
 
 impl SchemaEditor {
     /// Waits until no other node changes the schema.
     pub(crate) async fn lock(server: &Server) -> Result<Self, DatabaseFault> {
-        Self::with_lock(server, MigrationLock::acquire(server.connect_unconfigured().await?).await?).await
+        let lock = MigrationLock::acquire(server.connect_unconfigured().await?).await?;
+        Self::with_lock(server, lock).await
     }
 
+    /// An editor for a lock that is already held. It opens a second connection for the changes.
     pub(super) async fn with_lock(server: &Server, lock: MigrationLock) -> Result<Self, DatabaseFault> {
         let connection = connect_again(server).await.map_err(|fault| {
             DatabaseFault::Unavailable(format!(

@@ -8,6 +8,7 @@ use super::lock::fetch;
 use super::steps::{Index, isolated};
 use crate::fault::DatabaseFault;
 
+/// The state of an index before a build step.
 enum State {
     Valid,
     /// Left by an interrupted build. Writes maintain it, but no query uses it.
@@ -26,6 +27,8 @@ pub(super) async fn build(editor: &mut SchemaEditor, index: &Index) -> Result<()
     }
 }
 
+/// Builds the index on each partition in turn.
+///
 /// PostgreSQL cannot index a partitioned table concurrently. The parent's index becomes valid once each partition's is
 /// attached to it.
 async fn build_on_partitions(editor: &mut SchemaEditor, index: &Index) -> Result<(), DatabaseFault> {
@@ -40,14 +43,17 @@ async fn build_on_partitions(editor: &mut SchemaEditor, index: &Index) -> Result
          (SELECT indrelid FROM pg_index JOIN pg_inherits ON inhrelid = indexrelid WHERE inhparent = '{name}'::regclass) LIMIT 1"
     );
     while let Some(row) = fetch(&mut editor.connection, &select_unindexed).await?.pop() {
-        let part =
+        let partition_index =
             Index { name: row.try_get("name")?, table: row.try_get("partition")?, definition: definition.clone() };
-        build_on_table(editor, &part).await?;
-        editor.transaction(&purpose, &isolated(&format!("ALTER INDEX {name} ATTACH PARTITION {}", part.name))).await?;
+        build_on_table(editor, &partition_index).await?;
+        let attach = format!("ALTER INDEX {name} ATTACH PARTITION {}", partition_index.name);
+        editor.transaction(&purpose, &isolated(&attach)).await?;
     }
     Ok(())
 }
 
+/// Builds the index of one table or partition. Each round inspects the index and takes one step, until the index is
+/// valid.
 async fn build_on_table(editor: &mut SchemaEditor, index: &Index) -> Result<(), DatabaseFault> {
     let Index { name, table, definition } = index;
     let purpose = format!("building the index {name}");
@@ -73,6 +79,8 @@ async fn build_on_table(editor: &mut SchemaEditor, index: &Index) -> Result<(), 
     }
 }
 
+/// Reads the index's state.
+///
 /// The backend of a killed migrator may still be building the index. The table lock waits for that build, and blocks no
 /// reads or writes.
 async fn inspect(editor: &mut SchemaEditor, purpose: &str, index: &Index) -> Result<State, DatabaseFault> {

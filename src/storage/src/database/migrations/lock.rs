@@ -57,20 +57,23 @@ impl Blocker {
 }
 
 /// Paces the log lines about a long wait.
-pub(super) struct Reminder(Instant);
+pub(super) struct Reminder {
+    due_at: Instant,
+}
 
 impl Reminder {
     const DELAY: Duration = Duration::from_secs(1);
     const INTERVAL: Duration = Duration::from_secs(30);
 
     pub(super) fn start() -> Self {
-        Self(Instant::now() + Self::DELAY)
+        Self { due_at: Instant::now() + Self::DELAY }
     }
 
+    /// Whether the caller should log now. If so, the next reminder is scheduled.
     pub(super) fn is_due(&mut self) -> bool {
-        let is_due = self.0 <= Instant::now();
+        let is_due = self.due_at <= Instant::now();
         if is_due {
-            self.0 = Instant::now() + Self::INTERVAL;
+            self.due_at = Instant::now() + Self::INTERVAL;
         }
         is_due
     }
@@ -97,7 +100,8 @@ impl MigrationLock {
         let mut reminder = Reminder::start();
         loop {
             if let Some(row) = fetch(&mut connection, &try_lock).await?.first() {
-                return Ok(Self { connection, tag: format!("/* vesta migration {} */", row.try_get::<i32, _>(0)?) });
+                let backend_pid: i32 = row.try_get(0)?;
+                return Ok(Self { connection, tag: format!("/* vesta migration {backend_pid} */") });
             }
             fetch(&mut connection, "ROLLBACK").await?;
             if reminder.is_due()

@@ -84,6 +84,7 @@ impl Server {
     }
 }
 
+/// Whether the table of applied migrations exists.
 async fn has_history(connection: &mut PgConnection) -> Result<bool, DatabaseFault> {
     // Unlike `to_regclass`, a scan of the catalog sees a table that was created during this transaction.
     let sql =
@@ -150,6 +151,7 @@ async fn create_or_upgrade(server: &Server) -> Result<(), DatabaseFault> {
     }
 }
 
+/// Applies all migrations to an empty database, and commits the editor's transaction.
 async fn create(editor: &mut SchemaEditor) -> Result<(), DatabaseFault> {
     fetch(&mut editor.connection, CREATE_HISTORY).await?;
     for migration in POSTGRES_MIGRATIONS.iter() {
@@ -158,6 +160,7 @@ async fn create(editor: &mut SchemaEditor) -> Result<(), DatabaseFault> {
     fetch(&mut editor.connection, "COMMIT").await.map(drop)
 }
 
+/// Applies the missing migrations one by one. `sqlx_lock` comes from [`sqlx_lock_statement`].
 async fn upgrade(editor: &mut SchemaEditor, sqlx_lock: &str) -> Result<(), DatabaseFault> {
     for migration in missing(&mut editor.connection).await? {
         let version = migration.version;
@@ -165,7 +168,8 @@ async fn upgrade(editor: &mut SchemaEditor, sqlx_lock: &str) -> Result<(), Datab
         let lock_statement = if version <= LAST_SQLX_VERSION { sqlx_lock } else { "" };
         match apply(editor, migration, lock_statement).await {
             Err(DatabaseFault::Broken(reason)) => {
-                if missing(&mut editor.connection).await?.iter().any(|it| it.version == version) {
+                let is_still_missing = missing(&mut editor.connection).await?.iter().any(|it| it.version == version);
+                if is_still_missing {
                     return Err(DatabaseFault::Broken(format!(
                         "migration {version} failed: {reason}. Remove the cause, and run `vesta migrate` to continue"
                     )));
@@ -191,7 +195,7 @@ async fn apply(editor: &mut SchemaEditor, migration: &Migration, sqlx_lock: &str
     let started = Instant::now();
     let purpose = format!("migration {}", migration.version);
     let mut steps = steps::parse(migration.sql.as_str()).map_err(DatabaseFault::Broken)?;
-    let last = match steps.pop_if(|step| matches!(step, Step::Transaction(_))) {
+    let last_transaction = match steps.pop_if(|step| matches!(step, Step::Transaction(_))) {
         Some(Step::Transaction(sql)) => isolated(&sql),
         _ => String::new(),
     };
@@ -203,15 +207,15 @@ async fn apply(editor: &mut SchemaEditor, migration: &Migration, sqlx_lock: &str
         }
     }
     let record = record_statement(migration, started);
-    editor.transaction(&purpose, &format!("{sqlx_lock} {record}\n{last}")).await.map(drop)
+    editor.transaction(&purpose, &format!("{sqlx_lock} {record}\n{last_transaction}")).await.map(drop)
 }
 
 /// Repeats a statement that reads the setting `vesta.cursor` and returns its next value, until that is NULL.
 async fn backfill(editor: &mut SchemaEditor, purpose: &str, sql: &str) -> Result<(), DatabaseFault> {
     let mut next = Some(String::new());
     while let Some(cursor) = next {
-        let rows =
-            editor.transaction(purpose, &format!("SET LOCAL vesta.cursor = {};\n{sql}", literal(&cursor))).await?;
+        let batch = format!("SET LOCAL vesta.cursor = {};\n{sql}", literal(&cursor));
+        let rows = editor.transaction(purpose, &batch).await?;
         next = match rows.last() {
             Some(row) => row.try_get(0)?,
             None => None,
@@ -220,6 +224,7 @@ async fn backfill(editor: &mut SchemaEditor, purpose: &str, sql: &str) -> Result
     Ok(())
 }
 
+/// The statement that records a migration as applied.
 fn record_statement(migration: &Migration, started: Instant) -> String {
     let checksum = hex::encode(&migration.checksum);
     format!(

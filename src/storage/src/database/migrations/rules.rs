@@ -27,15 +27,23 @@ const SLOW_COLUMN_CLAUSES: &[&str] = &["(", "SERIAL", " GENERATED ", " UNIQUE", 
 
 /// The statements in upper case with single spaces, without function bodies, comments, strings and optional keywords.
 fn statements(sql: &str) -> Vec<String> {
-    // After a split at a quote, every second piece is outside the quotes.
-    let code: String = sql.split("$$").step_by(2).collect();
-    let code: Vec<_> =
-        code.lines().filter_map(|line| line.split("--").next()).flat_map(str::split_whitespace).collect();
-    let code: String = code.join(" ").to_uppercase().split('\'').step_by(2).collect();
+    let code = outside_quotes(sql, "$$");
+    let mut words = Vec::new();
+    for line in code.lines() {
+        let before_comment = line.split("--").next().unwrap_or_default();
+        words.extend(before_comment.split_whitespace());
+    }
+    let code = outside_quotes(&words.join(" ").to_uppercase(), "'");
     let code = code.replace(" IF NOT EXISTS", "").replace(" OR REPLACE", "");
     code.split(';').map(|it| it.trim().to_owned()).filter(|it| !it.is_empty()).collect()
 }
 
+/// Removes the quoted parts of a text. After a split at the quotes, every second piece is outside them.
+fn outside_quotes(text: &str, quote: &str) -> String {
+    text.split(quote).step_by(2).collect()
+}
+
+/// Whether the action of an `ALTER TABLE` changes only the catalog, without reading the table's rows.
 fn is_instant_alteration(action: &str) -> bool {
     if action.starts_with("ADD COLUMN ") {
         return !action.contains(',') && !SLOW_COLUMN_CLAUSES.iter().any(|clause| action.contains(clause));
@@ -44,6 +52,7 @@ fn is_instant_alteration(action: &str) -> bool {
     is_one_action && (action.ends_with(" NOT VALID") || action.starts_with("DROP CONSTRAINT "))
 }
 
+/// Fails with the first statement of a transaction that is not known to be safe.
 fn check_transaction(sql: &str) -> Result<(), String> {
     let statements = statements(sql);
     let mut new_tables = Vec::new();
@@ -54,13 +63,15 @@ fn check_transaction(sql: &str) -> Result<(), String> {
                 new_tables.push(*table);
                 !statement.contains("SELECT ")
             }
-            // One row, which depends on whether a table is empty.
+            // An insert of one row if another table is not empty. It reads at most one row of that table.
             ["INSERT", "INTO", .., "WHERE", "EXISTS", "(SELECT", "1", "FROM", _] => {
                 statement.matches(" FROM ").count() == 1
             }
+            // No other node uses a table that this transaction has created.
             ["CREATE", "INDEX", _, "ON", table, ..]
             | ["CREATE", "UNIQUE", "INDEX", _, "ON", table, ..]
             | ["INSERT", "INTO", table, ..] => new_tables.contains(table) && !statement.contains(" FROM "),
+            // These scan a table, so the transaction must not hold another statement's locks.
             ["ALTER", "TABLE", _, "VALIDATE", "CONSTRAINT", _] | ["ANALYZE", ..] => statements.len() == 1,
             ["ALTER", "TABLE", _, action @ ..] => is_instant_alteration(&action.join(" ")),
             _ => CATALOG_CHANGES.iter().any(|start| statement.starts_with(start)),
@@ -72,6 +83,7 @@ fn check_transaction(sql: &str) -> Result<(), String> {
     Ok(())
 }
 
+/// Checks each step of a migration file.
 fn check(file: &str) -> Result<(), String> {
     parse(file)?.iter().try_for_each(|step| match step {
         Step::Transaction(sql) => check_transaction(sql),

@@ -26,8 +26,11 @@ impl Index {
         let rest = sql.trim().trim_end_matches(';').strip_prefix("CREATE INDEX IF NOT EXISTS ")?;
         let (name, rest) = rest.split_once(char::is_whitespace)?;
         let (table, definition) = rest.trim_start().strip_prefix("ON ")?.split_once(char::is_whitespace)?;
-        let index = Self { name: name.into(), table: table.into(), definition: definition.into() };
-        (!definition.contains(';')).then_some(index)
+        let has_second_statement = definition.contains(';');
+        if has_second_statement {
+            return None;
+        }
+        Some(Self { name: name.into(), table: table.into(), definition: definition.into() })
     }
 }
 
@@ -48,23 +51,29 @@ pub(super) fn parse(file: &str) -> Result<Vec<Step>, String> {
     Ok(steps)
 }
 
+/// The step that a marker line and its SQL describe. `None` if there is no SQL.
 fn step(marker: &str, sql: String) -> Result<Option<Step>, String> {
-    Ok(Some(match marker {
-        _ if sql.trim().is_empty() => return Ok(None),
+    if sql.trim().is_empty() {
+        return Ok(None);
+    }
+    let step = match marker {
         "-- step" => Step::Transaction(sql),
         "-- step: batches" => Step::Batches(sql),
-        "-- step: concurrently" => Step::Index(
-            Index::parse(&sql).ok_or("`-- step: concurrently` takes one CREATE INDEX IF NOT EXISTS statement")?,
-        ),
+        "-- step: concurrently" => {
+            let index =
+                Index::parse(&sql).ok_or("`-- step: concurrently` takes one CREATE INDEX IF NOT EXISTS statement")?;
+            Step::Index(index)
+        }
         _ => return Err(format!("`{marker}` is not a kind of step")),
-    }))
+    };
+    Ok(Some(step))
 }
 
 /// The start and the end of text in which a semicolon ends no statement.
 const QUOTES: [(&str, &str); 4] = [("'", "'"), ("\"", "\""), ("$$", "$$"), ("--", "\n")];
 
-/// Gives each statement a text of its own, and discards its rows. For some schema changes, Citus sends its workers the
-/// whole text that contains them.
+/// Wraps statements in a `DO` block that runs each with its own `EXECUTE`, and discards their rows. For some schema
+/// changes, Citus sends its workers the whole query text, which must therefore contain no other statement.
 pub(super) fn isolated(mut sql: &str) -> String {
     let mut block = String::new();
     while !sql.trim().is_empty() {
@@ -75,6 +84,7 @@ pub(super) fn isolated(mut sql: &str) -> String {
     format!("DO $step$ BEGIN {block} END $step$")
 }
 
+/// The length in bytes of the first statement, including its semicolon. Quoted text and comments are skipped whole.
 fn first_statement_len(sql: &str) -> usize {
     let mut rest = sql;
     while let Some(character) = rest.chars().next() {

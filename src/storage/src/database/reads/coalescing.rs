@@ -77,6 +77,7 @@ impl BatchedRead {
     }
 }
 
+/// Takes batches of requests from the queue, and answers each batch with one statement.
 async fn serve_reads(statement: &'static BulkStatement, reader: Reader, mut requests: mpsc::Receiver<Request>) {
     let mut batch = Vec::new();
     while requests.recv_many(&mut batch, READS_PER_BATCH_MAX).await > 0 {
@@ -99,16 +100,24 @@ async fn read_batch(
     reader: &Reader,
     batch: &[Request],
 ) -> Result<Vec<Vec<Row>>, StoreError> {
-    // PostgreSQL refuses text with a NUL character, which would fail the whole batch. No stored key contains one.
-    let values: Vec<_> = (0..)
-        .zip(batch)
-        .filter(|(_, it)| !it.argument.contains('\0'))
-        .flat_map(|(number, it)| [Value::Integer(number), Value::Jid(&it.account), Value::Text(&it.argument)])
-        .collect();
-    let mut found: Vec<_> = batch.iter().map(|_| Vec::new()).collect();
+    let mut values = Vec::new();
+    for (number, request) in batch.iter().enumerate() {
+        // PostgreSQL refuses text with a NUL character, which would fail the whole batch. No stored key contains one.
+        if !request.argument.contains('\0') {
+            values.extend([
+                Value::Integer(number as i64),
+                Value::Jid(&request.account),
+                Value::Text(&request.argument),
+            ]);
+        }
+    }
+    let mut found: Vec<Vec<Row>> = batch.iter().map(|_| Vec::new()).collect();
     for row in reader.fetch_bulk_rows(statement, &values).await? {
-        let rows = found.get_mut(row.get_u64("request")? as usize);
-        rows.ok_or_else(|| StoreError::Broken("a row belongs to no request of its batch".into()))?.push(row);
+        let number = row.get_u64("request")? as usize;
+        let Some(rows) = found.get_mut(number) else {
+            return Err(StoreError::Broken("a row belongs to no request of its batch".into()));
+        };
+        rows.push(row);
     }
     Ok(found)
 }

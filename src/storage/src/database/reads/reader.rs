@@ -96,6 +96,7 @@ impl Reader {
         self.with_retries(|database| database.fetch_bulk_rows(bulk, values)).await
     }
 
+    /// Runs `attempt` on the preferred replica, or else on the primary, where it is retried during an outage.
     pub(crate) async fn with_retries<'a, F>(
         &'a self,
         attempt: impl Fn(&'a Database) -> F,

@@ -27,6 +27,7 @@ pub(crate) struct Replica {
     pub(crate) database: Database,
     pool: Arc<Pool>,
     is_usable: AtomicBool,
+    /// Whether a warning has been logged, so that the recovery is logged too.
     has_failed: AtomicBool,
 }
 
@@ -56,6 +57,7 @@ impl Replica {
         }
     }
 
+    /// Checks that the replica answers and has caught up, and admits or excludes it accordingly.
     async fn check(&self, primary: &Pool) -> ReplicaStatus {
         let caught_up = async {
             self.pool.check().await?;
@@ -107,6 +109,7 @@ impl ReplicaStatus {
 #[derive(Default)]
 struct ReplicaList {
     replicas: Vec<Arc<Replica>>,
+    /// Whether a read chooses a random usable replica instead of the first.
     is_balanced: bool,
 }
 
@@ -115,6 +118,7 @@ struct ReplicaList {
 pub(crate) struct Replicas(Mutex<ReplicaList>);
 
 impl Replicas {
+    /// Replaces the replicas with the hosts of `url`.
     pub(crate) fn set_url(&self, primary: &Server, url: Option<&str>, password: Option<&str>) -> Result<(), OpenError> {
         let mut list = ReplicaList::default();
         if let Some(url) = url {
