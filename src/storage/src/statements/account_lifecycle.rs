@@ -99,7 +99,11 @@ impl AccountChanges<'_> {
         run(&DELETE_VERIFIERS, connection, &accounts).await?;
         // The verifiers of new accounts are inserted together with the changed ones. Skip an account that was not
         // created, or that does not exist.
-        self.credentials.extend(self.created.iter().filter_map(|it| Some((it.account, it.credentials?))));
+        for new_account in &self.created {
+            if let Some(credentials) = new_account.credentials {
+                self.credentials.push((new_account.account, credentials));
+            }
+        }
         self.credentials.retain(|(account, _)| changed.contains(account.as_str()));
         insert_verifiers(connection, &self.credentials).await?;
         Ok(changed)
@@ -123,10 +127,16 @@ async fn create(
     if accounts.is_empty() {
         return Ok(HashSet::new());
     }
-    let values = Vec::from_iter(accounts.iter().flat_map(|&NewAccount { account, now, .. }| {
+    let mut values = Vec::new();
+    for &NewAccount { account, now, .. } in accounts {
         let generation = CredentialGeneration::for_new_account(now);
-        [Value::Jid(account), Value::Text(account.domain()), Value::from_u64(now.0), Value::from_u64(generation.0)]
-    }));
+        values.extend([
+            Value::Jid(account),
+            Value::Text(account.domain()),
+            Value::from_u64(now.0),
+            Value::from_u64(generation.0),
+        ]);
+    }
     let created = read_accounts(&connection.query_bulk(&INSERT_ACCOUNTS, &values).await?)?;
     let mut ids = Vec::new();
     let mut owners = Vec::new();
@@ -145,11 +155,16 @@ async fn insert_verifiers(
     connection: &mut Connection,
     accounts: &[(&BareJid, &Credentials)],
 ) -> Result<(), DatabaseFault> {
-    let verifiers = Vec::from_iter(accounts.iter().flat_map(|&(account, credentials)| {
-        credentials.verifiers.iter().map(move |(hash, it)| (account, *hash, it, encode_keys(&it.alternatives)))
-    }));
-    let values = Vec::from_iter(verifiers.iter().flat_map(|(account, hash, verifier, alternative_keys)| {
-        [
+    // The values borrow the encoded keys, so those are built first.
+    let mut verifiers = Vec::new();
+    for &(account, credentials) in accounts {
+        for (hash, verifier) in credentials.verifiers.iter() {
+            verifiers.push((account, *hash, verifier, encode_keys(&verifier.alternatives)));
+        }
+    }
+    let mut values = Vec::new();
+    for (account, hash, verifier, alternative_keys) in &verifiers {
+        values.extend([
             Value::Jid(account),
             Value::Text(hash_name(*hash)),
             Value::Bytes(&verifier.salt),
@@ -157,11 +172,12 @@ async fn insert_verifiers(
             Value::Bytes(verifier.stored_key.expose()),
             Value::Bytes(verifier.server_key.expose()),
             Value::OptionalBytes(alternative_keys.as_deref()),
-        ]
-    }));
+        ]);
+    }
     connection.execute_bulk(&INSERT_VERIFIERS, &values).await
 }
 
+/// Runs a statement for each account, and returns the accounts in its result rows.
 async fn run(
     statement: &'static RepeatedStatement<1>,
     connection: &mut Connection,

@@ -88,16 +88,25 @@ impl AccountReads {
     pub(crate) async fn roster(&self, account: &BareJid) -> Result<StoredRoster, StoreError> {
         let rows = self.rosters.fetch_rows(account, "").await?;
         let version = rows.first().map_or(Ok(0), |row| row.get_u64("roster_version"))?;
-        let items =
-            rows.iter().filter_map(|row| read_roster_item(row).transpose()).collect::<Result<_, DatabaseFault>>()?;
+        let mut items = Vec::new();
+        for row in &rows {
+            items.extend(read_roster_item(row)?);
+        }
         Ok(StoredRoster { version, items })
     }
 
+    /// The keys of an account's values, except the unlisted ones, and its stored id.
     pub(crate) async fn keys_and_id(&self, account: &BareJid) -> Result<(Vec<String>, Option<AccountId>), StoreError> {
         let rows = self.keys.fetch_rows(account, UNLISTED_KEY_PREFIX.trim_end_matches(':')).await?;
-        let id = rows.iter().find_map(|row| row.get::<Option<String>>("id").transpose()).transpose()?;
-        let keys = rows.iter().filter_map(|row| row.get::<Option<String>>("key").transpose());
-        Ok((keys.collect::<Result<_, DatabaseFault>>()?, id.as_deref().map(AccountId::new)))
+        let mut id: Option<String> = None;
+        let mut keys = Vec::new();
+        for row in &rows {
+            if id.is_none() {
+                id = row.get("id")?;
+            }
+            keys.extend(row.get::<Option<String>>("key")?);
+        }
+        Ok((keys, id.as_deref().map(AccountId::new)))
     }
 
     pub(crate) async fn value(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {
@@ -115,7 +124,8 @@ impl AccountReads {
             unread_chats: sum("unread_chats")?,
             unread: sum("unread")?,
         };
-        Ok((row.get_u64("is_backfilled")? > 0).then_some(totals))
+        let is_backfilled = row.get_u64("is_backfilled")? > 0;
+        Ok(is_backfilled.then_some(totals))
     }
 
     /// The item with the highest sort position in one of an account's ordered collections.
@@ -127,7 +137,8 @@ impl AccountReads {
         let Some(row) = self.last_items.fetch_rows(account, collection).await?.pop() else { return Ok(None) };
         let Some(key) = row.get::<Option<String>>("key")? else { return Ok(None) };
         let value: Vec<u8> = row.get("value")?;
-        Ok(Some((ItemEntry { key, position: row.get_u64("place")?, bytes: value.len() as u64 }, value.into())))
+        let entry = ItemEntry { key, position: row.get_u64("place")?, bytes: value.len() as u64 };
+        Ok(Some((entry, value.into())))
     }
 }
 

@@ -73,12 +73,16 @@ pub(crate) async fn move_account(
     if matches!(connection, Connection::Postgres(_)) {
         connection.fetch_rows("SELECT 1 FROM accounts WHERE account = $1 FOR UPDATE", &[old_name]).await?;
     }
+    // Copy the account's row, unless the new name is taken or being removed, or the account is already being renamed.
+    // The generation rises to at least that of a new account, so that earlier logins under either name end.
     let sql = "INSERT INTO accounts (account, domain, created_at, roster_version, generation) \
                SELECT $2, domain, created_at, roster_version + $4, CASE WHEN generation < $3 THEN $3 ELSE generation + $4 END \
                FROM accounts WHERE account = $1 AND NOT EXISTS (SELECT 1 FROM pending_removals r WHERE r.account = $2) \
                AND NOT EXISTS (SELECT 1 FROM pending_renames n WHERE n.account = $1) ON CONFLICT DO NOTHING";
     let generation = Value::from_u64(CredentialGeneration::for_new_account(now).0);
-    if connection.execute(sql, &[old_name, new_name, generation, random_step(VERSION_STEP_MAX)?]).await? == 0 {
+    let version_step = random_step(VERSION_STEP_MAX)?;
+    let copied = connection.execute(sql, &[old_name, new_name, generation, version_step]).await?;
+    if copied == 0 {
         return Ok(false);
     }
     for sql in MOVE_STATEMENTS {

@@ -25,7 +25,8 @@ pub struct Entry {
 const ID_STEP_MAX: u32 = 1_000;
 
 /// Appends an entry. Its id exceeds all earlier ids and the time in microseconds, so that a restored database repeats
-/// none.
+/// none. The arguments are the parts that differ between the dialects: the clause that allows an explicit id, the
+/// function for a maximum, and further expressions for `RETURNING`.
 macro_rules! append {
     ($overriding:literal, $greatest:literal, $also_returning:literal) => {
         concat!(

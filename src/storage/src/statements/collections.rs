@@ -11,6 +11,7 @@ use crate::database::reads::Reader;
 use crate::database::{Row, Value, bind_by_name};
 use crate::fault::DatabaseFault;
 
+/// The keys, positions and sizes of a collection's items, in ascending order.
 pub(crate) async fn list_item_entries(
     reader: &Reader,
     account: &BareJid,
@@ -22,6 +23,7 @@ pub(crate) async fn list_item_entries(
     Ok(rows.iter().map(read_entry).collect::<Result<_, DatabaseFault>>()?)
 }
 
+/// The last `limit` items within `positions`, in ascending order.
 pub(crate) async fn read_items(
     reader: &Reader,
     account: &BareJid,
@@ -40,10 +42,16 @@ pub(crate) async fn read_items(
     ];
     let statement = bind_by_name(sql, &values)?;
     let rows = reader.fetch_rows(statement.sql, &statement.values).await?;
-    let item = |row: &Row| Ok((read_entry(row)?, row.get::<Vec<u8>>("value")?.into()));
-    Ok(rows.iter().rev().map(item).collect::<Result<_, DatabaseFault>>()?)
+    let mut items = Vec::new();
+    for row in rows.iter().rev() {
+        let entry = read_entry(row)?;
+        let value: Vec<u8> = row.get("value")?;
+        items.push((entry, Bytes::from(value)));
+    }
+    Ok(items)
 }
 
+/// The size of all items of an account, including their keys and collections' names.
 pub(crate) async fn total_bytes(reader: &Reader, account: &BareJid) -> Result<u64, StoreError> {
     let sql = "SELECT CAST(COALESCE(SUM(octet_length(collection) + octet_length(key) + length(value)), 0) AS BIGINT) AS bytes \
                FROM collection_items WHERE account = $1";

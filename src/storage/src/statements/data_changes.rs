@@ -76,7 +76,7 @@ pub(crate) struct DataChanges<'a> {
     values: BTreeMap<Key<'a>, Option<&'a [u8]>>,
     roster_versions: BTreeMap<&'a str, u64>,
     contacts: BTreeMap<Key<'a>, Option<&'a RosterItem>>,
-    /// These apply before `items`.
+    /// The parameters of [`REMOVE_POSITIONS`]. These removals apply before `items`.
     removed_positions: Vec<[Value<'a>; 4]>,
     items: BTreeMap<Key<'a>, BTreeMap<&'a str, Option<Item<'a>>>>,
 }
@@ -127,28 +127,21 @@ impl<'a> DataChanges<'a> {
     }
 
     async fn write_rosters(&self, connection: &mut Connection) -> Result<(), DatabaseFault> {
-        let mut items = Vec::new();
+        // The values borrow each contact's groups as JSON, so those texts are built first.
+        let mut kept = Vec::new();
         let mut removed = Vec::new();
         for (key, item) in &self.contacts {
             let key = key.map(Value::Text);
-            match item {
-                Some(item) => items.push((key, item, serde_json::json!(item.groups).to_string())),
+            match *item {
+                Some(item) => kept.push((key, item, serde_json::json!(item.groups).to_string())),
                 None => removed.push(key),
             }
         }
-        let put = Vec::from_iter(items.iter().flat_map(|([account, contact], item, groups)| {
-            [
-                *account,
-                *contact,
-                Value::OptionalText(item.name.as_deref()),
-                Value::Text(groups),
-                Value::Text(subscription_name(item.subscription)),
-                Value::Boolean(item.pending_out),
-                Value::OptionalBytes(item.pending_in.as_deref()),
-                Value::Boolean(item.approved),
-                Value::Boolean(item.listed),
-            ]
-        }));
+        let mut put = Vec::new();
+        for (key, item, groups) in &kept {
+            put.extend(*key);
+            put.extend(contact_values(item, groups));
+        }
         let versions = Vec::from_iter(
             self.roster_versions.iter().map(|(account, version)| [Value::Text(account), Value::from_u64(*version)]),
         );
@@ -165,7 +158,8 @@ impl<'a> DataChanges<'a> {
                 let key = [account, collection, key].map(Value::Text);
                 match item {
                     Some((position, value)) => {
-                        put.extend(key.into_iter().chain([Value::from_u64(position), Value::Bytes(value)]))
+                        put.extend(key);
+                        put.extend([Value::from_u64(position), Value::Bytes(value)]);
                     }
                     None => removed.push(key),
                 }
@@ -175,4 +169,17 @@ impl<'a> DataChanges<'a> {
         REMOVE_ITEM.run(connection, &removed).await?;
         connection.execute_bulk(&PUT_ITEMS, &put).await
     }
+}
+
+/// The columns of [`PUT_CONTACTS`] that follow the account and the contact.
+fn contact_values<'a>(item: &'a RosterItem, groups_json: &'a str) -> [Value<'a>; 7] {
+    [
+        Value::OptionalText(item.name.as_deref()),
+        Value::Text(groups_json),
+        Value::Text(subscription_name(item.subscription)),
+        Value::Boolean(item.pending_out),
+        Value::OptionalBytes(item.pending_in.as_deref()),
+        Value::Boolean(item.approved),
+        Value::Boolean(item.listed),
+    ]
 }

@@ -42,12 +42,14 @@ pub(crate) async fn load(
         crate::metrics::LOGIN_READ_QUEUE.record_overflow();
         return Err(StoreError::Unavailable("too many reads are waiting".into()));
     }
-    match queue.fetch_rows(account, hash_name(hash)).await?.pop() {
-        Some(row) if row.get::<Option<i64>>("iterations")?.is_some() => {
-            Ok(Some((read_verifier(&row, hash)?, CredentialGeneration(row.get_u64("generation")?))))
-        }
-        _ => Ok(None),
+    let Some(row) = queue.fetch_rows(account, hash_name(hash)).await?.pop() else { return Ok(None) };
+    // Without a verifier, the outer join yields a row of NULLs.
+    if row.get::<Option<i64>>("iterations")?.is_none() {
+        return Ok(None);
     }
+    let verifier = read_verifier(&row, hash)?;
+    let generation = CredentialGeneration(row.get_u64("generation")?);
+    Ok(Some((verifier, generation)))
 }
 
 pub(crate) fn read_verifier(row: &Row, hash: Hash) -> Result<Verifier, DatabaseFault> {
@@ -65,8 +67,15 @@ pub(crate) fn read_verifier(row: &Row, hash: Hash) -> Result<Verifier, DatabaseF
 /// Encodes the column `alternative_keys`: the SCRAM StoredKey and ServerKey of each pair in `alternatives`,
 /// concatenated. `None` if there are none.
 pub(crate) fn encode_keys(alternatives: &[Keys]) -> Option<Vec<u8>> {
-    let keys = alternatives.iter().flat_map(|keys| [keys.stored_key.expose(), keys.server_key.expose()]);
-    (!alternatives.is_empty()).then(|| keys.flatten().copied().collect())
+    if alternatives.is_empty() {
+        return None;
+    }
+    let mut bytes = Vec::new();
+    for keys in alternatives {
+        bytes.extend_from_slice(keys.stored_key.expose());
+        bytes.extend_from_slice(keys.server_key.expose());
+    }
+    Some(bytes)
 }
 
 fn decode_keys(bytes: &[u8], hash: Hash) -> Result<Vec<Keys>, DatabaseFault> {
@@ -74,9 +83,12 @@ fn decode_keys(bytes: &[u8], hash: Hash) -> Result<Vec<Keys>, DatabaseFault> {
     if !pairs.remainder().is_empty() {
         return Err(DatabaseFault::Broken(format!("the column alternative_keys holds {} bytes", bytes.len())));
     }
-    let keys =
-        |(stored, server): (&[u8], &[u8])| Keys { stored_key: Secret::new(stored), server_key: Secret::new(server) };
-    Ok(pairs.map(|pair| keys(pair.split_at(hash.output_len()))).collect())
+    let mut keys = Vec::new();
+    for pair in pairs {
+        let (stored, server) = pair.split_at(hash.output_len());
+        keys.push(Keys { stored_key: Secret::new(stored), server_key: Secret::new(server) });
+    }
+    Ok(keys)
 }
 
 /// A hash function's name in the database.
