@@ -20,6 +20,7 @@ const PARAMETERS_MAX: usize = 16;
 /// The SQL for all values of a row but the last, and the parameter for the last.
 pub(crate) type InsertedRow<'a> = (String, Cow<'a, [u8]>);
 
+/// The arguments of one call of `archive_write`.
 #[derive(Default)]
 pub(crate) struct Call<'a> {
     statements: Vec<String>,
@@ -33,6 +34,7 @@ pub(crate) struct Call<'a> {
 }
 
 impl<'a> Call<'a> {
+    /// Adds a statement that may return any number of rows.
     pub(crate) fn add(&mut self, sql: String, parameter: Option<&'a [u8]>) {
         self.require_rows(0, sql, parameter);
     }
@@ -45,6 +47,8 @@ impl<'a> Call<'a> {
         self.statements.push(sql);
     }
 
+    /// Adds as many `INSERT` statements as the rows need, at [`PARAMETERS_MAX`] rows each.
+    ///
     /// `target` is a table with its columns. `last_value` is the SQL for the last column, with `$` for the row's
     /// parameter.
     pub(crate) fn insert(
@@ -58,7 +62,8 @@ impl<'a> Call<'a> {
         while rows.peek().is_some() {
             let mut list = Vec::new();
             for (number, (values, parameter)) in (1..=PARAMETERS_MAX).zip(&mut rows) {
-                list.push(format!("({values}, {})", last_value.replace('$', &format!("${number}"))));
+                let numbered_value = last_value.replace('$', &format!("${number}"));
+                list.push(format!("({values}, {numbered_value})"));
                 self.parameters.push(parameter);
             }
             self.add(format!("INSERT INTO {target} VALUES {} ON CONFLICT {on_conflict}", list.join(", ")), None);
@@ -85,7 +90,9 @@ impl<'a> Call<'a> {
             // The shard is 0 while the archive is not distributed.
             .bind(Vec::from_iter(self.citus_shards.iter().copied().filter(|shard| *shard != 0)))
             .bind(worker.0);
-        Ok(connection.fetch(query).await?.first().map_or(Ok(None), |row| row.try_get(0))?)
+        let rows = connection.fetch(query).await?;
+        let Some(row) = rows.first() else { return Ok(None) };
+        Ok(row.try_get(0)?)
     }
 }
 

@@ -22,6 +22,9 @@ pub(crate) static DRAW_LOCATIONS: LazyLock<BulkStatement> = LazyLock::new(|| {
     )
 });
 
+/// Builds a statement that finds the Citus shard and the worker of each message store. `stores` is a `FROM` clause that
+/// names the stores `l`. The text begins with a comma because it continues the bulk statement's `WITH` clause.
+///
 /// Citus's function is volatile, so its result is materialized to be usable as an index key.
 fn locate(stores: &str) -> BulkStatement {
     let statement = format!(

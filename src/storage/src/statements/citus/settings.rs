@@ -29,9 +29,14 @@ pub(crate) const WRITE: Profile = Profile { settings: &TIMEOUT_SETTINGS, ..Profi
 pub(crate) fn for_workers(profile: &Profile) -> Profile {
     // Profiles are constants, so the leaked lists are few.
     static EXTENDED: Mutex<BTreeMap<Settings, Settings>> = Mutex::new(BTreeMap::new());
-    let settings = *EXTENDED.lock().entry(profile.settings).or_insert_with(|| {
-        let planner = PLANNER_SETTINGS.iter().filter(|(name, _)| *name != PLAN_CACHE_MODE);
-        Vec::from_iter(COORDINATOR_SETTINGS.iter().chain(planner).chain(profile.settings).copied()).leak()
-    });
+    let settings = *EXTENDED.lock().entry(profile.settings).or_insert_with(|| extend(profile.settings));
     Profile { settings, ..*profile }
+}
+
+/// The coordinator's settings, followed by those that it forwards: the planner settings, and then `overrides`.
+fn extend(overrides: Settings) -> Settings {
+    let mut settings = COORDINATOR_SETTINGS.to_vec();
+    settings.extend(PLANNER_SETTINGS.iter().filter(|(name, _)| *name != PLAN_CACHE_MODE));
+    settings.extend_from_slice(overrides);
+    settings.leak()
 }
