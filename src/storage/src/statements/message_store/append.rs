@@ -17,6 +17,7 @@ static APPEND_STATEMENT: LazyLock<IndexedInsert> = LazyLock::new(|| insert_state
 /// first, takes an insertion lock, and writes an extra WAL record.
 static APPEND_IF_MISSING: LazyLock<IndexedInsert> = LazyLock::new(|| insert_statement("ON CONFLICT DO NOTHING"));
 
+/// Inserts entries into a distributed archive. Its first column is the owner's number instead of the account.
 static APPEND_ON_WORKERS: LazyLock<BulkStatement> = LazyLock::new(|| {
     let sql = "INSERT INTO log_entries (owner, id, peer_hash, peer, ingress, origin, archived, waiting, stanza) \
                SELECT * FROM rows ON CONFLICT DO NOTHING";
@@ -75,14 +76,15 @@ impl<'a> PendingEntries<'a> {
         let (new, others): (Vec<_>, Vec<_>) = self.entries.into_iter().partition(is_new);
         insert_entries(connection, &APPEND_STATEMENT, &new, cache).await?;
         insert_entries(connection, &APPEND_IF_MISSING, &others, cache).await?;
-        let count = |predicate: fn(&MessageEntry) -> bool| {
-            new.iter().chain(&others).filter(|(_, entry)| predicate(entry)).count()
-        };
-        crate::metrics::METRICS.record_messages(count(|entry| entry.archived), count(|entry| entry.waiting));
+        let written = || new.iter().chain(&others);
+        let archived = written().filter(|(_, entry)| entry.archived).count();
+        let offline = written().filter(|(_, entry)| entry.waiting).count();
+        crate::metrics::METRICS.record_messages(archived, offline);
         Ok(())
     }
 }
 
+/// Inserts entries, together with their rows in the index `message_holders`.
 async fn insert_entries(
     connection: &mut Connection,
     statement: &'static IndexedInsert,
@@ -116,9 +118,10 @@ pub(crate) async fn import_on_workers(
     connection.execute_bulk(&APPEND_ON_WORKERS, &values).await?;
     let mut holders = Holders::of(entries.iter().copied());
     holders.resolve_rooms(connection).await?;
-    values.clear();
+    let mut values = Vec::new();
     for ((holder, digest), ids) in holders.rows {
-        values.extend(row_values(Value::Integer(locations.0[holder].owner), digest, ids));
+        let owner = locations.0[holder].owner;
+        values.extend(row_values(Value::Integer(owner), digest, ids));
     }
     connection.execute_bulk(&ADD_ON_WORKERS, &values).await
 }

@@ -14,7 +14,7 @@ use vesta_engine::message_store::StoredId;
 use super::due::Expiry;
 use super::partition_plan;
 use crate::database::reads::Reader;
-use crate::database::{Database, Row, Value};
+use crate::database::{Database, Value};
 use crate::fault::DatabaseFault;
 
 const UPSERT_CUTOFF: &str = "INSERT INTO archive_cutoffs AS c (domain, before_id, retention_hours) VALUES ($1, $2, $3) \
@@ -65,23 +65,29 @@ impl Cutoffs {
             return Ok(Expiry::Before(cutoff));
         };
         self.by_domain.write().insert(domain.to_owned(), cutoff);
-        // Most expired messages can wait for their partition to be dropped. Two kinds are deleted by row: those that
-        // have survived the drop of their partition, and those that maintenance has failed to drop in time.
-        let overdue = StoredId(cutoff.0.saturating_sub(grace.unsigned_abs()));
-        let dropped = StoredId(row.get_u64("expired_until")?);
-        let before = dropped.clamp(overdue, cutoff);
-        let is_maintenance_on_time = before == dropped && dropped > StoredId(0);
-        Ok(if is_maintenance_on_time { Expiry::Survivors(before) } else { Expiry::Before(before) })
+        let dropped_until = StoredId(row.get_u64("expired_until")?);
+        Ok(expiry_by_row(cutoff, grace, dropped_until))
     }
 
     /// Loads the cutoffs that all routers have published.
     pub(crate) async fn refresh(&self, database: &Database) -> Result<(), DatabaseFault> {
         let sql = "SELECT domain, before_id FROM archive_current_cutoffs() WHERE before_id > 0";
-        let read = |row: &Row| Ok((row.get("domain")?, StoredId(row.get_u64("before_id")?)));
-        let cutoffs = database.fetch_rows(sql, &[]).await?.iter().map(read).collect::<Result<_, DatabaseFault>>()?;
+        let mut cutoffs = HashMap::new();
+        for row in database.fetch_rows(sql, &[]).await? {
+            cutoffs.insert(row.get("domain")?, StoredId(row.get_u64("before_id")?));
+        }
         *self.by_domain.write() = cutoffs;
         Ok(())
     }
+}
+
+/// Most expired messages can wait for their partition to be dropped. Two kinds are deleted by row: those that have
+/// survived the drop of their partition, and those that maintenance has failed to drop within `grace`.
+fn expiry_by_row(cutoff: StoredId, grace: i64, dropped_until: StoredId) -> Expiry {
+    let overdue = StoredId(cutoff.0.saturating_sub(grace.unsigned_abs()));
+    let before = dropped_until.clamp(overdue, cutoff);
+    let is_maintenance_on_time = before == dropped_until && dropped_until > StoredId(0);
+    if is_maintenance_on_time { Expiry::Survivors(before) } else { Expiry::Before(before) }
 }
 
 /// Recovers the retention from a cutoff that was just computed with this node's clock.

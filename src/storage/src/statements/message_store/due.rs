@@ -71,13 +71,26 @@ pub(super) struct DueStore {
     pub(super) number: u64,
     /// Smaller ids have expired.
     pub(super) cutoff: StoredId,
+    /// The store's `oldest_id` when it was found due.
     bound: i64,
 }
 
 /// Some of a domain's due stores, beginning with the most overdue.
 pub(super) async fn next_page(reader: &Reader, domain: &str, expiry: Expiry) -> Result<Vec<DueStore>, StoreError> {
+    let sql = select_due_sql(reader.ready_database()?, expiry);
+    let end = match expiry {
+        Expiry::Before(StoredId(end)) | Expiry::PerEntity(Timestamp(end)) => end,
+        // Only the stores without a positive bound are due.
+        Expiry::Survivors(_) => 1,
+    };
+    let rows = reader.fetch_rows(sql, &[Value::Text(domain), Value::from_u64(end)]).await?;
+    rows.iter().map(|row| read_due_store(row, expiry)).collect()
+}
+
+/// The statement that selects the stores of the domain `$1` that are due at the id or time `$2`.
+fn select_due_sql(database: &Database, expiry: Expiry) -> &'static str {
     // In these statements, `oldest_id >> 20` is the time of an id in milliseconds, and 86400000 is a day.
-    let sql = match (reader.ready_database()?, expiry) {
+    match (database, expiry) {
         (Database::Postgres(_), Expiry::Before(_) | Expiry::Survivors(_)) => {
             "SELECT number::bigint, oldest_id FROM logs WHERE split_part(account, '@', -1) = $1 AND oldest_id < $2 ORDER BY oldest_id LIMIT 256"
         }
@@ -93,23 +106,18 @@ pub(super) async fn next_page(reader: &Reader, domain: &str, expiry: Expiry) -> 
             "SELECT number, oldest_id, retention_days FROM logs WHERE substr(account, instr(account, '@') + 1) = $1 AND retention_days > 0 \
              AND (oldest_id >> 20) + retention_days * 86400000 < $2 ORDER BY (oldest_id >> 20) + retention_days * 86400000 LIMIT 256"
         }
+    }
+}
+
+fn read_due_store(row: &Row, expiry: Expiry) -> Result<DueStore, StoreError> {
+    let cutoff = match expiry {
+        Expiry::Before(id) | Expiry::Survivors(id) => id,
+        Expiry::PerEntity(now) => {
+            let days = u32::try_from(row.get_u64("retention_days")?).unwrap_or(0);
+            StoredId::first_at_or_after(retention_cutoff(days, now))
+        }
     };
-    let read = |row: &Row| {
-        let cutoff = match expiry {
-            Expiry::Before(id) | Expiry::Survivors(id) => id,
-            Expiry::PerEntity(now) => {
-                let days = u32::try_from(row.get_u64("retention_days")?).unwrap_or(0);
-                StoredId::first_at_or_after(retention_cutoff(days, now))
-            }
-        };
-        Ok(DueStore { number: row.get_u64("number")?, cutoff, bound: row.get("oldest_id")? })
-    };
-    let end = match expiry {
-        Expiry::Before(StoredId(end)) | Expiry::PerEntity(Timestamp(end)) => end,
-        // Only the stores without a positive bound are due.
-        Expiry::Survivors(_) => 1,
-    };
-    reader.fetch_rows(sql, &[Value::Text(domain), Value::from_u64(end)]).await?.iter().map(read).collect()
+    Ok(DueStore { number: row.get_u64("number")?, cutoff, bound: row.get("oldest_id")? })
 }
 
 /// Raises the bounds of the stores that have nothing to delete. Returns how many it has raised, and the other stores.
@@ -131,6 +139,7 @@ pub(super) async fn examine(reader: &Reader, stores: Vec<DueStore>) -> Result<(u
     Ok((raised, expired))
 }
 
+/// Each store's oldest id, by store number. Expired offline messages do not count.
 async fn oldest_locally(reader: &Reader, stores: &[DueStore]) -> Result<HashMap<u64, u64>, StoreError> {
     let values = Vec::from_iter(stores.iter().flat_map(|it| [it.number, it.cutoff.0]).map(Value::from_u64));
     let mut ids = HashMap::new();
@@ -142,7 +151,8 @@ async fn oldest_locally(reader: &Reader, stores: &[DueStore]) -> Result<HashMap<
     Ok(ids)
 }
 
-/// Citus cannot push down a limit for each of several owners.
+/// Like [`oldest_locally`], with one store at a time, because Citus cannot push down a limit for each of several
+/// owners.
 async fn oldest_on_workers(reader: &Reader, stores: &[DueStore]) -> Result<HashMap<u64, u64>, StoreError> {
     let sql = "SELECT id FROM log_entries WHERE owner = $1 AND (id >= $2 OR NOT waiting) ORDER BY id LIMIT 1";
     let mut ids = HashMap::new();

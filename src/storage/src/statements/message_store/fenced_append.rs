@@ -26,12 +26,16 @@ const _: () = assert!(ENTRIES_PER_STATEMENT_MAX <= BulkStatement::ATOMIC_ROWS_MA
 /// in `fences` makes a newer leader wait for this commit. If that leader has the lock first, the comparison is repeated
 /// with its token. SQLite has only one writer.
 static FENCED_APPEND_STATEMENT: LazyLock<IndexedInsert> = LazyLock::new(|| {
-    let insert = |lock: &str| {
-        insert_sql(&format!(
+    let insert_with_lock = |lock: &str| {
+        let is_current_leader = format!(
             "(SELECT f.generation = rows.generation AND f.term = rows.term FROM fences f WHERE f.shard = rows.shard {lock})"
-        ))
+        );
+        insert_sql(&is_current_leader)
     };
-    IndexedInsert::new(&[&ENTRY_COLUMNS[..], &FENCE_COLUMNS].concat(), &insert("FOR SHARE"), &insert(""))
+    let columns = [&ENTRY_COLUMNS[..], &FENCE_COLUMNS].concat();
+    let postgres = insert_with_lock("FOR SHARE");
+    let sqlite = insert_with_lock("");
+    IndexedInsert::new(&columns, &postgres, &sqlite)
 });
 
 /// A new archived message, with its account and the fencing token of that account's shard leader.

@@ -55,13 +55,17 @@ async fn find_on_workers(
     let mut sorted: Vec<_> = locations.iter().collect();
     sorted.sort_unstable_by_key(|it| it.citus_shard);
     let mut found = HashSet::new();
-    let chunks: Vec<_> =
-        sorted.chunk_by(|a, b| a.citus_shard == b.citus_shard).flat_map(|it| it.chunks(OWNERS_PER_STATEMENT)).collect();
+    let mut chunks = Vec::new();
+    for same_shard in sorted.chunk_by(|a, b| a.citus_shard == b.citus_shard) {
+        chunks.extend(same_shard.chunks(OWNERS_PER_STATEMENT));
+    }
     for chunk in chunks {
-        let values: Vec<_> =
-            chunk.iter().cycle().take(OWNERS_PER_STATEMENT).map(|it| Value::Integer(it.owner)).collect();
+        // A short chunk repeats its owners to fill the parameters.
+        let padded = chunk.iter().cycle().take(OWNERS_PER_STATEMENT);
+        let values: Vec<_> = padded.map(|it| Value::Integer(it.owner)).collect();
         let read = reader.fetch_from_workers(&Profile::DEFAULT, &SELECT_BY_OWNERS, &values);
-        for row in layout.workers.get(chunk[0].worker).admit(read).await? {
+        let worker = layout.workers.get(chunk[0].worker);
+        for row in worker.admit(read).await? {
             found.insert(row.get::<i64>("owner")?);
         }
     }
@@ -69,16 +73,20 @@ async fn find_on_workers(
     Ok(accounts.iter().filter(has_messages).cloned().collect())
 }
 
+/// Asks an archive that is not distributed, with the smallest statement that fits each batch.
 async fn find_locally(reader: &Reader, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError> {
+    const LARGEST: usize = BATCH_SIZES.len() - 1;
     let mut found = Vec::new();
-    for accounts in accounts.chunks(BATCH_SIZES[BATCH_SIZES.len() - 1]) {
-        let size_index = BATCH_SIZES.iter().position(|size| *size >= accounts.len()).unwrap_or(BATCH_SIZES.len() - 1);
-        let last = &accounts[accounts.len() - 1];
-        let padded = accounts.iter().chain(std::iter::repeat(last)).take(BATCH_SIZES[size_index]);
-        let values: Vec<_> = padded.map(|account| Value::Text(account.as_str())).collect();
-        let rows = reader.fetch_rows(&STATEMENTS[size_index], &values).await?;
-        let owners = rows.iter().map(|row| row.get::<String>("account")).collect::<Result<Vec<_>, _>>()?;
-        found.extend(accounts.iter().filter(|account| owners.iter().any(|it| it == account.as_str())).cloned());
+    for batch in accounts.chunks(BATCH_SIZES[LARGEST]) {
+        let size_index = BATCH_SIZES.iter().position(|size| *size >= batch.len()).unwrap_or(LARGEST);
+        let mut values: Vec<_> = batch.iter().map(|account| Value::Text(account.as_str())).collect();
+        let padding = values[values.len() - 1];
+        values.resize(BATCH_SIZES[size_index], padding);
+        let mut with_messages = HashSet::new();
+        for row in reader.fetch_rows(&STATEMENTS[size_index], &values).await? {
+            with_messages.insert(row.get::<String>("account")?);
+        }
+        found.extend(batch.iter().filter(|account| with_messages.contains(account.as_str())).cloned());
     }
     Ok(found)
 }

@@ -29,6 +29,7 @@ struct ByValue {
 }
 
 impl ByValue {
+    /// The rewritten form of a statement, which is cached.
     fn of(sql: &'static str) -> Result<Self, DatabaseFault> {
         // Statements are static, so the leaked texts are few.
         static REWRITTEN: Mutex<BTreeMap<&str, Option<ByValue>>> = Mutex::new(BTreeMap::new());
@@ -36,6 +37,7 @@ impl ByValue {
         rewritten.ok_or_else(|| DatabaseFault::Broken(format!("the statement names no owner: {sql}")))
     }
 
+    /// Replaces the subquery for the account `$n` with `$n::integer`. `None` if there is no such subquery.
     fn rewrite(sql: &str) -> Option<Self> {
         let (_, rest) = sql.split_once(SUBQUERY_START)?;
         let (digits, _) = rest.split_once(')')?;
@@ -138,6 +140,8 @@ impl Reader {
         Ok((location, false))
     }
 
+    /// Runs a statement on the worker that holds its account's archive, with the owner's number in place of the
+    /// account.
     async fn fetch_by_number(
         &self,
         layout: &ArchiveLayout,
@@ -150,12 +154,14 @@ impl Reader {
             Value::Text(account) => account,
             _ => return Err(StoreError::Broken(format!("the statement's owner is no account: {sql}"))),
         };
-        let (Some(location), _) = self.locate_account(layout, account).await? else { return Ok(Vec::new()) };
+        let (location, _is_confirmed_by_claim) = self.locate_account(layout, account).await?;
+        let Some(location) = location else { return Ok(Vec::new()) };
         let mut values = values.to_vec();
         values[index] = Value::Integer(location.owner);
         self.fetch_from_worker(&layout.workers.get(location.worker), sql, &values).await
     }
 
+    /// Runs a statement through the coordinator, which forwards the settings to the workers.
     pub(super) async fn fetch_from_workers(
         &self,
         profile: &Profile,

@@ -45,6 +45,7 @@ enum Selection {
 static ID_PARAMETERS: LazyLock<Vec<String>> =
     LazyLock::new(|| (0..ID_BATCH_SIZES[ID_BATCH_SIZES.len() - 1]).map(|index| format!("id_{index}")).collect());
 
+/// The SQL of every possible shape.
 static STATEMENTS: LazyLock<Vec<(QueryShape, String)>> = LazyLock::new(|| {
     let mut statements = Vec::new();
     for view in [View::Archived, View::Waiting] {
@@ -61,9 +62,8 @@ static STATEMENTS: LazyLock<Vec<(QueryShape, String)>> = LazyLock::new(|| {
 });
 
 impl QueryShape {
-    /// Builds the SQL. Each id is looked up separately, because both databases scan all of the account's messages when
-    /// given a list.
-    fn statement(self) -> String {
+    /// The `SELECT` with all filters except the list of ids.
+    fn filtered_select(self) -> String {
         let mut sql = match self.selection {
             Selection::Count => "SELECT COUNT(*) AS count FROM log_entries".to_owned(),
             Selection::FirstPage | Selection::LastPage => "SELECT id, archived, stanza FROM log_entries".to_owned(),
@@ -86,17 +86,23 @@ impl QueryShape {
                 PeerKind::Bare => " AND (peer = $peer OR substr(peer, 1, length($peer) + 1) = $peer || '/')",
             };
         }
-        match (self.id_batch_size_index, self.selection) {
-            (Some(size), _) => {
-                let names = &ID_PARAMETERS[..ID_BATCH_SIZES[size]];
-                let per_id_statements = names.iter().map(|name| format!("{sql} AND id = ${name}"));
-                sql = per_id_statements.collect::<Vec<_>>().join(" UNION ALL ");
-            }
-            (None, Selection::FirstPage) => sql += " ORDER BY id LIMIT $limit + 0",
-            (None, Selection::LastPage) => sql += " ORDER BY id DESC LIMIT $limit + 0",
-            (None, Selection::Count) => {}
-        }
         sql
+    }
+
+    /// Builds the SQL. Each id is looked up separately, because both databases scan all of the account's messages when
+    /// given a list.
+    fn statement(self) -> String {
+        let select = self.filtered_select();
+        if let Some(size_index) = self.id_batch_size_index {
+            let names = &ID_PARAMETERS[..ID_BATCH_SIZES[size_index]];
+            let lookups: Vec<_> = names.iter().map(|name| format!("{select} AND id = ${name}")).collect();
+            return lookups.join(" UNION ALL ");
+        }
+        match self.selection {
+            Selection::FirstPage => select + " ORDER BY id LIMIT $limit + 0",
+            Selection::LastPage => select + " ORDER BY id DESC LIMIT $limit + 0",
+            Selection::Count => select,
+        }
     }
 
     fn cached_statement(self) -> Result<&'static str, DatabaseFault> {
@@ -169,10 +175,9 @@ impl<'a> MessageQuery<'a> {
 
     async fn fetch_rows(&self, selection: Selection, ids: Option<&[StoredId]>) -> Result<Vec<Row>, StoreError> {
         let StoredQuery { view, peer, after, before, limit, .. } = self.query;
-        let size = ids
-            .map(|ids| ID_BATCH_SIZES.iter().position(|size| *size >= ids.len()).unwrap_or(ID_BATCH_SIZES.len() - 1));
+        let size_index = ids.map(|ids| id_batch_size_index(ids.len()));
         let peer_kind = peer.as_ref().map(|peer| if peer.is_full() { PeerKind::Full } else { PeerKind::Bare });
-        let shape = QueryShape { view: *view, peer: peer_kind, id_batch_size_index: size, selection };
+        let shape = QueryShape { view: *view, peer: peer_kind, id_batch_size_index: size_index, selection };
         let mut values = vec![("account", Value::Text(self.account.as_str()))];
         if ids.is_none() {
             values.push(("after", after.map_or(NO_ID, |StoredId(id)| Value::from_u64(id))));
@@ -185,14 +190,20 @@ impl<'a> MessageQuery<'a> {
             values.push(("peer_hash", Value::Integer(peer::hash(peer))));
             values.push(("peer", Value::Text(peer.as_str())));
         }
-        if let (Some(ids), Some(size)) = (ids, size) {
-            let names = ID_PARAMETERS[..ID_BATCH_SIZES[size]].iter().map(String::as_str);
-            let ids = ids.iter().map(|StoredId(id)| Value::from_u64(*id));
-            values.extend(names.zip(ids.chain(std::iter::repeat(NO_ID))));
+        if let (Some(ids), Some(size_index)) = (ids, size_index) {
+            for (index, name) in ID_PARAMETERS[..ID_BATCH_SIZES[size_index]].iter().enumerate() {
+                let value = ids.get(index).map_or(NO_ID, |StoredId(id)| Value::from_u64(*id));
+                values.push((name.as_str(), value));
+            }
         }
         let statement = bind_by_name(shape.cached_statement()?, &values)?;
         self.reader.fetch_owner_rows(statement.sql, &statement.values).await
     }
+}
+
+/// The index of the smallest of [`ID_BATCH_SIZES`] that holds `id_count` ids.
+fn id_batch_size_index(id_count: usize) -> usize {
+    ID_BATCH_SIZES.iter().position(|size| *size >= id_count).unwrap_or(ID_BATCH_SIZES.len() - 1)
 }
 
 fn read_message(row: &Row) -> Result<StoredMessage, DatabaseFault> {

@@ -1,4 +1,7 @@
-//! Decides which partitions to replace. Times and durations are in the unit of ids: milliseconds, shifted by 20 bits.
+//! Decides which partitions of the archive to replace. Times and durations are in the unit of ids: milliseconds,
+//! shifted by 20 bits.
+//!
+//! The *survivors* of an expired partition are its messages that must be kept longer. They move to a new partition.
 
 pub(crate) const HOUR: i64 = 3_600_000 << 20;
 const DAY: i64 = 24 * HOUR;
@@ -64,10 +67,16 @@ pub(crate) fn prevailing_retention(retentions: &[Retention], sample: &[Share]) -
     if total == 0 {
         return retentions.last().copied();
     }
-    retentions.iter().copied().find(|retention| {
-        let expired = sample.iter().filter(|share| share.hours.is_some_and(|hours| hours <= retention.hours));
-        expired.map(|share| share.messages).sum::<u64>() * 100 >= total * EXPIRED_PERCENT_MIN
-    })
+    retentions
+        .iter()
+        .copied()
+        .find(|retention| expired_messages(sample, retention.hours) * 100 >= total * EXPIRED_PERCENT_MIN)
+}
+
+/// The number of sampled messages that have expired at the age of `age_hours`.
+fn expired_messages(sample: &[Share], age_hours: i64) -> u64 {
+    let expired = sample.iter().filter(|share| share.hours.is_some_and(|hours| hours <= age_hours));
+    expired.map(|share| share.messages).sum()
 }
 
 /// How long an expired message may wait for its partition to be dropped: two intervals.
@@ -83,9 +92,10 @@ impl Archive {
     /// Replaces the expired partitions by one for their survivors.
     pub(crate) fn expiry(&self) -> Option<Rewrite> {
         let cutoff = self.retention?.cutoff;
-        let kept = self.partitions.partition_point(|it| it.upper <= self.expired_until);
-        let last = self.partitions[kept..].iter().rfind(|it| it.upper <= cutoff)?;
-        let first = self.partitions[first_to_merge(&self.partitions[..kept])];
+        let survivor_count = self.partitions.partition_point(|it| it.upper <= self.expired_until);
+        let (survivors, others) = self.partitions.split_at(survivor_count);
+        let last = others.iter().rfind(|it| it.upper <= cutoff)?;
+        let first = self.partitions[first_to_merge(survivors)];
         Some(Rewrite { bounds: vec![first.lower, last.upper], expires: true })
     }
 
@@ -95,8 +105,10 @@ impl Archive {
         let (open_ended, others) = self.partitions.split_last()?;
         let interval = self.interval();
         let prepared_until = self.now + DAY.min(2 * interval);
-        let is_too_wide = |it: &&Partition| {
-            self.retention.is_some() && it.upper > prepared_until + 2 * interval && it.bytes <= SPLIT_BYTES_MAX
+        // Such a partition was cut for a longer retention, and is small enough to be split.
+        let is_too_wide = |partition: &&Partition| {
+            let ends_too_late = self.retention.is_some() && partition.upper > prepared_until + 2 * interval;
+            ends_too_late && partition.bytes <= SPLIT_BYTES_MAX
         };
         let mut bound = match others.iter().skip(1).find(is_too_wide) {
             Some(partition) => partition.lower,
@@ -105,7 +117,10 @@ impl Archive {
         };
         // After a long pause in maintenance, the first new partition reaches up to `earliest`. The ids below that have
         // expired already, or never expire, so smaller partitions would not help.
-        let earliest = self.retention.map_or(self.now + interval, |it| it.cutoff) / HOUR * HOUR;
+        let earliest = match self.retention {
+            Some(retention) => round_down(retention.cutoff, HOUR),
+            None => round_down(self.now + interval, HOUR),
+        };
         let mut bounds = vec![bound];
         while bound < prepared_until {
             bound = earliest.max(bound + interval);
@@ -115,13 +130,19 @@ impl Archive {
         Some(Rewrite { bounds, expires: false })
     }
 
+    /// The span of ids that each new partition covers.
     fn interval(&self) -> i64 {
         if let Some(retention) = self.retention {
             return interval_for(retention.hours);
         }
         let age = self.partitions.first().map_or(0, |first| self.now.saturating_sub(first.upper));
-        UNLIMITED_INTERVAL_MIN.max(age / 2 / DAY * DAY)
+        UNLIMITED_INTERVAL_MIN.max(round_down(age / 2, DAY))
     }
+}
+
+/// Truncates a time or a duration to a multiple of `unit`.
+fn round_down(value: i64, unit: i64) -> i64 {
+    value / unit * unit
 }
 
 /// The index from which partitions of survivors are merged into the next one. Merging only similar sizes keeps both

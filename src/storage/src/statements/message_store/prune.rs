@@ -58,6 +58,8 @@ impl Pruner {
         Ok(deleted + self.prune_expired(reader, host, expiry, limit - deleted).await?)
     }
 
+    /// Deletes at most `limit` expired entries from the host's due stores, one page of stores at a time. Returns the
+    /// count.
     pub(crate) async fn prune_expired(
         &self,
         reader: &Reader,
@@ -157,23 +159,34 @@ async fn prune_removed_accounts(reader: &Reader, limit: u64) -> Result<u64, Stor
         let sql = "SELECT CAST(number AS BIGINT) AS number FROM logs WHERE account IS NULL ORDER BY account LIMIT 1";
         let Some(row) = reader.fetch_optional_row(sql, &[]).await? else { break };
         let number = Value::from_u64(row.get_u64("number")?);
-        let sql = "DELETE FROM log_entries WHERE owner = $1 AND id <= (SELECT MAX(id) FROM (SELECT id \
-                   FROM log_entries WHERE owner = $1 ORDER BY id LIMIT $2) AS oldest) RETURNING id";
         let remaining = limit - deleted;
-        let found = reader.fetch_archive_rows(sql, &[number, Value::from_u64(remaining)]).await?;
-        remove_from_search_index(reader, number, &found).await?;
-        let found = found.len() as u64;
-        deleted += found;
-        let is_store_empty = found < remaining;
+        let count = delete_oldest(reader, number, remaining).await?;
+        deleted += count;
+        let is_store_empty = count < remaining;
         if is_store_empty {
-            clear_search_index(reader, number, limit).await?;
-            if reader.ready_database()?.distributed_layout().is_some() {
-                for sql in DELETE_ON_WORKER {
-                    reader.fetch_archive_rows(sql, &[number]).await?;
-                }
-            }
-            reader.fetch_rows("DELETE FROM logs WHERE number = $1 AND account IS NULL", &[number]).await?;
+            delete_empty_store(reader, number, limit).await?;
         }
     }
     Ok(deleted)
+}
+
+/// Deletes up to `limit` of a store's oldest entries, whether or not they have expired. Returns the count.
+async fn delete_oldest(reader: &Reader, number: Value<'_>, limit: u64) -> Result<u64, StoreError> {
+    let sql = "DELETE FROM log_entries WHERE owner = $1 AND id <= (SELECT MAX(id) FROM (SELECT id \
+               FROM log_entries WHERE owner = $1 ORDER BY id LIMIT $2) AS oldest) RETURNING id";
+    let deleted = reader.fetch_archive_rows(sql, &[number, Value::from_u64(limit)]).await?;
+    remove_from_search_index(reader, number, &deleted).await?;
+    Ok(deleted.len() as u64)
+}
+
+/// Deletes a removed account's emptied store, and the rows that refer to it.
+async fn delete_empty_store(reader: &Reader, number: Value<'_>, batch_size: u64) -> Result<(), StoreError> {
+    clear_search_index(reader, number, batch_size).await?;
+    if reader.ready_database()?.distributed_layout().is_some() {
+        for sql in DELETE_ON_WORKER {
+            reader.fetch_archive_rows(sql, &[number]).await?;
+        }
+    }
+    reader.fetch_rows("DELETE FROM logs WHERE number = $1 AND account IS NULL", &[number]).await?;
+    Ok(())
 }

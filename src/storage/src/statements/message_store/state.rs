@@ -23,6 +23,8 @@ static INSERT_STORES: LazyLock<BulkStatement> = LazyLock::new(|| {
          ON CONFLICT DO NOTHING",
     )
 });
+/// Selects the newest `$2` entries of the account `$1`. Each row also has the store's last id and its number of offline
+/// messages.
 static SELECT_STATE: RepeatedStatement<2> = RepeatedStatement::new(
     [ColumnType::Text, ColumnType::Integer],
     "SELECT l.account, l.last_id, e.id, e.ingress, e.origin, (SELECT COUNT(*) FROM log_entries \
@@ -82,7 +84,8 @@ async fn create_on_worker(
             Err(error) => return Err(DatabaseFault::Broken(error.to_string())),
         };
         let sql = "INSERT INTO logs (number, account) OVERRIDING SYSTEM VALUE VALUES ($1, $2) ON CONFLICT (account) DO NOTHING";
-        connection.execute(sql, &[number, if is_used { Value::OptionalText(None) } else { account }]).await?;
+        let store_account = if is_used { Value::OptionalText(None) } else { account };
+        connection.execute(sql, &[number, store_account]).await?;
         if !is_used {
             break;
         }
@@ -97,39 +100,63 @@ pub(crate) async fn load(
     reads: &[(&BareJid, u32)],
     distributed: Option<(WorkerReader<'_>, &Locations)>,
 ) -> Result<Vec<MessageStoreState>, DatabaseFault> {
-    let (workers, locations) = distributed.unzip();
-    // Always read the newest entry, because its id may be greater than `last_id`.
-    let limit = |recent: u32| Value::Integer(recent.max(1).into());
-    let mut local_rows = HashMap::<String, Vec<Row>>::new();
-    if locations.is_none() {
-        let parameters = Vec::from_iter(reads.iter().map(|&(account, recent)| [Value::Jid(account), limit(recent)]));
-        for row in SELECT_STATE.run(connection, &parameters).await? {
-            local_rows.entry(row.get("account")?).or_default().push(row);
-        }
+    let mut local_rows = HashMap::new();
+    if distributed.is_none() {
+        local_rows = fetch_local_rows(connection, reads).await?;
     }
     let mut states = Vec::with_capacity(reads.len());
     let mut missing = Vec::new();
     for &(account, recent) in reads {
-        let state = match locations {
-            None => local_rows.get(account.as_str()).map(|rows| read_state(&rows[0], rows)).transpose()?,
-            Some(locations) => match locations.get(account) {
-                Some(location) => load_from_worker(connection, location.owner, limit(recent)).await?,
+        let state = match distributed {
+            None => match local_rows.get(account.as_str()) {
+                Some(rows) => Some(read_state(&rows[0], rows)?),
+                None => None,
+            },
+            Some((_, locations)) => match locations.get(account) {
+                Some(location) => load_from_worker(connection, location.owner, entry_limit(recent)).await?,
                 None => None,
             },
         };
         if state.is_none() {
             missing.push(account);
         }
-        let mut state = state.unwrap_or_default();
-        state.recent.sort_unstable_by_key(|(id, ..)| std::cmp::Reverse(*id));
-        state.last = state.recent.first().map_or(state.last, |(newest, ..)| state.last.max(*newest));
-        state.recent.truncate(recent as usize);
-        states.push(state);
+        states.push(normalize(state.unwrap_or_default(), recent));
     }
+    let workers = distributed.map(|(workers, _)| workers);
     create_stores(connection, &missing, workers).await?;
     Ok(states)
 }
 
+/// How many entries to read for `recent` deduplication keys. The newest entry is always read, because its id may be
+/// greater than `last_id`.
+fn entry_limit(recent: u32) -> Value<'static> {
+    Value::Integer(recent.max(1).into())
+}
+
+/// The rows of [`SELECT_STATE`], by account.
+async fn fetch_local_rows(
+    connection: &mut Connection,
+    reads: &[(&BareJid, u32)],
+) -> Result<HashMap<String, Vec<Row>>, DatabaseFault> {
+    let parameters = Vec::from_iter(reads.iter().map(|&(account, recent)| [Value::Jid(account), entry_limit(recent)]));
+    let mut by_account = HashMap::<String, Vec<Row>>::new();
+    for row in SELECT_STATE.run(connection, &parameters).await? {
+        by_account.entry(row.get("account")?).or_default().push(row);
+    }
+    Ok(by_account)
+}
+
+/// Sorts a state's entries newest first, raises its last id to the newest entry's, and keeps `recent` entries.
+fn normalize(mut state: MessageStoreState, recent: u32) -> MessageStoreState {
+    state.recent.sort_unstable_by_key(|(id, ..)| std::cmp::Reverse(*id));
+    if let Some((newest, ..)) = state.recent.first() {
+        state.last = state.last.max(*newest);
+    }
+    state.recent.truncate(recent as usize);
+    state
+}
+
+/// Loads one state from a distributed archive. `None` if the store does not exist.
 async fn load_from_worker(
     connection: &mut Connection,
     owner: i64,
@@ -143,9 +170,13 @@ async fn load_from_worker(
     let claim = connection.fetch_rows("SELECT last_id FROM message_claims WHERE owner = $1", &[owner]).await?.pop();
     let last_id = Value::Integer(claim.map_or(Ok(0), |row| row.get("last_id"))?);
     let sql = "SELECT GREATEST(last_id, $2) AS last_id FROM logs WHERE number = $1";
-    connection.fetch_rows(sql, &[owner, last_id]).await?.first().map(|log| read_state(log, &entries)).transpose()
+    let rows = connection.fetch_rows(sql, &[owner, last_id]).await?;
+    let Some(log) = rows.first() else { return Ok(None) };
+    Ok(Some(read_state(log, &entries)?))
 }
 
+/// The deduplication keys of an account's newest entries from the id `since` on.
+///
 /// Uses the read pool, so that reloading many busy accounts delays no write.
 pub(crate) async fn dedup_keys_since(
     reader: &Reader,

@@ -44,7 +44,7 @@ static MARK_DELIVERED: RepeatedStatement<3> = RepeatedStatement::with_bulk_form(
     ),
 );
 
-/// Changes that are written in the order of the fields.
+/// Changes that are written in the order of the fields. Each entry holds the parameters of one statement.
 #[derive(Default)]
 pub(crate) struct MessageUpdates<'a> {
     replaced: BTreeMap<(&'a str, StoredId), [Value<'a>; 3]>,
@@ -68,9 +68,15 @@ impl<'a> MessageUpdates<'a> {
     }
 
     pub(crate) async fn write(self, connection: &mut Connection) -> Result<(), DatabaseFault> {
-        let replaced = Vec::from_iter(self.replaced.into_values());
+        let replaced = Vec::from_iter(self.replaced.values().copied());
         REPLACE_STANZA.run(connection, &replaced).await?;
         MARK_OFFLINE.run(connection, &self.offline).await?;
+        self.delete_delivered(connection).await?;
+        self.clear_offline_flags(connection).await
+    }
+
+    /// Deletes the delivered messages that are not archived.
+    async fn delete_delivered(&self, connection: &mut Connection) -> Result<(), DatabaseFault> {
         // An account's newest entry may be deleted, so record its id to prevent reuse.
         let mut newest_by_owner = BTreeMap::<i64, i64>::new();
         for row in DELETE_DELIVERED.run(connection, &self.delivered).await? {
@@ -78,7 +84,11 @@ impl<'a> MessageUpdates<'a> {
             *newest = row.get::<i64>("id")?.max(*newest);
         }
         let last_ids = Vec::from_iter(newest_by_owner.into_iter().map(|(owner, id)| [owner, id].map(Value::Integer)));
-        RAISE_LAST_ID.run(connection, &last_ids).await?;
+        RAISE_LAST_ID.run(connection, &last_ids).await.map(drop)
+    }
+
+    /// Marks the delivered messages that stay in the archive as no longer offline.
+    async fn clear_offline_flags(&self, connection: &mut Connection) -> Result<(), DatabaseFault> {
         // Pruning has skipped the offline messages that were past their retention, so a delivered one may lie below its
         // store's `oldest_id`. Reset that bound, so that pruning examines the store again.
         let mut oldest_by_owner = BTreeMap::<i64, i64>::new();

@@ -1,4 +1,5 @@
-//! The rows of the index that a PostgreSQL writer has stored, so that a conversation's later messages need no lookup.
+//! Caches the rows of the index `message_holders` that a PostgreSQL writer has stored, so that a conversation's later
+//! messages need no lookup. A row's *holder* is the account or room whose message store has the messages.
 //!
 //! These events can delete a cached row. Each is followed by how the cache learns of it:
 //!
@@ -27,7 +28,7 @@ const ROWS_MAX: usize = 100_000;
 pub(crate) struct HolderCache {
     /// By the digests of the holder and of the key.
     rows: BTreeMap<(i64, i64), Ids>,
-    /// The rows exist unless the counter exceeds this value.
+    /// The last known value of the counter `holder-deletions`. The cached rows exist unless the counter exceeds it.
     pub(super) deletions: i64,
 }
 
@@ -36,9 +37,11 @@ impl HolderCache {
         *self = Self::default();
     }
 
+    /// Removes all rows of one holder.
     pub(crate) fn forget(&mut self, holder: &str) {
         let holder = Key::Peer(holder).digest();
-        self.rows.extract_if((holder, i64::MIN)..=(holder, i64::MAX), |_, _| true).for_each(drop);
+        let rows_of_holder = (holder, i64::MIN)..=(holder, i64::MAX);
+        self.rows.extract_if(rows_of_holder, |_, _| true).for_each(drop);
     }
 
     /// Adds rows, and returns those that were missing. The caller must store them, or clear the cache.

@@ -1,4 +1,4 @@
-//! Writes rows of the index, alone or in the statement that inserts their messages.
+//! Writes rows of the index `message_holders`, alone or in the statement that inserts their messages.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -16,6 +16,7 @@ pub(crate) const WIDEN_ON_CONFLICT: &str = "ON CONFLICT (digest, owner) \
 /// A count of deletions that the counter never exceeds, for an insert that does not rely on the cache.
 const ANY_DELETIONS: i64 = i64::MAX;
 
+/// Adds rows whose holder is a bare JID.
 static ADD_BY_NAME: LazyLock<BulkStatement> = LazyLock::new(|| upsert("account", ColumnType::OptionalText));
 /// Adds rows whose holder is the number of a message store.
 pub(crate) static ADD_BY_NUMBER: LazyLock<BulkStatement> = LazyLock::new(|| upsert("number", ColumnType::Integer));
@@ -26,6 +27,7 @@ pub(crate) static ADD_ON_WORKERS: LazyLock<BulkStatement> = LazyLock::new(|| {
     );
     BulkStatement::new(&columns(ColumnType::Integer), &sql)
 });
+/// Finds the number of each room's message store.
 static SELECT_STORES: LazyLock<BulkStatement> = LazyLock::new(|| {
     let sql = "SELECT room, (SELECT CAST(number AS BIGINT) FROM logs WHERE account = room) AS number FROM rows WHERE room IS NOT NULL";
     BulkStatement::new(&[("room", ColumnType::Text)], sql)
@@ -51,6 +53,8 @@ fn upsert(column: &str, holder: ColumnType) -> BulkStatement {
     BulkStatement::per_dialect(&columns(holder), &postgres_upsert("rows r", column), &sqlite)
 }
 
+/// The PostgreSQL form of [`upsert`]. `input` is a `FROM` item named `r`.
+///
 /// Skips covered ranges first, because `DO UPDATE` locks a row even if it changes nothing. With `OFFSET 0`, a plan that
 /// was made for empty tables also looks up each row by its key.
 fn postgres_upsert(input: &str, column: &str) -> String {
@@ -117,10 +121,16 @@ impl IndexedInsert {
         let is_current = format!("deletions >= COALESCE(({SELECT_DELETIONS}), 0)");
         let postgres = postgres.replacen(filter, &format!("{filter} AND {is_current}"), 1);
         let without_holders = BulkStatement::per_dialect(entry_columns, &postgres, sqlite);
+        let with_holders = Self::statement_with_holders(entry_columns, &postgres, sqlite);
+        Self { with_holders, without_holders, entry_column_count, sqlite_in_transaction: None }
+    }
 
-        // PostgreSQL writes the index rows in a second table expression, from the four parameters after the entry's.
+    /// Extends an insert of messages by four input columns, which hold one row of the index.
+    fn statement_with_holders(entry_columns: &[(&str, ColumnType)], postgres: &str, sqlite: &str) -> BulkStatement {
         let holder_columns = columns(ColumnType::OptionalText);
         let names = holder_columns.map(|(name, _)| name).join(", ");
+
+        // PostgreSQL writes the index rows in a second table expression, from the four parameters after the entry's.
         // A second reference to `rows` would make PostgreSQL copy all stanzas.
         let arrays = [1, 2, 3, 4].map(|index| format!("unnest(${})", entry_columns.len() + index)).join(", ");
         let upsert = postgres_upsert(&format!("(SELECT {arrays}) r ({names})"), "account");
@@ -129,8 +139,7 @@ impl IndexedInsert {
         // SQLite inserts into a view, whose trigger writes both tables.
         let sqlite = sqlite.replacen("log_entries (", &format!("entries_and_holders ({names}, "), 1);
         let sqlite = sqlite.replacen("SELECT", &format!("SELECT {names},"), 1);
-        let with_holders = BulkStatement::per_dialect(&[entry_columns, &holder_columns].concat(), &postgres, &sqlite);
-        Self { with_holders, without_holders, entry_column_count, sqlite_in_transaction: None }
+        BulkStatement::per_dialect(&[entry_columns, &holder_columns].concat(), &postgres, &sqlite)
     }
 
     /// Like [`IndexedInsert::new`], with the arguments and the contract of [`BulkStatement::new`].
@@ -151,21 +160,37 @@ impl IndexedInsert {
     ) -> Result<(), DatabaseFault> {
         holders.resolve_rooms(connection).await?;
         if matches!(connection, Connection::Postgres(_)) {
-            let missing = cache.add(&holders);
-            let relies_on_cache = missing.rows.len() < holders.rows.len();
-            if relies_on_cache {
-                let inserted = self.insert(connection, entry_values, missing, cache.deletions).await?;
-                // If nothing is inserted, either all messages are duplicates or the cache is stale. With a stale cache,
-                // the insert is repeated below with all rows.
-                if inserted > 0 || !cache.clear_if_stale(connection).await? {
-                    return Ok(());
-                }
+            if self.insert_relying_on_cache(connection, entry_values, &holders, cache).await? {
+                return Ok(());
             }
         } else if let Some(statement) = &self.sqlite_in_transaction {
             connection.execute_bulk(statement, entry_values).await?;
             return holders.write(connection).await;
         }
         self.insert(connection, entry_values, holders, ANY_DELETIONS).await.map(drop)
+    }
+
+    /// Inserts the messages with only the rows that the cache lacks. Returns `false` if the caller must insert them
+    /// with all rows, because the cache has none of the rows or is stale.
+    async fn insert_relying_on_cache(
+        &'static self,
+        connection: &mut Connection,
+        entry_values: &[Value<'_>],
+        holders: &Holders<'_>,
+        cache: &mut HolderCache,
+    ) -> Result<bool, DatabaseFault> {
+        let missing = cache.add(holders);
+        let has_cached_rows = missing.rows.len() < holders.rows.len();
+        if !has_cached_rows {
+            return Ok(false);
+        }
+        let inserted = self.insert(connection, entry_values, missing, cache.deletions).await?;
+        if inserted > 0 {
+            return Ok(true);
+        }
+        // Either all messages are duplicates, or the cache is stale.
+        let was_stale = cache.clear_if_stale(connection).await?;
+        Ok(!was_stale)
     }
 
     /// Returns the number of messages that PostgreSQL has inserted: none if the counter of deletions exceeds
@@ -191,8 +216,7 @@ impl IndexedInsert {
         }
         // The rows can outnumber the messages, as for a single invitation.
         connection.execute_bulk(&ADD_BY_NAME, rows.as_flattened()).await?;
-        connection
-            .execute_bulk_counted(if has_rows { &self.with_holders } else { &self.without_holders }, &values)
-            .await
+        let statement = if has_rows { &self.with_holders } else { &self.without_holders };
+        connection.execute_bulk_counted(statement, &values).await
     }
 }

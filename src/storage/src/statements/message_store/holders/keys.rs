@@ -105,10 +105,20 @@ impl<'a> Holders<'a> {
         {
             return self.add(owner, Key::Author(author), ids);
         }
+        self.add_addresses(owner, peer, text, ids);
+        if text.contains(ns::OCCUPANT_ID)
+            && let Ok(message) = Element::parse(stanza)
+        {
+            self.add_room_author(owner, peer, &message, ids);
+        }
+    }
+
+    /// Adds a row for each further address that a message names.
+    fn add_addresses(&mut self, owner: &'a str, peer: &str, stanza: &str, ids: Ids) {
         // A rename must also find an account's invitations to itself.
-        let is_mediated = text.contains("<invite") || text.contains("<decline");
-        let others = addresses(text).filter(|it| *it != peer && (*it != owner || is_mediated));
-        let others = Vec::from_iter(others.take(ADDRESSES_MAX + 1));
+        let is_mediated = stanza.contains("<invite") || stanza.contains("<decline");
+        let needs_row = |address: &&str| *address != peer && (*address != owner || is_mediated);
+        let others = Vec::from_iter(addresses(stanza).filter(needs_row).take(ADDRESSES_MAX + 1));
         if others.len() > ADDRESSES_MAX {
             self.add(owner, Key::AnyAddress, ids);
         } else {
@@ -116,17 +126,25 @@ impl<'a> Holders<'a> {
                 self.add(owner, Key::Address(address), ids);
             }
         }
-        if text.contains(ns::OCCUPANT_ID)
-            && let Ok(message) = Element::parse(stanza)
-        {
-            let real_jid = || message.child(ns::MUC_USER, "x")?.child(ns::MUC_USER, "item")?.attribute("jid");
-            match (audit::author(&message), occupant_id(&message)) {
-                (Some(author), _) => self.add(owner, Key::Author(author.as_str()), ids),
-                (None, Some(id)) if peer != owner || real_jid().is_none() => self.add_occupant(owner, peer, id, ids),
-                _ => {}
-            }
+    }
+
+    /// Adds the author of a room's message: by account id if the message has one, and otherwise by occupant id.
+    fn add_room_author(&mut self, owner: &'a str, peer: &'a str, message: &Element, ids: Ids) {
+        if let Some(author) = audit::author(message) {
+            return self.add(owner, Key::Author(author.as_str()), ids);
+        }
+        let Some(occupant) = occupant_id(message) else { return };
+        // In the room's own archive, a message with its sender's real JID is already listed under that address.
+        let is_listed_by_address = peer == owner && real_jid(message).is_some();
+        if !is_listed_by_address {
+            self.add_occupant(owner, peer, occupant, ids);
         }
     }
+}
+
+/// The sender's real JID in a room's message.
+fn real_jid(message: &Element) -> Option<&str> {
+    message.child(ns::MUC_USER, "x")?.child(ns::MUC_USER, "item")?.attribute("jid")
 }
 
 /// The occupant id (XEP-0421) among an element's children.
@@ -137,32 +155,51 @@ pub(crate) fn occupant_id(parent: &Element) -> Option<&str> {
 /// The id from [`audit::add_author`], if that was the last change to the message.
 fn trailing_author(stanza: &str) -> Option<&str> {
     let (start, id) = stanza.strip_suffix("'/></message>")?.rsplit_once('\'')?;
-    (start.ends_with("<author xmlns='urn:vesta:audit' id=") && !id.contains('&')).then_some(id)
+    let is_author = start.ends_with("<author xmlns='urn:vesta:audit' id=");
+    let is_escaped = id.contains('&');
+    if is_author && !is_escaped { Some(id) } else { None }
 }
 
 /// The texts in a stanza that may be the bare JID of a [`Key::Address`].
 fn addresses(stanza: &str) -> impl Iterator<Item = &str> {
-    let ends_address = |it: char| it.is_whitespace() || matches!(it, '"' | '&' | '\'' | '/' | ':' | '<' | '>' | '@');
-    let sender = stanza.split_once(" from=").and_then(|(_, rest)| rest.split(['\'', '"', '/']).nth(1));
-    // A sender without a localpart is a server. In its notices, an address can also stand within a sentence.
-    let is_notice = sender.is_some_and(|it| !it.contains('@'));
-    stanza.match_indices('@').flat_map(move |(at, _)| {
-        // `word` is the text around this `@`. `before` and `after` are the rest of the stanza on either side.
-        let before = stanza[..at].trim_end_matches(|it| !ends_address(it));
-        let after = stanza[at + 1..].trim_start_matches(|it| !ends_address(it));
-        let word = &stanza[before.len()..stanza.len() - after.len()];
-        let is_value = before.ends_with(['\'', '"', '>']) && after.starts_with(['\'', '"', '/', '<']);
-        let is_id = before.ends_with(" id='");
-        let in_text = (is_notice && !is_id).then(|| without_punctuation(word, at - before.len()));
-        (is_value && !is_id).then_some(word).into_iter().chain(in_text.into_iter().flatten())
-    })
+    let is_notice = is_from_server(stanza);
+    stanza.match_indices('@').flat_map(move |(at, _)| addresses_at(stanza, at, is_notice))
+}
+
+/// Whether the sender has no localpart. In a server's notices, an address can also stand within a sentence.
+fn is_from_server(stanza: &str) -> bool {
+    let Some((_, after_from)) = stanza.split_once(" from=") else { return false };
+    // The bare JID lies between the opening quote and the next quote or slash.
+    let sender = after_from.split(['\'', '"', '/']).nth(1);
+    sender.is_some_and(|it| !it.contains('@'))
+}
+
+/// The addresses that the word with an `@` at the position `at` may stand for.
+fn addresses_at(stanza: &str, at: usize, is_notice: bool) -> impl Iterator<Item = &str> {
+    // `before` and `after` are the rest of the stanza on either side of the word.
+    let before = stanza[..at].trim_end_matches(|it| !ends_address(it));
+    let after = stanza[at + 1..].trim_start_matches(|it| !ends_address(it));
+    let word = &stanza[before.len()..stanza.len() - after.len()];
+    let is_whole_value = before.ends_with(['\'', '"', '>']) && after.starts_with(['\'', '"', '/', '<']);
+    let is_id = before.ends_with(" id='");
+    let as_value = if is_whole_value && !is_id { Some(word) } else { None };
+    let in_sentence = if is_notice && !is_id { Some(without_punctuation(word, at - before.len())) } else { None };
+    as_value.into_iter().chain(in_sentence.into_iter().flatten())
+}
+
+/// Whether a character cannot be part of a localpart or a domain in XML text.
+fn ends_address(character: char) -> bool {
+    character.is_whitespace() || matches!(character, '"' | '&' | '\'' | '/' | ':' | '<' | '>' | '@')
 }
 
 /// Each address that a word of a sentence may stand for. `at` is the position of its `@`.
 fn without_punctuation(word: &str, at: usize) -> impl Iterator<Item = &str> {
-    let rest = word[at + 1..].trim_start_matches(|it: char| it.is_alphanumeric() || matches!(it, '.' | '-' | '_'));
-    let word = word[..word.len() - rest.len()].trim_end_matches('.');
-    [word].into_iter().chain(word[..at].match_indices(LEADING_PUNCTUATION).map(move |(index, _)| &word[index + 1..]))
+    let is_in_domain = |it: char| it.is_alphanumeric() || matches!(it, '.' | '-' | '_');
+    let after_domain = word[at + 1..].trim_start_matches(is_in_domain);
+    let word = word[..word.len() - after_domain.len()].trim_end_matches('.');
+    // The address is the whole word, or begins after any punctuation in its localpart.
+    let suffixes = word[..at].match_indices(LEADING_PUNCTUATION).map(move |(index, _)| &word[index + 1..]);
+    std::iter::once(word).chain(suffixes)
 }
 
 #[cfg(test)]
