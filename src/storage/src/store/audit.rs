@@ -124,6 +124,8 @@ static TERM_PARAMETERS: LazyLock<[TermParameters; SEARCH_TERMS_MAX]> = LazyLock:
 });
 
 impl TermParameters {
+    /// The SQL condition that an entry matches this term. The parameter for the commands is a list with a space around
+    /// each name, so `replace` changes it only if it contains the entry's command.
     fn condition(&self) -> String {
         let commands = &self.commands;
         let mut condition =
@@ -155,13 +157,49 @@ struct Selects {
     oldest_first: String,
 }
 
-/// For SQLite and for PostgreSQL.
+/// The statements by dialect (SQLite, then PostgreSQL) and by [`Index`].
 static SELECTS: LazyLock<[[Selects; 5]; 2]> = LazyLock::new(|| {
     let indexes = [Index::Id, Index::Domain, Index::Outcome, Index::Topic, Index::Time];
     [false, true].map(|is_postgres| indexes.map(|index| Selects::new(index, is_postgres)))
 });
 
+/// The SQL operators and the sort order for one direction of a list.
+struct Direction {
+    /// Compares a later entry of the list with an earlier one.
+    onward: &'static str,
+    backward: &'static str,
+    order: &'static str,
+}
+
+const NEWEST_FIRST: Direction = Direction { onward: "<", backward: ">", order: "DESC" };
+const OLDEST_FIRST: Direction = Direction { onward: ">", backward: "<", order: "ASC" };
+
 impl Selects {
+    fn new(index: Index, is_postgres: bool) -> Self {
+        let clauses = Clauses::new(index, is_postgres);
+        Self {
+            count: clauses.count(),
+            newest_first: clauses.page(NEWEST_FIRST),
+            oldest_first: clauses.page(OLDEST_FIRST),
+        }
+    }
+}
+
+/// The parts that the statements on one index share.
+struct Clauses {
+    index: Index,
+    is_postgres: bool,
+    /// The condition that selects the index.
+    key: &'static str,
+    /// The expression for an entry's time.
+    time: &'static str,
+    /// `FROM` and `WHERE`, with the filters on the command, the outcome and the time.
+    entries: String,
+    /// The condition that all search terms match.
+    terms: String,
+}
+
+impl Clauses {
     fn new(index: Index, is_postgres: bool) -> Self {
         let key = match index {
             Index::Id | Index::Time => "$domain = ''",
@@ -176,36 +214,54 @@ impl Selects {
              AND substr(outcome, 1, length($outcome)) = $outcome AND {time} >= $since AND {time} < $until"
         );
         let terms = Vec::from_iter(TERM_PARAMETERS.iter().map(TermParameters::condition)).join(" AND ");
+        Self { index, is_postgres, key, time, entries, terms }
+    }
 
-        // A page examines `$window` entries from `$start_id` and `$start_time`. It returns at most `$limit` rows: the
-        // matches, and then the last entry.
-        let page = |onward: &str, backward: &str, order: &str| {
-            let range = match index {
-                // With `domain = $domain`, PostgreSQL may walk the primary key past other domains. SQLite cannot seek
-                // to a row value with an id.
-                Index::Domain if is_postgres => format!(
-                    "(domain, id) {onward}= ($domain, $start_id) AND domain {backward}= $domain ORDER BY domain {order},"
-                ),
-                Index::Id | Index::Domain => format!("{key} AND id {onward}= $start_id ORDER BY"),
-                _ => format!(
-                    "{key} AND (at + 0 {onward} $start_time OR id + 0 {onward}= $start_id) ORDER BY {time} {order},"
-                ),
-            };
-            format!(
-                "SELECT * FROM (SELECT *, row_number() OVER (ROWS UNBOUNDED PRECEDING) AS place \
-                 FROM (SELECT id, at, actor, via, command, input, outcome, subjects {entries} \
-                 AND {range} id {order} LIMIT $window) e) w \
-                 WHERE place = $window OR {terms} LIMIT $limit"
-            )
+    fn count(&self) -> String {
+        let Self { key, entries, terms, .. } = self;
+        format!("SELECT COUNT(*) AS count {entries} AND {key} AND {terms}")
+    }
+
+    /// A page examines `$window` entries from `$start_id` and `$start_time`. It returns at most `$limit` rows: the
+    /// matches, and then the last entry.
+    fn page(&self, direction: Direction) -> String {
+        let Self { key, time, entries, terms, .. } = self;
+        let Direction { onward, backward, order } = direction;
+        // The condition for the page's start, and `ORDER BY` without its last term, the id.
+        let range = match self.index {
+            // With `domain = $domain`, PostgreSQL may walk the primary key past other domains. SQLite cannot seek to a
+            // row value with an id.
+            Index::Domain if self.is_postgres => format!(
+                "(domain, id) {onward}= ($domain, $start_id) AND domain {backward}= $domain ORDER BY domain {order},"
+            ),
+            Index::Id | Index::Domain => format!("{key} AND id {onward}= $start_id ORDER BY"),
+            _ => format!(
+                "{key} AND (at + 0 {onward} $start_time OR id + 0 {onward}= $start_id) ORDER BY {time} {order},"
+            ),
         };
-        Self {
-            count: format!("SELECT COUNT(*) AS count {entries} AND {key} AND {terms}"),
-            newest_first: page("<", ">", "DESC"),
-            oldest_first: page(">", "<", "ASC"),
-        }
+        format!(
+            "SELECT * FROM (SELECT *, row_number() OVER (ROWS UNBOUNDED PRECEDING) AS place \
+             FROM (SELECT id, at, actor, via, command, input, outcome, subjects {entries} \
+             AND {range} id {order} LIMIT $window) e) w \
+             WHERE place = $window OR {terms} LIMIT $limit"
+        )
     }
 }
 
+fn read_listed_entry(row: &Row) -> Result<ListedEntry, StoreError> {
+    Ok(ListedEntry {
+        id: row.number("id")?,
+        recorded_at: row.number("at")?,
+        actor: row.text("actor")?,
+        interface: row.text("via")?,
+        command: row.text("command")?,
+        input: row.text("input")?,
+        outcome: row.text("outcome")?,
+        mentioned_accounts: row.get("subjects")?,
+    })
+}
+
+/// Reads an entry and its id.
 fn read_entry(row: &Row) -> Result<(u64, Entry), DatabaseFault> {
     let entry = Entry {
         actor: row.get("actor")?,
@@ -227,6 +283,7 @@ impl SqlStore {
         &SELECTS[usize::from(is_postgres)][filter.index() as usize]
     }
 
+    /// Runs one of the [`Selects`] with the filter's parameters. `time` replaces the filter's period.
     async fn query_audit_log(
         &self,
         sql: &'static str,
@@ -271,7 +328,8 @@ impl SqlStore {
         let mut time = filter.time.clone();
         let mut page_values =
             vec![("start_id", start.into()), ("limit", limit.into()), ("window", WINDOW_ENTRIES.into())];
-        if !matches!(filter.index(), Index::Id | Index::Domain) {
+        let is_ordered_by_time = !matches!(filter.index(), Index::Id | Index::Domain);
+        if is_ordered_by_time {
             let first = self.query("SELECT at FROM audit_log WHERE id = $1", &[start.into()]).await?.pop();
             let start_time = first.map(|row| row.number("at")).transpose()?;
             match start_time {
@@ -283,24 +341,13 @@ impl SqlStore {
             let start_time = start_time.unwrap_or(if is_oldest_first { u64::MAX } else { 0 });
             page_values.push(("start_time", start_time.into()));
         }
-        let entry = |row: &Row| {
-            Ok(ListedEntry {
-                id: row.number("id")?,
-                recorded_at: row.number("at")?,
-                actor: row.text("actor")?,
-                interface: row.text("via")?,
-                command: row.text("command")?,
-                input: row.text("input")?,
-                outcome: row.text("outcome")?,
-                mentioned_accounts: row.get("subjects")?,
-            })
-        };
         let mut rows = self.query_audit_log(sql, filter, &time, &page_values).await?;
         let last_place = rows.last().map(|row| row.number("place")).transpose()?;
         // The window's last entry is returned whether it matches or not. The search continues with it.
         let window_end = if last_place == Some(WINDOW_ENTRIES) { rows.pop() } else { None };
         let next = window_end.map(|row| row.number("id")).transpose()?;
-        Ok((rows.iter().map(entry).collect::<Result<_, StoreError>>()?, next))
+        let entries = rows.iter().map(read_listed_entry).collect::<Result<_, _>>()?;
+        Ok((entries, next))
     }
 
     /// Appends an entry and returns its id. It is not retried while the database is unavailable.

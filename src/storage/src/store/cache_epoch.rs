@@ -44,7 +44,7 @@ impl SqlStore {
              VALUES (COALESCE((SELECT value FROM deployment_counters WHERE name = 'cache_epoch'), 0) + 1, $1)",
         );
         // Each name has its own space on both sides, so that `forget_invalidations_of` can match it as a whole word.
-        let list = format!(" {} ", Vec::from_iter(accounts.iter().map(|it| it.as_str())).join("  "));
+        let list = String::from_iter(accounts.iter().map(|account| format!(" {account} ")));
         self.reader.fetch_rows(sql, &[list.as_str().into()]).await?;
         let sql = "DELETE FROM cache_invalidations WHERE epoch <= (SELECT MAX(epoch) FROM cache_invalidations) - $1";
         self.reader.fetch_rows(sql, &[LOGGED_EPOCHS_MAX.into()]).await.map(drop)

@@ -18,6 +18,12 @@ const ROWS_PER_READ: u64 = 50_000;
 /// From this many changed groups on, a router empties its cache instead of checking each.
 const CHANGES_MAX: u64 = 1_000;
 
+/// A part of [`SqlStore::read_data_in_range`] that remains to be read.
+struct PendingRead {
+    accounts: Vec<BareJid>,
+    first_key: String,
+}
+
 /// Parses a snapshot in the form `xmin:xmax:xid,xid`.
 fn parse_snapshot(text: &str) -> Option<GroupLogPosition> {
     let (_xmin, rest) = text.split_once(':')?;
@@ -27,6 +33,7 @@ fn parse_snapshot(text: &str) -> Option<GroupLogPosition> {
 }
 
 impl SqlStore {
+    /// The groups of a service that have changed since a position. Lists none if the caller must assume that all have.
     pub(super) async fn read_group_changes(
         &self,
         service: &str,
@@ -40,9 +47,11 @@ impl SqlStore {
         };
         let rows = self.groups_changed_since(service, since).await?;
         let groups = rows.iter().map(read_account_jid).collect::<Result<_, _>>()?;
-        Ok(GroupChanges { position, groups: (rows.len() < CHANGES_MAX as usize).then_some(groups) })
+        let is_complete = rows.len() < CHANGES_MAX as usize;
+        Ok(GroupChanges { position, groups: if is_complete { Some(groups) } else { None } })
     }
 
+    /// The position after all committed changes.
     async fn group_log_end(&self, service: &str) -> Result<GroupLogPosition, StoreError> {
         if matches!(*self.database, Database::Postgres(_)) {
             let row = self.reader.fetch_optional_row("SELECT txid_current_snapshot()::text AS snapshot", &[]).await?;
@@ -51,7 +60,8 @@ impl SqlStore {
         }
         let sql = "SELECT change_id FROM group_changes WHERE domain = $1 ORDER BY change_id DESC LIMIT 1";
         let row = self.reader.fetch_optional_row(sql, &[service.into()]).await?;
-        Ok(GroupLogPosition { next: row.map_or(Ok(0), |it| it.number("change_id"))? + 1, uncommitted: Vec::new() })
+        let last_change = row.map_or(Ok(0), |it| it.number("change_id"))?;
+        Ok(GroupLogPosition { next: last_change + 1, uncommitted: Vec::new() })
     }
 
     async fn groups_changed_since(&self, service: &str, since: &GroupLogPosition) -> Result<Vec<Row>, StoreError> {
@@ -99,6 +109,7 @@ impl SqlStore {
         self.find_groups(sql, service, viewers).await
     }
 
+    /// Runs a search for groups, and returns each group with the term that has matched it.
     async fn find_groups(
         &self,
         sql: &'static str,
@@ -113,6 +124,7 @@ impl SqlStore {
         rows.iter().map(|row| Ok((row.text("term")?, read_account_jid(row)?))).collect()
     }
 
+    /// Reads these accounts' values in a range of keys, with as many statements as their number needs.
     pub(super) async fn read_data_in_range(
         &self,
         accounts: &[BareJid],
@@ -125,11 +137,12 @@ impl SqlStore {
              AND key >= $2 AND key < $3 ORDER BY account, key LIMIT $4 + 0",
         );
         let mut found = ValuesByAccount::new();
-        // Each pending read has its accounts and its first key.
-        let mut reads = vec![(accounts.to_vec(), keys.start.to_owned())];
-        while let Some((mut accounts, start)) = reads.pop().filter(|(accounts, _)| !accounts.is_empty()) {
+        let mut reads = vec![PendingRead { accounts: accounts.to_vec(), first_key: keys.start.to_owned() }];
+        while let Some(PendingRead { mut accounts, first_key }) = reads.pop()
+            && !accounts.is_empty()
+        {
             let list = serde_json::Value::from_iter(accounts.iter().map(|it| it.as_str())).to_string();
-            let values = [list.as_str().into(), start.as_str().into(), keys.end.into(), ROWS_PER_READ.into()];
+            let values = [list.as_str().into(), first_key.as_str().into(), keys.end.into(), ROWS_PER_READ.into()];
             let rows = self.reader.fetch_rows(sql, &values).await?;
             for row in &rows {
                 found.entry(read_account_jid(row)?).or_default().insert(row.text("key")?, row.bytes("value")?.into());
@@ -139,9 +152,9 @@ impl SqlStore {
                 let unfinished = read_account_jid(last)?;
                 accounts.retain(|it| *it > unfinished);
                 if !accounts.is_empty() {
-                    reads.push((accounts, start));
+                    reads.push(PendingRead { accounts, first_key });
                 }
-                reads.push((vec![unfinished], last.text("key")?));
+                reads.push(PendingRead { accounts: vec![unfinished], first_key: last.text("key")? });
             }
         }
         Ok(found)

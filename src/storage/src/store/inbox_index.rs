@@ -24,16 +24,31 @@ static FIRE_TRIGGERS: LazyLock<BulkStatement> = LazyLock::new(|| {
     )
 });
 
-/// The statement for a [`Selection`].
-macro_rules! select {
-    ($selection:expr, $columns:literal, $order:literal) => {
-        if $selection.is_unread_only { select!(@sql $columns, " AND unread > 0", $order) } else { select!(@sql $columns, "", $order) }
-    };
-    (@sql $columns:literal, $filter:literal, $order:literal) => {
-        concat!("SELECT ", $columns, " FROM inbox_chats c WHERE account = $1 AND last_id BETWEEN $2 AND $3", $filter, $order)
+/// Builds a statement on the conversations of the account `$1` whose last id is between `$2` and `$3`.
+macro_rules! statement {
+    ($columns:literal, $filter:literal, $order:literal) => {
+        concat!(
+            "SELECT ",
+            $columns,
+            " FROM inbox_chats c WHERE account = $1 AND last_id BETWEEN $2 AND $3",
+            $filter,
+            $order
+        )
     };
 }
 
+/// Chooses the statement that reads these columns for a [`Selection`].
+macro_rules! select {
+    ($selection:expr, $columns:literal, $order:literal) => {
+        if $selection.is_unread_only {
+            statement!($columns, " AND unread > 0", $order)
+        } else {
+            statement!($columns, "", $order)
+        }
+    };
+}
+
+/// Chooses the statement that reads the columns of [`read_chat`] for a [`Selection`].
 macro_rules! select_chats {
     ($selection:expr, $order:literal) => {
         select!(
@@ -44,6 +59,7 @@ macro_rules! select_chats {
     };
 }
 
+/// The first three parameters of a statement for a [`Selection`].
 fn parameters<'a>(account: &'a BareJid, Selection { last_ids, .. }: &Selection) -> [Value<'a>; 3] {
     [Value::Jid(account), Value::from_u64(*last_ids.start()), Value::from_u64(*last_ids.end())]
 }
@@ -93,6 +109,9 @@ impl SqlStore {
         if self.is_distributed() {
             return Ok(inbox_index::displaced(self.data_with_prefix(account, KEY_PREFIX).await?, stranger_domain));
         }
+        // The oldest conversation of one domain is dropped. Without `stranger_domain`, that is the empty domain.
+        // Otherwise it is the domain with the most strangers (`most`), unless the new stranger's domain (`own`) would
+        // overtake it. Between equal counts, the domain with the older conversation loses.
         let sql = "SELECT last_id, key, (SELECT value FROM account_data d WHERE d.account = c.account AND d.key = c.key) AS value \
                    FROM inbox_chats c WHERE account = $1 AND stranger_domain = CASE WHEN $2 = '' THEN '' ELSE \
                    (SELECT COALESCE((SELECT own.domain FROM inbox_domains own WHERE own.domain = $2 AND own.account = $1 \
@@ -114,10 +133,14 @@ impl SqlStore {
         for row in self.query(sql, &[key.into(), account.into()]).await? {
             let account = row.text("account")?;
             let key = row.text("key")?;
-            let is_conversation = key.starts_with(KEY_PREFIX);
             // The rows are sorted by key, so the first row with another prefix ends the backfill.
-            next = is_conversation.then(|| format!("{account} {key}"));
-            if is_conversation && row.get::<Option<i64>>("last_id")?.is_none() {
+            if !key.starts_with(KEY_PREFIX) {
+                next = None;
+                continue;
+            }
+            next = Some(format!("{account} {key}"));
+            let is_indexed = row.get::<Option<i64>>("last_id")?.is_some();
+            if !is_indexed {
                 missing.extend([account, key]);
             }
         }

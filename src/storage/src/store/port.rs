@@ -563,6 +563,7 @@ impl SqlStore {
         rows.iter().map(|row| Ok((row.text("key")?, row.bytes("value")?.into()))).collect()
     }
 
+    /// Queues an operation for the shard's writer, and waits for its result.
     async fn execute_operation(
         &self,
         fence: Fence,
@@ -573,6 +574,7 @@ impl SqlStore {
         self.write_queue_for(fence.shard).write(fence, account, operation).await
     }
 
+    /// Executes an operation that changes an account, and returns whether it has applied.
     async fn change_account(&self, fence: Fence, account: &BareJid, operation: Operation) -> Result<bool, StoreError> {
         match self.execute_operation(fence, account, operation).await? {
             OperationOutput::Done(done) => Ok(done),

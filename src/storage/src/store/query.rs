@@ -15,11 +15,13 @@ pub(crate) const SUBSTRING_SEARCH: Profile = Profile {
 /// SQLite's condition for the accounts that a table of suffixes lists under the rarest word of the JSON array `words`.
 /// `scope` is the table with a `WHERE` on its first column.
 pub(crate) fn suffix_lookup(scope: &str, words: &str) -> String {
+    // The suffixes that begin with `word`, which come from the texts that contain it.
     let suffixes = format!("{scope} AND suffix >= word AND suffix < word || x'ff'");
-    format!(
-        "account IN (SELECT account FROM (SELECT word FROM (SELECT word, (SELECT COUNT(*) FROM (SELECT 1 FROM {suffixes} LIMIT 500)) AS found \
-         FROM (SELECT substr(value, 1, 16) AS word FROM json_each({words}))) ORDER BY found LIMIT 1) CROSS JOIN {suffixes})"
-    )
+    let shortened_words = format!("SELECT substr(value, 1, 16) AS word FROM json_each({words})");
+    let capped_count = format!("SELECT COUNT(*) FROM (SELECT 1 FROM {suffixes} LIMIT 500)");
+    let counted_words = format!("SELECT word, ({capped_count}) AS found FROM ({shortened_words})");
+    let rarest_word = format!("SELECT word FROM ({counted_words}) ORDER BY found LIMIT 1");
+    format!("account IN (SELECT account FROM ({rarest_word}) CROSS JOIN {suffixes})")
 }
 
 /// Escapes a text for `LIKE … ESCAPE '!'`.

@@ -40,8 +40,10 @@ impl Rollback {
     }
 }
 
+/// Reads one of the big-endian 64-bit numbers that a row consists of.
 fn number_at(bytes: &[u8], index: usize) -> Result<u64, StoreError> {
-    let number = bytes.as_chunks().0.get(index).copied().map(u64::from_be_bytes);
+    let (numbers, _rest) = bytes.as_chunks();
+    let number = numbers.get(index).copied().map(u64::from_be_bytes);
     number.ok_or_else(|| StoreError::Broken("a rollback or progress row of deployment_secrets is too short".into()))
 }
 
@@ -74,8 +76,10 @@ impl SqlStore {
 
     /// Sets a progress row to `to` if it still holds `from`, and returns whether it did.
     pub async fn advance_progress(&self, key: &str, from: u64, to: u64) -> Result<bool, StoreError> {
-        let expected = from.to_be_bytes();
-        let outcome = self.replace_deployment_secret(key, (from > 0).then_some(&expected[..]), &to.to_be_bytes()).await;
+        let from_bytes = from.to_be_bytes();
+        // A router without progress has no row yet.
+        let expected = if from > 0 { Some(&from_bytes[..]) } else { None };
+        let outcome = self.replace_deployment_secret(key, expected, &to.to_be_bytes()).await;
         if let Err(StoreError::Unavailable(cause) | StoreError::Broken(cause)) = &outcome {
             self.reader.retry_policy.write_failures.record(cause);
         }

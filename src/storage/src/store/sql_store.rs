@@ -29,8 +29,10 @@ use crate::writes::queue::{ByteBudget, WriteQueue};
 use crate::writes::writer::Writer;
 
 /// The number of writers on PostgreSQL. Two writers overlap their round trips. Four gave no more throughput under load,
-/// and used 50% more CPU at 2,000 messages per second, in smaller transactions. SQLite allows only one writer.
+/// and used 50% more CPU at 2,000 messages per second, in smaller transactions.
 const POSTGRES_WRITER_COUNT: usize = 2;
+/// SQLite allows only one writer.
+const SQLITE_WRITER_COUNT: usize = 1;
 /// On a large router, two writers would be a bottleneck, so a router has one writer for this many threads. The extra
 /// writers take their connections from the read pool, up to a third of it, so that the total number of connections does
 /// not depend on the machine.
@@ -72,7 +74,7 @@ impl SqlStore {
     /// # Errors
     /// The file cannot be opened or written, or the schema migration fails.
     pub async fn open_sqlite(path: &Path) -> Result<Self, OpenError> {
-        let store = Self::start(Database::sqlite(path), 1, SQLITE_RETRY_TIMEOUT);
+        let store = Self::start(Database::sqlite(path), SQLITE_WRITER_COUNT, SQLITE_RETRY_TIMEOUT);
         match store.wait_for_first_migration().await {
             Readiness::Ready => Ok(store),
             Readiness::Failed(DatabaseFault::Broken(reason)) => {
@@ -96,7 +98,8 @@ impl SqlStore {
     /// Failures that waiting cannot fix: a bad URL, wrong credentials or a failed migration.
     pub async fn open_postgres(url: &str, options: PostgresOptions) -> Result<Self, OpenError> {
         let wanted_writers = tokio::runtime::Handle::current().metrics().num_workers() / THREADS_PER_WRITER;
-        let extra_writers = wanted_writers.saturating_sub(POSTGRES_WRITER_COUNT).min(options.pool_size as usize / 3);
+        let extra_writers_max = options.pool_size as usize / 3;
+        let extra_writers = wanted_writers.saturating_sub(POSTGRES_WRITER_COUNT).min(extra_writers_max);
         let options = PostgresOptions { pool_size: options.pool_size - extra_writers as u32, ..options };
         let store =
             Self::start(Database::postgres(url, &options)?, POSTGRES_WRITER_COUNT + extra_writers, options.patience);
@@ -143,46 +146,38 @@ impl SqlStore {
         }
     }
 
-    fn start(database: Database, writers: usize, retry_timeout: Duration) -> Self {
+    /// Starts the store's tasks, without waiting for the database.
+    fn start(database: Database, writer_count: usize, retry_timeout: Duration) -> Self {
         let database = Arc::new(database);
         let tasks = TaskTracker::new();
         let stop = CancellationToken::new();
-        let retry = RetryPolicy::new(retry_timeout, stop.clone());
+        let retry_policy = RetryPolicy::new(retry_timeout, stop.clone());
         let (readiness_sender, readiness) = watch::channel(Readiness::Starting);
         tasks.spawn(migrate_until_ready(database.clone(), readiness_sender, stop.clone()));
+
         let checkpoint_due = Arc::new(Notify::new());
         if let Database::Sqlite { .. } = *database {
             tasks.spawn(checkpoint::run(database.clone(), checkpoint_due.clone(), stop.clone()));
         } else {
-            tasks.spawn(
-                stop.clone().run_until_cancelled_owned(citus_layout::watch(database.clone(), readiness.clone())),
-            );
+            let watch_layout = citus_layout::watch(database.clone(), readiness.clone());
+            tasks.spawn(stop.clone().run_until_cancelled_owned(watch_layout));
         }
-        let budget = ByteBudget::new();
+
         let has_search_index = Arc::<AtomicBool>::default();
         let changed = Arc::new(Notify::new());
-        let reader = Reader::new(database.clone(), retry.clone(), readiness.clone());
-        let lane_context = LaneContext {
+        let reader = Reader::new(database.clone(), retry_policy.clone(), readiness.clone());
+        let context = LaneContext {
             database: database.clone(),
             reader: reader.clone(),
-            retry_policy: retry.clone(),
+            retry_policy,
             has_search_index: has_search_index.clone(),
             changed: changed.clone(),
         };
-        let dispatcher = dispatcher::start(lane_context, &tasks);
-        let writers = (0..writers)
-            .map(|_| {
-                let (queue, writer) =
-                    Writer::new(database.clone(), retry.clone(), stop.clone(), budget.clone(), checkpoint_due.clone());
-                tasks.spawn(
-                    writer.with_indexing_flag(has_search_index.clone()).run(changed.clone(), dispatcher.clone()),
-                );
-                queue
-            })
-            .collect();
-        let start = |statement| BatchedRead::start(statement, reader.clone(), &tasks, stop.clone());
-        let verifiers = start(&SELECT_VERIFIER);
-        let account_reads = AccountReads::new(start);
+        let writers = start_writers(writer_count, context, &checkpoint_due, &tasks, &stop);
+
+        let start_read = |statement| BatchedRead::start(statement, reader.clone(), &tasks, stop.clone());
+        let verifiers = start_read(&SELECT_VERIFIER);
+        let account_reads = AccountReads::new(start_read);
         let opened_at = tokio::time::Instant::now();
         Self {
             database,
@@ -235,8 +230,11 @@ impl SqlStore {
         self.tasks.close();
         self.tasks.wait().await;
         self.reader.replicas.close().await;
-        for link in self.database.distributed_layout().map_or(Vec::new(), |layout| layout.workers.links()) {
-            link.database.close().await;
+        if let Some(layout) = self.database.distributed_layout() {
+            let links = layout.workers.links();
+            for link in links {
+                link.database.close().await;
+            }
         }
         self.database.close().await;
     }
@@ -277,6 +275,32 @@ impl Drop for SqlStore {
     fn drop(&mut self) {
         self.stop.cancel();
     }
+}
+
+/// Starts the writers and the dispatcher of their Citus lanes. Returns the writers' queues, which share one byte
+/// budget.
+fn start_writers(
+    count: usize,
+    context: LaneContext,
+    checkpoint_due: &Arc<Notify>,
+    tasks: &TaskTracker,
+    stop: &CancellationToken,
+) -> Vec<WriteQueue> {
+    let database = context.database.clone();
+    let retry_policy = context.retry_policy.clone();
+    let has_search_index = context.has_search_index.clone();
+    let changed = context.changed.clone();
+    let budget = ByteBudget::new();
+    let dispatcher = dispatcher::start(context, tasks);
+    let mut queues = Vec::new();
+    for _ in 0..count {
+        let (queue, writer) =
+            Writer::new(database.clone(), retry_policy.clone(), stop.clone(), budget.clone(), checkpoint_due.clone());
+        let writer = writer.with_indexing_flag(has_search_index.clone());
+        tasks.spawn(writer.run(changed.clone(), dispatcher.clone()));
+        queues.push(queue);
+    }
+    queues
 }
 
 /// Migrates the schema, retrying until it succeeds.

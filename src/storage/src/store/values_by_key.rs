@@ -13,7 +13,8 @@ use vesta_xmpp::BareJid;
 use super::SqlStore;
 use crate::database::{Row, Value, bind_by_name, read_account_jid};
 
-/// The part of `account` after its `@`, in both dialects.
+/// The part of `account` after its `@`, in both dialects. `rtrim` removes all trailing characters other than `@`, which
+/// leaves the part to skip.
 const DOMAIN: &str = "substr(account, length(rtrim(account, replace(account, '@', ''))) + 1)";
 
 /// A statement on the values of the domain `$domain` under the key `$key`.
@@ -46,12 +47,14 @@ static RANGE: LazyLock<Statement> = LazyLock::new(|| {
     )
 });
 
+/// The number of a domain's accounts that have a value under `key`.
 pub(super) async fn count(store: &SqlStore, domain: &str, key: &str) -> Result<u64, StoreError> {
     let statement = bind_by_name(COUNT.sql(key), &[("domain", domain.into()), ("key", key.into())])?;
     let row = store.reader.fetch_optional_row(statement.sql, &statement.values).await?;
     row.map_or(Ok(0), |row| row.number("found"))
 }
 
+/// The next values under `key`, in the order of their accounts.
 pub(super) async fn page(
     store: &SqlStore,
     domain: &str,
@@ -71,6 +74,7 @@ pub(super) async fn page(
     rows.iter().map(|row| Ok((read_account_jid(row)?, row.bytes("value")?.into()))).collect()
 }
 
+/// The values under `key` of the accounts in `range`, each with its account's creation time.
 pub(super) async fn in_range(
     store: &SqlStore,
     domain: &str,

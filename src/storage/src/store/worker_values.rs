@@ -17,9 +17,10 @@ use super::SqlStore;
 use crate::database::{ArchiveLayout, BulkStatement, ColumnType, Value, read_account_jid};
 use crate::writes::home::Home;
 
-/// Contains all keys that a worker stores.
+/// A range that contains all keys that a worker stores. `;` follows `:` in ASCII.
 pub(super) const WORKER_KEYS: Range<&str> = "inbox-".."inbox:chat;";
 
+/// Selects the account of each owner number that still has one.
 static NAME_OWNERS: LazyLock<BulkStatement> = LazyLock::new(|| {
     let sql = "SELECT account, owner FROM rows, LATERAL (SELECT account FROM logs WHERE number = owner OFFSET 0) l WHERE account IS NOT NULL";
     BulkStatement::new(&[("owner", ColumnType::Integer)], sql)
@@ -43,6 +44,7 @@ impl SqlStore {
         }
     }
 
+    /// Reads the coordinator's values unless they have all moved, and lays the worker's values over them.
     async fn merge_values(
         &self,
         layout: &ArchiveLayout,
@@ -63,9 +65,11 @@ impl SqlStore {
         Ok(Vec::from_iter(values))
     }
 
+    /// Reads one value that the account's worker may store.
     pub(super) async fn worker_value(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {
         let on_coordinator = async {
-            Ok(Vec::from_iter(self.account_reads.value(account, key).await?.map(|value| (key.to_owned(), value))))
+            let value = self.account_reads.value(account, key).await?;
+            Ok(Vec::from_iter(value.map(|value| (key.to_owned(), value))))
         };
         // No other key sorts between `key` and this bound.
         let end = format!("{key}\u{1}");
@@ -80,11 +84,11 @@ impl SqlStore {
         account: &BareJid,
         key: &str,
     ) -> Result<Option<Bytes>, StoreError> {
-        let worker = || layout.locations.lock().get(account.as_str()).map(|it| layout.workers.get(it.worker));
-        if worker().is_none() {
+        let cached_worker = || layout.locations.lock().get(account.as_str()).map(|it| layout.workers.get(it.worker));
+        if cached_worker().is_none() {
             self.reader.locate_account(layout, account.as_str()).await?;
         }
-        let Some(worker) = worker() else { return self.data(account, key).await };
+        let Some(worker) = cached_worker() else { return self.data(account, key).await };
         worker.check_health()?;
         worker.read_briefly(self.data(account, key)).await
     }
@@ -108,8 +112,9 @@ impl SqlStore {
         for row in self.reader.fetch_bulk_rows(&NAME_OWNERS, &owners).await? {
             let grantor = read_account_jid(&row)?;
             let is_after = |other: &BareJid| grantor.as_str() > other.as_str();
-            let belongs_to_page = after.is_none_or(is_after) && !last.as_ref().is_some_and(is_after);
-            if belongs_to_page {
+            let is_on_earlier_page = !after.is_none_or(is_after);
+            let is_on_later_page = last.as_ref().is_some_and(is_after);
+            if !is_on_earlier_page && !is_on_later_page {
                 page.push(Grant { grantor, value: values.remove(&row.number("owner")?) });
             }
         }
