@@ -45,14 +45,16 @@ static SELECT_ACCESS_OF_ACCOUNTS: LazyLock<BulkStatement> = LazyLock::new(|| {
     )
 });
 
+/// Merges the rows of `select_access!` into one record per account. An account's rows must be consecutive.
 fn read_access_rows(rows: &[Row]) -> Result<Vec<(BareJid, AccountAccess)>, DatabaseFault> {
     let mut all: Vec<(BareJid, AccountAccess)> = Vec::new();
     for row in rows {
         let account = read_account_jid(row)?;
-        let access = match all.last_mut().filter(|(last, _)| *last == account) {
-            Some((_, access)) => access,
-            None => &mut all.push_mut((account, AccountAccess::default())).1,
-        };
+        let is_next_account = all.last().is_none_or(|(previous, _)| *previous != account);
+        if is_next_account {
+            all.push((account, AccountAccess::default()));
+        }
+        let (_, access) = all.last_mut().expect("the row's account has an entry");
         access.generation = CredentialGeneration(row.get_u64("generation")?);
         access.is_locked = row.get("is_locked")?;
         access.has_password = row.get("has_password")?;

@@ -12,6 +12,7 @@ use crate::database::{Value, read_account_jid};
 use crate::store::SqlStore;
 
 /// SQL that selects the key-value entries whose keys end in the JID `$1`, using the index `account_data_by_grantee`.
+/// The `substr` expression is the text after the key's last colon.
 macro_rules! granted_values_sql {
     () => {
         "FROM account_data WHERE key LIKE '%:%@%' AND substr(key, length(rtrim(key, replace(key, ':', ''))) + 1) = $1"
@@ -32,6 +33,7 @@ fn indexed_suffix(account: &BareJid) -> Value<'_> {
     Value::Text(account.as_str().rsplit(':').next().unwrap_or_default())
 }
 
+/// The key-value entries of `holder` that are granted to `grantee`.
 pub(crate) async fn find_in_holder(
     reader: &Reader,
     holder: &BareJid,
@@ -49,6 +51,7 @@ pub(crate) async fn find_in_holder(
     Ok(values)
 }
 
+/// The grants to `account` from the next page of grantors after `after`, sorted by grantor. Empty if there are no more.
 pub(crate) async fn find_for_grantee(
     reader: &Reader,
     account: &BareJid,
@@ -61,16 +64,16 @@ pub(crate) async fn find_for_grantee(
     loop {
         let from = Value::Text(&after);
         let count = Value::from_u64(limit as u64);
-        let rosters =
+        let by_roster =
             query_accounts(reader, SELECT_ACCOUNTS_WITH_CONTACT, &[Value::Text(account.as_str()), from, count]).await?;
-        let values = query_accounts(reader, SELECT_GRANTING_ACCOUNTS, &[suffix, from, count]).await?;
-        // If `rosters` or `values` reached `limit`, the page ends at that list's last account. If both did, it ends at
-        // the smaller of the two JIDs.
-        let ends = [&rosters, &values].into_iter().filter(|list| list.len() == limit).filter_map(|list| list.last());
-        let last = || rosters.iter().chain(&values).map(|holder| holder.as_str()).max();
-        let Some(end) = ends.map(|holder| holder.as_str()).min().or_else(last) else { return Ok(Vec::new()) };
-        let in_page = rosters.iter().filter(|holder| holder.as_str() <= end);
-        let mut grants = Vec::from_iter(in_page.map(|holder| Grant { grantor: holder.clone(), value: None }));
+        let by_value = query_accounts(reader, SELECT_GRANTING_ACCOUNTS, &[suffix, from, count]).await?;
+        let Some(end) = page_end([by_roster.as_slice(), by_value.as_slice()], limit) else { return Ok(Vec::new()) };
+        let mut grants = Vec::new();
+        for grantor in &by_roster {
+            if grantor.as_str() <= end {
+                grants.push(Grant { grantor: grantor.clone(), value: None });
+            }
+        }
         for row in reader.fetch_rows(SELECT_GRANTED_VALUES, &[suffix, from, Value::Text(end)]).await? {
             let key = row.get::<String>("key")?;
             let value = row.get::<Vec<u8>>("value")?.into();
@@ -82,9 +85,20 @@ pub(crate) async fn find_for_grantee(
             grants.sort_by(|one, other| one.grantor.as_str().cmp(other.grantor.as_str()));
             return Ok(grants);
         }
-        // All keys of this page have only the same suffix as the JID. Go on, because an empty result means the end.
+        // This page's keys share the JID's suffix, but are for others. Go on, because an empty result means the end.
         after = end.to_owned();
     }
+}
+
+/// The last JID of the page that two sorted lists of grantors cover together. `None` if both are empty.
+fn page_end(lists: [&[BareJid]; 2], limit: usize) -> Option<&str> {
+    // A list that has reached `limit` may continue, so the page must not go past its last account.
+    let full_lists = lists.into_iter().filter(|list| list.len() == limit);
+    let earliest_end = full_lists.filter_map(|list| list.last()).map(|grantor| grantor.as_str()).min();
+    if earliest_end.is_some() {
+        return earliest_end;
+    }
+    lists.into_iter().flatten().map(|grantor| grantor.as_str()).max()
 }
 
 async fn query_accounts(reader: &Reader, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<BareJid>, StoreError> {

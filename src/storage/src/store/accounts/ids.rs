@@ -10,8 +10,10 @@ use crate::database::reads::Reader;
 use crate::database::{Value, read_account_jid};
 use crate::store::SqlStore;
 
+/// The id of the account that has this name, and since when it has had the name. Without a stored id, the name is the
+/// id.
 pub(crate) async fn name_owner(reader: &Reader, name: &BareJid) -> Result<Option<NameOwner>, StoreError> {
-    // An imported account's generation does not start at its time of creation.
+    // A new account's generation starts at its time of creation. An imported account's does not, and its `since` is 0.
     let sql = "SELECT COALESCE(id, a.account) AS id, \
                COALESCE(since, CASE WHEN generation / 1000 >= created_at THEN created_at ELSE 0 END) AS since \
                FROM accounts a LEFT JOIN account_ids i ON i.account = a.account WHERE a.account = $1";
@@ -19,6 +21,7 @@ pub(crate) async fn name_owner(reader: &Reader, name: &BareJid) -> Result<Option
     Ok(Some(NameOwner { id: AccountId::new(&row.get::<String>("id")?), since: Timestamp(row.get_u64("since")?) }))
 }
 
+/// The name of the account with this stored id, and whether that account has been removed.
 pub(crate) async fn id_owner(reader: &Reader, id: &AccountId) -> Result<Option<IdOwner>, StoreError> {
     let sql = "SELECT i.name AS account, i.account IS NULL AS is_removed FROM account_ids i WHERE id = $1";
     let Some(row) = reader.fetch_optional_row(sql, &[Value::Text(id.as_str())]).await? else { return Ok(None) };
@@ -26,7 +29,8 @@ pub(crate) async fn id_owner(reader: &Reader, id: &AccountId) -> Result<Option<I
 }
 
 impl SqlStore {
-    /// The ids of a name's current and removed owners. The name itself is one, unless it is a stored id.
+    /// The ids of a name's current and removed owners. The result includes the name itself, as the id of an account
+    /// without a stored id, unless some account has that name as its stored id.
     pub async fn ids_of_name(&self, name: &BareJid, only_being_erased: bool) -> Result<Vec<AccountId>, StoreError> {
         let sql = "SELECT id FROM account_ids WHERE name = $1 AND (is_being_erased OR NOT $2) \
                    UNION ALL SELECT $1 WHERE NOT EXISTS (SELECT 1 FROM account_ids WHERE id = $1)";
@@ -42,7 +46,8 @@ impl SqlStore {
                    AND EXISTS (SELECT 1 FROM account_ids o WHERE o.name = $1 AND o.account IS NULL AND NOT o.is_being_erased)";
         let row = self.reader.fetch_optional_row(sql, &[Value::Jid(address), Value::Jid(name)]).await?;
         let since = Timestamp(row.map_or(Ok(0), |row| row.get_u64("since"))?);
-        Ok(StoredId(StoredId::first_at_or_after(since).0.saturating_sub(1)))
+        let StoredId(first_own_id) = StoredId::first_at_or_after(since);
+        Ok(StoredId(first_own_id.saturating_sub(1)))
     }
 
     /// A lower bound for the ids of these accounts' messages. A name that is no stored id stands for its owners that
@@ -72,9 +77,10 @@ impl SqlStore {
         self.reader.fetch_rows(sql, &[Value::Jid(old), Value::Jid(new)]).await.map(drop)
     }
 
-    /// Marks the id of the name's current owner for erasure. Without one, and unless an erasure was interrupted, it
-    /// marks all its removed owners. That erasure also covers owners without a stored id, so it has no lower bound in
-    /// time.
+    /// Marks the id of the name's current owner for erasure.
+    ///
+    /// If the name has no current owner and no interrupted erasure, this marks the ids of all its removed owners. Such
+    /// an erasure also covers owners without a stored id, so their `since` becomes 0.
     pub async fn mark_ids_for_erasure(&self, name: &BareJid) -> Result<(), StoreError> {
         let sql = "UPDATE account_ids SET is_being_erased = TRUE, since = CASE WHEN account IS NULL THEN 0 ELSE since END \
                    WHERE name = $1 AND (account IS NOT NULL \

@@ -21,6 +21,7 @@ impl StoredRole {
     }
 }
 
+/// Reads an account, its role, and the provider that manages the role.
 fn read_role_assignment(row: &Row) -> Result<(BareJid, StoredRole, String), StoreError> {
     Ok((read_account_jid(row)?, StoredRole::from_row(row)?, row.get("source")?))
 }
@@ -57,6 +58,7 @@ impl SqlStore {
                 )
             };
         }
+        // Without an account, `$1` is empty, so the second condition selects every row.
         let sql = if account.is_some() { select!("account = $1") } else { select!("$1 = ''") };
         let values = [Value::Text(account.map_or("", |it| it.as_str())), Value::Text(domain)];
         self.query(sql, &values).await?.iter().map(read_role_assignment).collect()

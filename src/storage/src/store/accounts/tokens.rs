@@ -32,12 +32,19 @@ pub struct StoredToken {
     pub last_used_at: u64,
 }
 
+fn read_optional_account(row: &Row) -> Result<Option<BareJid>, StoreError> {
+    if row.get::<Option<String>>("account")?.is_none() {
+        return Ok(None);
+    }
+    Ok(Some(read_account_jid(row)?))
+}
+
 fn read_token(row: &Row) -> Result<StoredToken, StoreError> {
     Ok(StoredToken {
         hash: row.get("hash")?,
         kind: row.get("kind")?,
         name: row.get("name")?,
-        account: row.get::<Option<String>>("account")?.map(|_| read_account_jid(row)).transpose()?,
+        account: read_optional_account(row)?,
         generation: row.get::<Option<i64>>("generation")?.map(|number| CredentialGeneration(number.unsigned_abs())),
         parent: row.get("parent")?,
         role: StoredRole::from_row(row)?,
