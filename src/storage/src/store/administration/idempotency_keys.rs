@@ -3,7 +3,7 @@
 use vesta_engine::StoreError;
 use vesta_management::database::KeyedRequest;
 
-use crate::database::{Row, bind_by_name};
+use crate::database::bind_by_name;
 use crate::store::SqlStore;
 
 /// The number of keys that one statement deletes.
@@ -13,6 +13,8 @@ const SAMPLE_SCALE: u64 = 4_096;
 /// By how many standard deviations a sample must be too small to rule out a surplus of keys.
 const MARGIN_DEVIATIONS: u64 = 6;
 
+/// Counts an attempt at a request, and returns the request that holds its key. A key that has expired, or whose
+/// attempts have all failed, passes to this request. `None` if a request with another fingerprint holds the key.
 pub(super) async fn begin_attempt(
     store: &SqlStore,
     request: &KeyedRequest,
@@ -34,17 +36,17 @@ pub(super) async fn begin_attempt(
         ("expired_before", expired_before.into()),
     ];
     let statement = bind_by_name(sql, &values)?;
-    let holder = |row: &Row| {
-        Ok(KeyedRequest {
-            message_id: row.text("message_id")?,
-            created_at: row.number("created_at")?,
-            is_complete: row.number("successes")? > 0,
-            ..request.clone()
-        })
-    };
-    store.query(statement.sql, &statement.values).await?.first().map(holder).transpose()
+    let rows = store.query(statement.sql, &statement.values).await?;
+    let Some(row) = rows.first() else { return Ok(None) };
+    Ok(Some(KeyedRequest {
+        message_id: row.text("message_id")?,
+        created_at: row.number("created_at")?,
+        is_complete: row.number("successes")? > 0,
+        ..request.clone()
+    }))
 }
 
+/// Counts a success, or takes back a failed attempt.
 pub(super) async fn end_attempt(
     store: &SqlStore,
     request: &KeyedRequest,
@@ -71,6 +73,7 @@ async fn may_exceed(store: &SqlStore, domain: &str, keys_max: u64, seed: u64) ->
     Ok(found + MARGIN_DEVIATIONS * standard_deviation >= expected)
 }
 
+/// Deletes a domain's expired keys, and its oldest keys beyond `keys_max`.
 pub(super) async fn prune(
     store: &SqlStore,
     domain: &str,
@@ -79,7 +82,9 @@ pub(super) async fn prune(
 ) -> Result<(), StoreError> {
     let sql = "SELECT created_at FROM idempotency_keys WHERE domain = $1 ORDER BY created_at DESC LIMIT 1 OFFSET $2";
     let mut before = expired_before;
-    if may_exceed(store, domain, keys_max, expired_before).await?
+    // The time changes with each call, so each call examines another sample.
+    let seed = expired_before;
+    if may_exceed(store, domain, keys_max, seed).await?
         && let Some(newest_surplus) = store.query(sql, &[domain.into(), keys_max.into()]).await?.first()
     {
         before = before.max(newest_surplus.number("created_at")? + 1);

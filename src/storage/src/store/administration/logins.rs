@@ -41,6 +41,7 @@ pub struct StoredLogin {
 const LOCK_ACCOUNT: &str =
     "LATERAL (SELECT account, created_at FROM accounts WHERE account = rows.name FOR KEY SHARE SKIP LOCKED) a";
 
+/// Adds attempts to the row of their hour. The row's time, delay and generation are those of the latest attempt.
 static ADD_ROWS: LazyLock<BulkStatement> = LazyLock::new(|| {
     let texts = ["name", "address", "method", "outcome"].map(|it| (it, Text));
     let numbers = ["attempts", "last_at", "was_delayed", "generation"].map(|it| (it, Integer));
@@ -59,6 +60,7 @@ static ADD_ROWS: LazyLock<BulkStatement> = LazyLock::new(|| {
     BulkStatement::per_dialect(&[texts, numbers].concat(), &statement(LOCK_ACCOUNT), &statement("accounts a"))
 });
 
+/// Deletes an account's successes or failures beyond the newest [`ROWS_PER_KIND_MAX`].
 static DELETE_SURPLUS_ROWS: LazyLock<BulkStatement> = LazyLock::new(|| {
     let newest_first = format!(
         "FROM login_history WHERE account = name AND (outcome = '{SUCCESS}') = is_success ORDER BY hour DESC, last_at DESC"
@@ -83,13 +85,17 @@ impl SqlStore {
         }
         let database = self.reader.ready_database()?;
         let mut values = Vec::new();
-        for it in logins {
-            values.extend([&it.account, &it.address, &it.method, &it.outcome].map(|text| Value::Text(text)));
-            values.extend([it.attempts, it.last_at, it.was_delayed.into(), it.generation].map(Value::from_u64));
+        for login in logins {
+            let texts = [&login.account, &login.address, &login.method, &login.outcome];
+            let numbers = [login.attempts, login.last_at, login.was_delayed.into(), login.generation];
+            values.extend(texts.map(|text| Value::Text(text)));
+            values.extend(numbers.map(Value::from_u64));
         }
         database.fetch_bulk_rows(&ADD_ROWS, &values).await?;
-        values.clear();
-        for (account, is_success) in BTreeSet::from_iter(logins.iter().map(|it| (&it.account, it.outcome == SUCCESS))) {
+
+        let grown_lists = BTreeSet::from_iter(logins.iter().map(|login| (&login.account, login.outcome == SUCCESS)));
+        let mut values = Vec::new();
+        for (account, is_success) in grown_lists {
             values.extend([Value::Text(account), Value::Boolean(is_success)]);
         }
         database.fetch_bulk_rows(&DELETE_SURPLUS_ROWS, &values).await?;

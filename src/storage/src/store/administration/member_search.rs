@@ -21,6 +21,7 @@ use crate::store::query::SUBSTRING_SEARCH;
 const WINDOW_PAGES: u64 = 16;
 const UNLIMITED: u64 = u32::MAX as u64;
 
+/// Stores folded search texts, unless they have changed since they were read.
 /// Skipping locked rows rules out a deadlock with the group's writer.
 static STORE_FOLDED_TEXTS: LazyLock<BulkStatement> = LazyLock::new(|| {
     let is_unchanged = "m.entity = rows.entity AND m.account = rows.account AND m.search_text = rows.original";
@@ -34,7 +35,7 @@ static STORE_FOLDED_TEXTS: LazyLock<BulkStatement> = LazyLock::new(|| {
     BulkStatement::per_dialect(&["entity", "account", "original", "folded"].map(|it| (it, Text)), &postgres, &sqlite)
 });
 
-/// Folds the new search texts that a trigger could not.
+/// Applies [`fold`] to those search texts of a group that the database trigger could not fold in SQL.
 async fn fold_search_texts(store: &SqlStore, group: &str) -> Result<(), StoreError> {
     let sql = "SELECT account, search_text FROM group_members WHERE entity = $1 AND is_folded = FALSE AND account > $2 \
                ORDER BY account LIMIT 200";
@@ -58,10 +59,12 @@ async fn fold_search_texts(store: &SqlStore, group: &str) -> Result<(), StoreErr
 struct PageRead<'a> {
     store: &'a SqlStore,
     query: MemberQuery<'a>,
+    /// The same search as a filter of accounts, which supplies the patterns and the indexed words.
     users: UserQuery<'a>,
 }
 
 impl PageRead<'_> {
+    /// Finds the page with the cheapest source that has all its members.
     async fn page(&self) -> Result<Vec<FoundMember>, StoreError> {
         let MemberQuery { group, group_size, limit, .. } = self.query;
         if self.users.indexed_words().is_empty() {
@@ -83,7 +86,13 @@ impl PageRead<'_> {
         if self.exceeds(Source::Words, group_size).await? {
             return self.members(Source::Window, UNLIMITED, limit).await;
         }
-        found = self.members(Source::Words, UNLIMITED, limit).await?;
+        self.page_from_indexes().await
+    }
+
+    /// Merges the matches of both substring indexes into one page.
+    async fn page_from_indexes(&self) -> Result<Vec<FoundMember>, StoreError> {
+        let limit = self.query.limit;
+        let mut found = self.members(Source::Words, UNLIMITED, limit).await?;
         found.extend(self.members(Source::OtherDomains, UNLIMITED, limit).await?);
         found.sort();
         if self.query.is_descending {
@@ -93,6 +102,7 @@ impl PageRead<'_> {
         Ok(found)
     }
 
+    /// At most `limit` matching members among the first `window` candidates of a source.
     async fn members(&self, source: Source, window: u64, limit: u64) -> Result<Vec<FoundMember>, StoreError> {
         let read = |row: &Row| {
             let name = String::from_utf8_lossy(&row.bytes("roster_name")?).into_owned();
@@ -103,7 +113,9 @@ impl PageRead<'_> {
 
     /// Whether a source has more than `count` candidates from the page's start on.
     async fn exceeds(&self, source: Source, count: u64) -> Result<bool, StoreError> {
-        Ok(!self.fetch(source, &self.statements(source).surplus, count, 1).await?.is_empty())
+        let limit = 1;
+        let surplus = self.fetch(source, &self.statements(source).surplus, count, limit).await?;
+        Ok(!surplus.is_empty())
     }
 
     fn statements(&self, source: Source) -> &'static Statements {
@@ -114,7 +126,8 @@ impl PageRead<'_> {
     async fn fetch(&self, source: Source, sql: &'static str, window: u64, limit: u64) -> Result<Vec<Row>, StoreError> {
         let MemberQuery { group, host, is_descending, start, .. } = self.query;
         // The first page starts at the last Unicode character if it descends, and at the empty text if it ascends.
-        let (key, account) = start.unwrap_or(if is_descending { ("\u{10ffff}", "\u{10ffff}") } else { ("", "") });
+        let list_start = if is_descending { "\u{10ffff}" } else { "" };
+        let (key, account) = start.unwrap_or((list_start, list_start));
         let [first, second, rest] = self.users.patterns();
         let words = json!(self.users.indexed_words()).to_string();
         let values = [
@@ -135,8 +148,10 @@ impl PageRead<'_> {
     }
 }
 
+/// One page of a group's matching members.
 pub(super) async fn find(store: &SqlStore, query: MemberQuery<'_>) -> Result<Vec<FoundMember>, StoreError> {
     let users =
         UserQuery { domain: query.host, search: query.search, only_locked: false, online: None, online_accounts: &[] };
-    PageRead { store, query: MemberQuery { limit: query.limit.min(UNLIMITED), ..query }, users }.page().await
+    let query = MemberQuery { limit: query.limit.min(UNLIMITED), ..query };
+    PageRead { store, query, users }.page().await
 }

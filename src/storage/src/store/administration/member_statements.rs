@@ -32,6 +32,7 @@ pub(super) struct Statements {
 }
 
 impl Statements {
+    /// The statements for these options, which are assembled at their first use.
     pub(super) fn get(source: Source, is_by_name: bool, is_descending: bool, is_postgres: bool) -> &'static Self {
         /// The combinations of the three flags.
         const VARIANTS_PER_SOURCE: usize = 8;
@@ -43,30 +44,9 @@ impl Statements {
     }
 
     fn assemble(source: Source, is_by_name: bool, is_descending: bool, is_postgres: bool) -> Self {
-        let (from, direction) = if is_descending { ("<=", "DESC") } else { (">=", "ASC") };
-        let (_table, user_name_key) = Order::Name.key(is_postgres);
-        let indexed_key = if source == Source::Words { user_name_key } else { None };
-        let name_key = indexed_key.unwrap_or("name_key");
-        let key = if is_by_name { name_key } else { "''" };
-        let has_words = ["$pattern_1", "$pattern_2", "$pattern_3"]
-            .map(|it| format!("search_text LIKE {it} ESCAPE '!'"))
-            .join(" AND ");
-        let columns = format!(
-            "account AS member, {key} AS sort_key, $pattern_1 = '%' OR CASE search_text \
-             WHEN '' THEN (SELECT {has_words} FROM user_index WHERE account = m.account) ELSE {has_words} END AS is_match"
-        );
-        let (range, order) = match source {
-            Source::Window if is_by_name => (
-                format!("length(name_key) > 0 AND (name_key, account) {from} ($start_key, $start_member)"),
-                format!("ORDER BY name_key {direction}, account {direction}"),
-            ),
-            Source::Window => (format!("account {from} $start_member"), format!("ORDER BY account {direction}")),
-            // The concatenations keep the planner from walking an index in the order.
-            Source::Words | Source::OtherDomains => (
-                format!("({key} || '', account || '') {from} ($start_key, $start_member)"),
-                format!("ORDER BY {key} || '' {direction}, account || '' {direction}"),
-            ),
-        };
+        let key = if is_by_name { name_key(source, is_postgres) } else { "''" };
+        let columns = candidate_columns(key);
+        let (range, order) = range_and_order(source, key, is_by_name, is_descending);
         let candidates = format!("{} AND {range}", scope(source, is_postgres));
         let name = "(SELECT value FROM account_data WHERE account = $group AND key = 'group:member:' || member)";
         // Both databases keep the candidates' order, and look up no membership once the page is full.
@@ -79,6 +59,44 @@ impl Statements {
             page,
             surplus: format!("SELECT 1 AS member FROM {candidates} {order} LIMIT $limit + 0 OFFSET $window + 0"),
         }
+    }
+}
+
+/// The expression that sorts a source's rows by name.
+fn name_key(source: Source, is_postgres: bool) -> &'static str {
+    let (_table, user_name_key) = Order::Name.key(is_postgres);
+    match (source, user_name_key) {
+        (Source::Words, Some(key)) => key,
+        _ => "name_key",
+    }
+}
+
+/// A candidate's address, its sort key, and whether it matches the search. A member without a search text of its own is
+/// matched by its entry in `user_index`.
+fn candidate_columns(key: &str) -> String {
+    let has_words =
+        ["$pattern_1", "$pattern_2", "$pattern_3"].map(|it| format!("search_text LIKE {it} ESCAPE '!'")).join(" AND ");
+    format!(
+        "account AS member, {key} AS sort_key, $pattern_1 = '%' OR CASE search_text \
+         WHEN '' THEN (SELECT {has_words} FROM user_index WHERE account = m.account) ELSE {has_words} END AS is_match"
+    )
+}
+
+/// The condition that a row is not before the page's start, and the `ORDER BY` clause.
+fn range_and_order(source: Source, key: &str, is_by_name: bool, is_descending: bool) -> (String, String) {
+    let operator = if is_descending { "<=" } else { ">=" };
+    let direction = if is_descending { "DESC" } else { "ASC" };
+    match source {
+        Source::Window if is_by_name => (
+            format!("length(name_key) > 0 AND (name_key, account) {operator} ($start_key, $start_member)"),
+            format!("ORDER BY name_key {direction}, account {direction}"),
+        ),
+        Source::Window => (format!("account {operator} $start_member"), format!("ORDER BY account {direction}")),
+        // The concatenations keep the planner from walking an index in the order.
+        Source::Words | Source::OtherDomains => (
+            format!("({key} || '', account || '') {operator} ($start_key, $start_member)"),
+            format!("ORDER BY {key} || '' {direction}, account || '' {direction}"),
+        ),
     }
 }
 
@@ -96,5 +114,6 @@ fn scope(source: Source, is_postgres: bool) -> String {
             suffix_lookup("member_suffixes WHERE entity = $group", "$words") + " AND entity = $group"
         }
     };
-    format!("{} m WHERE {condition}", if source == Source::Words { "user_index" } else { "group_members" })
+    let table = if source == Source::Words { "user_index" } else { "group_members" };
+    format!("{table} m WHERE {condition}")
 }

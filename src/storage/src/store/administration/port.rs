@@ -50,7 +50,8 @@ impl Database for SqlStore {
         let sql = "SELECT account FROM account_data d WHERE key = $3 \
                    AND (SELECT domain = $1 AND created_at < $2 FROM accounts WHERE account = d.account)";
         let rows = self.query(sql, &[domain.into(), before.into(), key.into()]).await?;
-        Ok(rows.iter().filter_map(|row| BareJid::parse(&row.text("account").ok()?).ok()).collect())
+        let names = rows.iter().filter_map(|row| row.text("account").ok());
+        Ok(names.filter_map(|name| BareJid::parse(&name).ok()).collect())
     }
 
     async fn owners_mentioning(&self, key: &str, account: &BareJid) -> Result<Vec<BareJid>, StoreError> {
@@ -162,7 +163,8 @@ impl Database for SqlStore {
     }
 
     async fn ids_being_erased(&self, name: &BareJid) -> Result<Vec<AccountId>, StoreError> {
-        self.ids_of_name(name, true).await
+        let only_being_erased = true;
+        self.ids_of_name(name, only_being_erased).await
     }
 
     async fn prune_idempotency_keys(&self, domain: &str, expired_before: u64, keys_max: u64) -> Result<(), StoreError> {

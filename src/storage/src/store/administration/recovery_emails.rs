@@ -35,6 +35,8 @@ impl SqlStore {
         self.query(sql, &[account.as_str().into(), email.as_str().into(), source.into()]).await.map(drop)
     }
 
+    /// Uses the profile's email address for recovery, unless the user or an administrator has set one. An invalid
+    /// address removes the one taken from the profile.
     pub(super) async fn set_default_recovery_email(&self, account: &BareJid, email: &str) -> Result<(), StoreError> {
         /// RFC 5321 §4.5.3.1.3, without the angle brackets.
         const EMAIL_BYTES_MAX: usize = 254;
@@ -47,8 +49,8 @@ impl SqlStore {
         self.query(sql, &[account.as_str().into(), email.into()]).await.map(drop)
     }
 
-    /// Gives one batch of a domain's accounts that have no recovery address the one in the user index. Returns those
-    /// accounts, which all sort after `after`.
+    /// Copies the profile's email address to one batch of a domain's accounts that have no recovery address. Returns
+    /// those accounts, which all sort after `after`.
     pub async fn adopt_profile_emails(&self, domain: &str, after: &str) -> Result<Vec<String>, StoreError> {
         let sql = "INSERT INTO recovery_emails (account, email, source) SELECT account, trim(email), 'profile' FROM user_index i \
                    WHERE (domain, account) > ($1, $2) AND domain <= $1 AND email LIKE '%@%' \

@@ -2,7 +2,7 @@
 
 use vesta_engine::StoreError;
 
-use crate::database::{OPERATION_TIMEOUT, Row, Value};
+use crate::database::{Database, OPERATION_TIMEOUT, Row, Value};
 use crate::fault::DatabaseFault;
 use crate::store::SqlStore;
 
@@ -47,7 +47,9 @@ impl SqlStore {
     /// The number of settings and the sum of their change times. Callers compare the pair to detect changes.
     pub async fn settings_fingerprint(&self) -> Result<(u64, u64), StoreError> {
         let sql = "SELECT COUNT(*) AS count, CAST(COALESCE(SUM(changed_at), 0) AS BIGINT) AS sum FROM runtime_settings";
-        self.query(sql, &[]).await?.first().map_or(Ok((0, 0)), |row| Ok((row.number("count")?, row.number("sum")?)))
+        let rows = self.query(sql, &[]).await?;
+        let Some(row) = rows.first() else { return Ok((0, 0)) };
+        Ok((row.number("count")?, row.number("sum")?))
     }
 
     /// Writes a setting, or deletes it if `value` is `None`.
@@ -80,25 +82,7 @@ impl SqlStore {
         // Concurrent transactions lock their rows in the same order, so they cannot deadlock.
         rows.sort_by_key(|(key, _)| *key);
         let database = self.reader.ready_database()?;
-        let transaction = async {
-            let mut connection = database.connect().await?;
-            connection.begin().await?;
-            for (key, value) in &rows {
-                let scope = Value::Text(scope);
-                let key = Value::Text(key);
-                match value {
-                    Some(text) => {
-                        connection
-                            .execute(UPSERT_SETTING, &[scope, key, Value::Text(text), Value::from_u64(now)])
-                            .await?
-                    }
-                    None => connection.execute(DELETE_SETTING, &[scope, key]).await?,
-                };
-            }
-            connection.commit().await?;
-            connection.close().await;
-            Ok::<_, StoreError>(())
-        };
+        let transaction = write_settings(database, scope, &rows, now);
         tokio::time::timeout(OPERATION_TIMEOUT, transaction)
             .await
             .map_err(|_| DatabaseFault::timed_out("a transaction"))?
@@ -124,4 +108,27 @@ impl SqlStore {
         }
         Ok(())
     }
+}
+
+/// Writes keys with their stored values in one transaction, on a connection of its own. `None` deletes a key.
+async fn write_settings(
+    database: &Database,
+    scope: &str,
+    rows: &[(&str, Option<String>)],
+    now: u64,
+) -> Result<(), StoreError> {
+    let scope = Value::Text(scope);
+    let now = Value::from_u64(now);
+    let mut connection = database.connect().await?;
+    connection.begin().await?;
+    for (key, value) in rows {
+        let key = Value::Text(key);
+        match value {
+            Some(text) => connection.execute(UPSERT_SETTING, &[scope, key, Value::Text(text), now]).await?,
+            None => connection.execute(DELETE_SETTING, &[scope, key]).await?,
+        };
+    }
+    connection.commit().await?;
+    connection.close().await;
+    Ok(())
 }

@@ -40,10 +40,29 @@ pub struct IndexedProfile {
     pub aliases: String,
 }
 
+/// A profile's texts after [`fold`], by which accounts are sorted and searched.
+struct FoldedProfile {
+    name: String,
+    email: String,
+    search_text: String,
+}
+
+impl FoldedProfile {
+    fn new(account: &str, profile: &IndexedProfile) -> Self {
+        let IndexedProfile { name, email, aliases } = profile;
+        let all_fields = fold(&format!("{name}\n{email}\n{aliases}"));
+        let searchable: String = all_fields.chars().take(SEARCH_TEXT_CHARS_MAX).collect();
+        // The search relies on the address coming last.
+        let search_text = format!("{searchable}\n{}", fold(account));
+        Self { name: fold(name), email: fold(email), search_text }
+    }
+}
+
+/// Stores the fields of entries and marks them as current, unless their `change_id` has changed since they were read.
 static UPDATE_ENTRIES: LazyLock<BulkStatement> = LazyLock::new(|| {
     let fields = ["name", "email", "folded_name", "folded_email", "search_text"];
-    let columns =
-        Vec::from_iter([("account", Text), ("change_id", Integer)].into_iter().chain(fields.map(|it| (it, Text))));
+    let mut columns = vec![("account", Text), ("change_id", Integer)];
+    columns.extend(fields.map(|field| (field, Text)));
     let assign_from = |source: &str| fields.map(|it| format!("{it} = {source}.{it}")).join(", ");
     let is_unchanged = "u.account = rows.account AND u.change_id = rows.change_id";
     // Skipping locked rows rules out a deadlock with a shard's writer. Unlike `UPDATE … FROM`, the upsert has no join
@@ -125,16 +144,19 @@ impl SqlStore {
 
     /// Fills in stale entries. An entry that has changed again since it was read stays stale.
     pub async fn update_user_entries(&self, entries: &[(StaleEntry, IndexedProfile)]) -> Result<(), StoreError> {
-        // The search relies on the address coming last.
-        let folded = Vec::from_iter(entries.iter().map(|(entry, IndexedProfile { name, email, aliases })| {
-            let text =
-                String::from_iter(fold(&format!("{name}\n{email}\n{aliases}")).chars().take(SEARCH_TEXT_CHARS_MAX));
-            [fold(name), fold(email), format!("{text}\n{}", fold(&entry.account))]
-        }));
+        let folded_profiles =
+            Vec::from_iter(entries.iter().map(|(entry, profile)| FoldedProfile::new(&entry.account, profile)));
         let mut values = Vec::new();
-        for ((entry, profile), folded) in entries.iter().zip(&folded) {
-            values.extend([Value::Text(&entry.account), Value::from_u64(entry.change_id)]);
-            values.extend([&profile.name, &profile.email].into_iter().chain(folded).map(|text| Value::Text(text)));
+        for ((entry, profile), folded) in entries.iter().zip(&folded_profiles) {
+            values.extend([
+                Value::Text(&entry.account),
+                Value::from_u64(entry.change_id),
+                Value::Text(&profile.name),
+                Value::Text(&profile.email),
+                Value::Text(&folded.name),
+                Value::Text(&folded.email),
+                Value::Text(&folded.search_text),
+            ]);
         }
         self.reader.ready_database()?.fetch_bulk_rows(&UPDATE_ENTRIES, &values).await?;
         Ok(())

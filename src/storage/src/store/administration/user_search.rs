@@ -69,12 +69,7 @@ impl UserQuery<'_> {
         let text = escape_like(&fold(self.search));
         let text = Vec::from_iter(search_words(&text)).join(" ");
         let mut parts = text.splitn(WORDS_MAX, ' ');
-        std::array::from_fn(|_| match parts.next().unwrap_or_default().replace(' ', "%") {
-            part if part.is_empty() => "%".into(),
-            part if part.contains('@') => format!("%{part}%"),
-            // The search text ends with the account's address, so the `@` keeps the word from matching its domain.
-            part => format!("%{part}%@%"),
-        })
+        std::array::from_fn(|_| like_pattern(parts.next().unwrap_or_default()))
     }
 
     /// The words to look up in the substring index, which lacks the domain of an account's own address.
@@ -82,7 +77,9 @@ impl UserQuery<'_> {
         let domain = fold(self.domain);
         let mut words = longest_words(self.search);
         for word in &mut words {
-            if let Some(at) = word.rfind('@').filter(|at| domain.starts_with(&word[at + 1..])) {
+            if let Some(at) = word.rfind('@')
+                && domain.starts_with(&word[at + 1..])
+            {
                 word.truncate(at + 1);
             }
         }
@@ -94,16 +91,35 @@ impl UserQuery<'_> {
         words
     }
 
-    /// The index that has all matches. `None` if a window in this order skips only online accounts.
+    /// The index that has all matches. `None` if no filter needs one: a window in this order then has only matches,
+    /// apart from any online accounts.
     fn source(&self, order: Order) -> Option<Source> {
-        match self.online {
-            Some(true) => Some(Source::Online),
-            _ if !longest_words(self.search).is_empty() => Some(Source::Words),
-            _ => (self.only_locked && order != Order::LockedAccount).then_some(Source::Locked),
+        if self.online == Some(true) {
+            Some(Source::Online)
+        } else if !longest_words(self.search).is_empty() {
+            Some(Source::Words)
+        } else if self.only_locked && order != Order::LockedAccount {
+            Some(Source::Locked)
+        } else {
+            None
         }
     }
 }
 
+/// The `LIKE` pattern that finds escaped words in their order.
+fn like_pattern(words: &str) -> String {
+    let pattern = words.replace(' ', "%");
+    if pattern.is_empty() {
+        "%".into()
+    } else if pattern.contains('@') {
+        format!("%{pattern}%")
+    } else {
+        // The search text ends with the account's address, so the `@` keeps the word from matching its domain.
+        format!("%{pattern}%@%")
+    }
+}
+
+/// The longest words of a search, folded and cut to the length that the substring index is asked for.
 fn longest_words(search: &str) -> Vec<String> {
     let text = fold(search);
     let mut words = Vec::from_iter(search_words(&text));
@@ -112,11 +128,15 @@ fn longest_words(search: &str) -> Vec<String> {
 }
 
 impl UserOrder<'_> {
-    /// Whether a cursor has the form of this order's in a domain.
+    /// Whether `cursor` is well-formed for this order and belongs to `domain`.
     pub fn accepts(self, domain: &str, cursor: &str) -> bool {
+        if cursor.is_empty() {
+            return true;
+        }
         let (account, key) = split_cursor(cursor);
-        cursor.is_empty()
-            || (account.ends_with(domain) && (!self.index(false).is_numeric() || key.parse::<i64>().is_ok()))
+        let only_locked = false;
+        let is_key_valid = !self.index(only_locked).is_numeric() || key.parse::<i64>().is_ok();
+        account.ends_with(domain) && is_key_valid
     }
 
     fn index(self, only_locked: bool) -> Order {
@@ -133,8 +153,22 @@ impl UserOrder<'_> {
     }
 }
 
+/// A cursor's account and sort key.
 fn split_cursor(cursor: &str) -> (&str, &str) {
     cursor.split_once(' ').unwrap_or((cursor, ""))
+}
+
+/// A sort key that precedes all others in this direction, at which the first page starts.
+fn first_key(order: Order, is_descending: bool) -> String {
+    if order.is_numeric() {
+        let first = if is_descending { i64::MAX } else { i64::MIN };
+        first.to_string()
+    } else if is_descending {
+        // Longer than a client's name.
+        char::MAX.to_string().repeat(64)
+    } else {
+        String::new()
+    }
 }
 
 fn read_found_user(row: &Row) -> Result<FoundUser, StoreError> {
@@ -154,32 +188,59 @@ struct PageRead<'a> {
 }
 
 impl PageRead<'_> {
+    /// The page's rows: from a window if that fills the page, and otherwise from the filter's index.
     async fn rows(&self) -> Result<Vec<Row>, StoreError> {
-        let Some(source) = self.query.source(self.order.index(self.query.only_locked)) else {
-            return self.fetch(Source::Window, self.limit + self.query.online_accounts.len() as u64).await;
+        let order = self.order.index(self.query.only_locked);
+        let Some(source) = self.query.source(order) else {
+            // The window is large enough even if every online account is skipped.
+            let window = self.limit + self.query.online_accounts.len() as u64;
+            return self.fetch(Source::Window, window).await;
         };
         let mut rows = self.fetch(Source::Window, WINDOW_ACCOUNTS).await?;
-        if (COMMON_MATCHES..self.limit).contains(&(rows.len() as u64)) {
-            rows = self.fetch(Source::Window, self.limit.saturating_mul(2 * WINDOW_ACCOUNTS / COMMON_MATCHES)).await?;
+        let is_worth_larger_window = (COMMON_MATCHES..self.limit).contains(&(rows.len() as u64));
+        if is_worth_larger_window {
+            let window = self.limit.saturating_mul(2 * WINDOW_ACCOUNTS / COMMON_MATCHES);
+            rows = self.fetch(Source::Window, window).await?;
         }
         if rows.len() as u64 == self.limit { Ok(rows) } else { self.fetch(source, NO_WINDOW).await }
     }
 
+    /// The page of a list that is sorted by whether accounts are online. It reads two lists by address, one after the
+    /// other. A cursor's sort key is the list's number.
+    async fn users_by_online_state(mut self) -> Result<Vec<FoundUser>, StoreError> {
+        let page_size = self.limit;
+        let mut found = Vec::new();
+        let (_, sort_key) = split_cursor(self.cursor);
+        let first_list = u8::from(sort_key == "1");
+        for list in first_list..2 {
+            // In ascending order, list 0 is the offline accounts and list 1 the online ones.
+            let is_online_list = (list == 1) != self.order.is_descending;
+            self.query.online = Some(is_online_list);
+            for row in self.rows().await? {
+                let cursor = format!("{} {list}", row.text("account")?);
+                found.push(FoundUser { cursor, ..read_found_user(&row)? });
+            }
+            self.cursor = "";
+            self.limit = page_size - found.len() as u64;
+        }
+        Ok(found)
+    }
+
+    /// Runs the statement for one source.
     async fn fetch(&self, source: Source, window: u64) -> Result<Vec<Row>, StoreError> {
         let Self { store, query, order: UserOrder { is_descending, .. }, cursor, limit } = *self;
         let database = store.reader.ready_database()?;
         let order = self.order.index(query.only_locked);
-        let first_key = match (order.is_numeric(), is_descending) {
-            (true, false) => i64::MIN.to_string(),
-            (true, true) => i64::MAX.to_string(),
-            (false, false) => String::new(),
-            // Longer than a client's name.
-            (false, true) => char::MAX.to_string().repeat(64),
-        };
+        let first_key = first_key(order, is_descending);
         let (account, key) = if cursor.is_empty() { (&*first_key, &*first_key) } else { split_cursor(cursor) };
         let [first, second, rest] = query.patterns();
-        let [online, words] = [json!(query.online_accounts), json!(query.indexed_words())].map(|it| it.to_string());
-        let state = query.online.map_or("", |is_online| if is_online { "online" } else { "offline" });
+        let online = json!(query.online_accounts).to_string();
+        let words = json!(query.indexed_words()).to_string();
+        let state = match query.online {
+            Some(true) => "online",
+            Some(false) => "offline",
+            None => "",
+        };
         let values = [
             ("domain", Value::Text(query.domain)),
             ("pattern_1", Value::Text(&first)),
@@ -211,25 +272,11 @@ impl SqlStore {
         cursor: &str,
         limit: u64,
     ) -> Result<Vec<FoundUser>, StoreError> {
-        let mut read = PageRead { store: self, query, order, cursor, limit };
-        if order.field != "online" || query.online.is_some() {
-            return read.rows().await?.iter().map(read_found_user).collect();
+        let read = PageRead { store: self, query, order, cursor, limit };
+        if order.field == "online" && query.online.is_none() {
+            return read.users_by_online_state().await;
         }
-        // The offline and the online accounts are two lists by address. The sort key is the list's number.
-        let mut found = Vec::new();
-        let (_, sort_key) = split_cursor(cursor);
-        let first_list = u8::from(sort_key == "1");
-        for list in first_list..2 {
-            // In ascending order, list 0 is the offline accounts and list 1 the online ones.
-            let is_online_list = (list == 1) != order.is_descending;
-            read.query.online = Some(is_online_list);
-            for row in read.rows().await? {
-                found.push(FoundUser { cursor: format!("{} {list}", row.text("account")?), ..read_found_user(&row)? });
-            }
-            read.cursor = "";
-            read.limit = limit - found.len() as u64;
-        }
-        Ok(found)
+        read.rows().await?.iter().map(read_found_user).collect()
     }
 
     /// Counts the accounts that match `query`. With `accepts_bound`, the domain's size may stand in for a common term's
@@ -243,13 +290,15 @@ impl SqlStore {
             Some(Source::Locked) if query.online.is_none() => return Ok(locked),
             Some(source) => source,
         };
-        let is_expensive = accepts_bound
-            && source == Source::Words
-            && users > EXACT_TOTAL_MAX
-            && read.fetch(Source::Window, WINDOW_ACCOUNTS).await?.len() as u64 == COMMON_MATCHES;
-        if is_expensive {
-            return Ok(users);
+        let may_use_bound = accepts_bound && source == Source::Words && users > EXACT_TOTAL_MAX;
+        if may_use_bound {
+            let sample = read.fetch(Source::Window, WINDOW_ACCOUNTS).await?;
+            let is_common_term = sample.len() as u64 == COMMON_MATCHES;
+            if is_common_term {
+                return Ok(users);
+            }
         }
+        // Each row carries the total, so one is enough.
         read.limit = 1;
         read.fetch(source, NO_WINDOW).await?.first().map_or(Ok(0), |row| row.number("total"))
     }

@@ -72,6 +72,7 @@ impl Order {
     }
 }
 
+/// The options that determine the text of a statement.
 #[derive(Clone, Copy)]
 pub(super) struct Statement {
     pub(super) source: Source,
@@ -86,7 +87,17 @@ fn look_up(table: &str, expression: &str, outer: &str) -> String {
     format!("(SELECT {expression} FROM {table} WHERE account = {outer}.account)")
 }
 
+/// The further columns of a listed account, which are looked up for each row of the page `p`.
+fn listed_fields() -> String {
+    let created_at = look_up(STATES, "created_at", "p");
+    let seen_at = look_up(STATES, "seen_at", "p");
+    let client = look_up("account_activity", "client", "p");
+    let locked = look_up("account_locks", "account", "p");
+    format!("{created_at} AS created_at, {seen_at} AS seen_at, {client} AS client, {locked} AS locked")
+}
+
 impl Statement {
+    /// The statement's text, which is assembled at its first use.
     pub(super) fn sql(self) -> &'static str {
         const SOURCES: usize = Source::Locked as usize + 1;
         const FLAG_COMBINATIONS: usize = 4;
@@ -97,44 +108,54 @@ impl Statement {
         TEXTS[index].get_or_init(|| self.assemble())
     }
 
+    /// Builds the statement: it selects the page's accounts, and then looks up their other columns.
     fn assemble(self) -> String {
         let (key_table, key) = self.order.key(self.is_postgres);
-        let sort_key = key.map_or("CAST('' AS TEXT)".into(), |key| self.column(key_table, key));
-        let (table, scope) = self.scope();
-        let is_match = self.is_match();
-        let (from_start, order) = self.range(key.map(|_| "sort_key"));
-        let page = if self.source == Source::Window {
-            let (from_start, order) = match (self.order, self.is_descending) {
-                // With `domain = $domain`, PostgreSQL would walk the index of all accounts for the largest domain, past
-                // every room.
-                (Order::Account, false) => {
-                    ("(domain, account) >= ($domain, $start_account)".into(), "domain, account".into())
-                }
-                (Order::Account, true) => {
-                    ("(domain, account) <= ($domain, $start_account)".into(), "domain DESC, account DESC".into())
-                }
-                _ => self.range(key),
-            };
-            // Both databases keep the window's order. With a second ORDER BY, SQLite would read all of it.
-            format!(
-                "SELECT account, sort_key, 0 AS total FROM (SELECT account, {sort_key} AS sort_key, {is_match} AS is_match \
-                 FROM {table} d WHERE {scope} AND {from_start} ORDER BY {order} LIMIT $window + 0) w WHERE is_match"
-            )
-        } else {
-            format!(
-                "SELECT * FROM (SELECT account, {sort_key} AS sort_key, COUNT(*) OVER () AS total \
-                 FROM {table} d WHERE {scope} AND {is_match}) m WHERE {from_start} ORDER BY {order}"
-            )
+        let sort_key = match key {
+            Some(key) => self.column(key_table, key),
+            None => "CAST('' AS TEXT)".into(),
         };
-        let fields = [
-            (STATES, "created_at", "created_at"),
-            (STATES, "seen_at", "seen_at"),
-            ("account_activity", "client", "client"),
-            ("account_locks", "account", "locked"),
-        ];
-        let fields = fields.map(|(table, value, name)| format!("{} AS {name}", look_up(table, value, "p"))).join(", ");
+        let sort_column = if key.is_some() { Some("sort_key") } else { None };
+        let (from_start, order) = self.range(sort_column);
+        let page = if self.source == Source::Window {
+            self.select_window(key, &sort_key)
+        } else {
+            format!("SELECT * FROM ({}) m WHERE {from_start} ORDER BY {order}", self.select_all_matches(&sort_key))
+        };
+        let fields = listed_fields();
         format!(
             "SELECT account, CAST(sort_key AS TEXT) AS cursor_key, total, {fields} FROM ({page} LIMIT $limit + 0) p ORDER BY {order}"
+        )
+    }
+
+    /// Selects the matches among the next `$window` accounts in the index of `key`.
+    fn select_window(self, key: Option<&str>, sort_key: &str) -> String {
+        let (table, scope) = self.scope();
+        let is_match = self.is_match();
+        let (from_start, order) = match (self.order, self.is_descending) {
+            // With `domain = $domain`, PostgreSQL would walk the index of all accounts for the largest domain, past
+            // every room.
+            (Order::Account, false) => {
+                ("(domain, account) >= ($domain, $start_account)".into(), "domain, account".into())
+            }
+            (Order::Account, true) => {
+                ("(domain, account) <= ($domain, $start_account)".into(), "domain DESC, account DESC".into())
+            }
+            _ => self.range(key),
+        };
+        // Both databases keep the window's order. With a second ORDER BY, SQLite would read all of it.
+        format!(
+            "SELECT account, sort_key, 0 AS total FROM (SELECT account, {sort_key} AS sort_key, {is_match} AS is_match \
+             FROM {table} d WHERE {scope} AND {from_start} ORDER BY {order} LIMIT $window + 0) w WHERE is_match"
+        )
+    }
+
+    /// Selects all matches of the source, each with their total number.
+    fn select_all_matches(self, sort_key: &str) -> String {
+        let (table, scope) = self.scope();
+        let is_match = self.is_match();
+        format!(
+            "SELECT account, {sort_key} AS sort_key, COUNT(*) OVER () AS total FROM {table} d WHERE {scope} AND {is_match}"
         )
     }
 
@@ -169,6 +190,7 @@ impl Statement {
         if table == scanned_table { format!("({expression})") } else { look_up(table, expression, "d") }
     }
 
+    /// The condition that an account passes the filters on words, locks and online state.
     fn is_match(self) -> String {
         let has_words = ["$pattern_1", "$pattern_2", "$pattern_3"]
             .map(|it| format!("search_text LIKE {it} ESCAPE '!'"))

@@ -46,7 +46,8 @@ impl SqlStore {
                    CAST(COALESCE(SUM(value) FILTER (WHERE metric = 'locked'), 0) AS BIGINT) AS locked \
                    FROM account_counts WHERE domain = $1 AND metric IN ('accounts', 'locked') AND day = 0";
         let rows = self.query(sql, &[domain.into()]).await?;
-        rows.first().map_or(Ok((0, 0)), |row| Ok((row.number("users")?, row.number("locked")?)))
+        let Some(row) = rows.first() else { return Ok((0, 0)) };
+        Ok((row.number("users")?, row.number("locked")?))
     }
 
     /// How many offline messages an account has.

@@ -86,7 +86,8 @@ impl SqlStore {
         let mut values = Vec::new();
         for NewDelivery { id, event, body, created_at } in deliveries {
             values.extend([webhook, id.as_str(), *event, body.as_str()].map(Value::Text));
-            values.extend([*created_at, now.min(*created_at)].map(Value::from_u64));
+            let due_at = now.min(*created_at);
+            values.extend([*created_at, due_at].map(Value::from_u64));
         }
         self.reader.ready_database()?.fetch_bulk_rows(&QUEUE_DELIVERIES, &values).await?;
         Ok(())
