@@ -17,6 +17,13 @@ use crate::store::query::number_list;
 /// The maximum number of accounts or messages that one statement scans.
 const BATCH_SIZE: u64 = 2_000;
 
+/// Identifies a stored message.
+struct EntryKey {
+    /// The number of the message store.
+    store: u64,
+    id: u64,
+}
+
 impl SqlStore {
     /// The accounts that have `contact` in their rosters.
     pub async fn accounts_with_roster_contact(&self, contact: &BareJid) -> Result<Vec<String>, StoreError> {
@@ -26,6 +33,7 @@ impl SqlStore {
 
     /// The roster entries for `contact` or one of its full JIDs, as the roster's owner and the entry's JID.
     pub async fn roster_entries_for(&self, contact: &BareJid) -> Result<Vec<(String, String)>, StoreError> {
+        // `0` follows `/` in ASCII, so the range covers the full JIDs.
         let sql = "SELECT account, contact FROM roster_items WHERE contact >= $1 AND contact < $1 || '0' \
                    AND (contact = $1 OR contact >= $1 || '/') AND listed";
         let rows = self.reader.fetch_rows(sql, &[Value::Jid(contact)]).await?;
@@ -36,22 +44,31 @@ impl SqlStore {
     /// their owners.
     pub async fn erase_conversations(&self, account: &BareJid) -> Result<(u64, Vec<BareJid>), StoreError> {
         let after = self.end_of_predecessors(account, account).await?;
-        let mut first = 0;
+        // Conversations with the name's earlier owners are kept, so their rows in the index must stay too.
+        let is_first_owner = after.0 == 0;
+        let mut next_store = 0;
         let mut count = 0;
         let mut owners = Vec::new();
         loop {
-            let stores = self.stores_with_peer(account, first).await?;
+            let stores = self.stores_with_peer(account, next_store).await?;
             let Some(last) = stores.last() else { return Ok((count, owners)) };
-            first = last.number + 1;
+            next_store = last.number + 1;
+
             let numbers = Vec::from_iter(stores.iter().map(|it| it.number));
-            // Conversations with the name's earlier owners are kept, so their rows in the index must stay too.
-            let is_first_owner = after.0 == 0;
-            let marked = self.mark_peer(account, if is_first_owner { &numbers } else { &[] }).await?;
+            let stores_to_unlist: &[u64] = if is_first_owner { &numbers } else { &[] };
+            let marked = self.mark_peer(account, stores_to_unlist).await?;
             let counts = self.erase_conversations_in(&numbers, account, after).await?;
-            self.forget_holders(marked, |_| true).await?;
+            self.forget_holders(marked, |_holder| true).await?;
+
             count += counts.values().sum::<u64>();
-            let changed = stores.iter().filter(|it| counts.contains_key(&it.number));
-            owners.extend(changed.filter_map(|it| BareJid::from_prepared(it.account.as_deref()?).ok()));
+            for store in &stores {
+                if counts.contains_key(&store.number)
+                    && let Some(name) = &store.account
+                    && let Ok(owner) = BareJid::from_prepared(name)
+                {
+                    owners.push(owner);
+                }
+            }
         }
     }
 
@@ -81,12 +98,13 @@ impl SqlStore {
         let statement = bind_by_name(sql, &values)?;
         loop {
             let rows = self.reader.fetch_archive_rows(statement.sql, &statement.values).await?;
-            let entries: Result<Vec<_>, StoreError> =
-                rows.iter().map(|row| Ok((row.get_u64("number")?, row.get_u64("id")?))).collect();
-            let entries = entries?;
+            let mut entries = Vec::new();
+            for row in &rows {
+                entries.push(EntryKey { store: row.get_u64("number")?, id: row.get_u64("id")? });
+            }
             self.delete_entries(&entries).await?;
-            for (store, _) in &entries {
-                *counts.entry(*store).or_default() += 1;
+            for entry in &entries {
+                *counts.entry(entry.store).or_default() += 1;
             }
             if (rows.len() as u64) < BATCH_SIZE {
                 return Ok(counts);
@@ -102,9 +120,10 @@ impl SqlStore {
         text: &str,
         after: StoredId,
     ) -> Result<(Vec<StoredMessage>, Option<StoredId>), StoreError> {
-        let (found, rest) =
-            self.search_range(owner, [text, ""], StoredId(after.0.saturating_add(1))..=StoredId(u64::MAX)).await?;
-        Ok((found, rest.map(|ids| StoredId(ids.start().0 - 1))))
+        let ids = StoredId(after.0.saturating_add(1))..=StoredId(u64::MAX);
+        let (found, unread_ids) = self.search_range(owner, [text, ""], ids).await?;
+        let cursor = unread_ids.map(|unread| StoredId(unread.start().0 - 1));
+        Ok((found, cursor))
     }
 
     /// Scans one batch of a range of ids for the entries that contain one of two texts. The second is ignored if it is
@@ -116,11 +135,8 @@ impl SqlStore {
         ids: RangeInclusive<StoredId>,
     ) -> Result<MessageBatch, StoreError> {
         let (first, last) = ids.into_inner();
-        let sql = "SELECT id FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) \
-                   AND id >= $2 AND id <= $3 ORDER BY id LIMIT 1 OFFSET $4";
-        let values = [Value::Jid(owner), first.0.into(), last.0.into(), BATCH_SIZE.into()];
-        let end = self.reader.fetch_owner_rows(sql, &values).await?;
-        let end = end.first().map(|row| row.get_u64("id")).transpose()?;
+        let [text, other_text] = texts;
+        let batch_end = self.last_id_of_batch(owner, first, last).await?;
         let sql = self.for_dialect(
             "SELECT id, archived, stanza FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $account) \
              AND id >= $first AND id <= $last AND (position($text IN stanza) > 0 \
@@ -132,9 +148,9 @@ impl SqlStore {
         let values = [
             ("account", Value::Jid(owner)),
             ("first", Value::from_u64(first.0)),
-            ("last", Value::from_u64(end.unwrap_or(last.0))),
-            ("text", Value::Bytes(texts[0].as_bytes())),
-            ("other_text", Value::Bytes(texts[1].as_bytes())),
+            ("last", Value::from_u64(batch_end.unwrap_or(last.0))),
+            ("text", Value::Bytes(text.as_bytes())),
+            ("other_text", Value::Bytes(other_text.as_bytes())),
         ];
         let statement = bind_by_name(sql, &values)?;
         let mut found = Vec::new();
@@ -143,7 +159,22 @@ impl SqlStore {
             let stanza = row.get::<Vec<u8>>("stanza")?.into();
             found.push(StoredMessage { id, archived: row.get("archived")?, stanza });
         }
-        Ok((found, end.map(|end| StoredId(end + 1)..=last)))
+        let unread_ids = batch_end.map(|end| StoredId(end + 1)..=last);
+        Ok((found, unread_ids))
+    }
+
+    /// The id at which the batch that begins at `first` ends. `None` if one batch covers all entries up to `last`.
+    async fn last_id_of_batch(
+        &self,
+        owner: &BareJid,
+        first: StoredId,
+        last: StoredId,
+    ) -> Result<Option<u64>, StoreError> {
+        let sql = "SELECT id FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) \
+                   AND id >= $2 AND id <= $3 ORDER BY id LIMIT 1 OFFSET $4";
+        let values = [Value::Jid(owner), first.0.into(), last.0.into(), BATCH_SIZE.into()];
+        let rows = self.reader.fetch_owner_rows(sql, &values).await?;
+        rows.first().map(|row| row.number("id")).transpose()
     }
 
     /// The hash, the other party and the newest id of the owner's conversation with the highest hash up to `hash_max`.
@@ -156,17 +187,19 @@ impl SqlStore {
         let sql = "SELECT CAST(peer_hash AS BIGINT) AS hash, peer, id FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) \
                    AND peer_hash <= $2 ORDER BY peer_hash DESC, id DESC LIMIT 1";
         let rows = self.reader.fetch_owner_rows(sql, &[Value::Jid(owner), Value::Integer(hash_max)]).await?;
-        rows.first().map(|row| Ok((row.get("hash")?, row.text("peer")?, StoredId(row.number("id")?)))).transpose()
+        let Some(row) = rows.first() else { return Ok(None) };
+        Ok(Some((row.get("hash")?, row.text("peer")?, StoredId(row.number("id")?))))
     }
 
     /// Deletes entries from a message store and from the search index.
     pub async fn delete_messages(&self, owner: &BareJid, ids: &[StoredId]) -> Result<u64, StoreError> {
         let Some(number) = self.message_store_number(owner.as_str()).await? else { return Ok(0) };
-        self.delete_entries(&Vec::from_iter(ids.iter().map(|id| (number, id.0)))).await
+        let entries = Vec::from_iter(ids.iter().map(|id| EntryKey { store: number, id: id.0 }));
+        self.delete_entries(&entries).await
     }
 
-    /// Deletes messages and their search entries. Each is given by its store's number and its id.
-    async fn delete_entries(&self, entries: &[(u64, u64)]) -> Result<u64, StoreError> {
+    /// Deletes messages and their search entries.
+    async fn delete_entries(&self, entries: &[EntryKey]) -> Result<u64, StoreError> {
         macro_rules! delete_from {
             ($table:literal) => {
                 self.for_dialect(
@@ -176,7 +209,8 @@ impl SqlStore {
             };
         }
         if !entries.is_empty() {
-            let list = serde_json::json!(entries).to_string();
+            let pairs = Vec::from_iter(entries.iter().map(|entry| [entry.store, entry.id]));
+            let list = serde_json::json!(pairs).to_string();
             // Delete from the index first. Otherwise an interruption would leave index entries that a retry can no
             // longer find.
             for sql in [delete_from!("search_entries"), delete_from!("log_entries")] {

@@ -1,4 +1,7 @@
 //! Finds and deletes an erased account's traces in webhooks' queues, documents, statistics and counters.
+//!
+//! The deletions and updates here also go through `self.reader`. Despite its name, the reader runs any statement on the
+//! primary database, in a transaction of its own and outside the shards' write queues.
 
 use vesta_engine::StoreError;
 pub use vesta_management::database::Item;
@@ -96,6 +99,7 @@ impl SqlStore {
 
     /// Deletes the counters whose names end with this digest of 64 digits.
     pub async fn delete_counters_ending_with(&self, digest: &str) -> Result<(), StoreError> {
+        // SQL counts positions from 1, so the last 64 characters begin at `length - 63`.
         let sql = "DELETE FROM admin_counters WHERE substr(name, length(name) - 63) = $1";
         self.reader.fetch_rows(sql, &[Value::Text(digest)]).await.map(drop)
     }

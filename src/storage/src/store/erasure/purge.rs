@@ -36,14 +36,14 @@ impl SqlStore {
     pub async fn purge_deleted(&self) -> Result<bool, StoreError> {
         let database @ Database::Sqlite { .. } = self.reader.ready_database()? else { return Ok(true) };
         let mut connection = database.connect().await?;
-        let (deleted_at_start, purged) = count_deletions(&mut connection).await?;
-        if deleted_at_start > purged {
+        let at_start = count_deletions(&mut connection).await?;
+        if at_start.deleted > at_start.purged {
             let _permit = self.index_rewrites.acquire().await.expect("the semaphore is never closed");
             // Another purge may have covered these deletions while this one waited for the permit.
-            let (deleted, purged) = count_deletions(&mut connection).await?;
-            if deleted_at_start > purged {
+            let current = count_deletions(&mut connection).await?;
+            if at_start.deleted > current.purged {
                 purge_index(&mut connection).await?;
-                connection.execute("UPDATE search_words_deletions SET purged = $1", &[deleted.into()]).await?;
+                connection.execute("UPDATE search_words_deletions SET purged = $1", &[current.deleted.into()]).await?;
             }
         }
         let is_empty = truncate_wal(&mut connection).await?;
@@ -52,23 +52,34 @@ impl SqlStore {
     }
 }
 
-/// The number of all deletions from the index, and of those that a rewrite has covered.
-async fn count_deletions(connection: &mut Connection) -> Result<(u64, u64), DatabaseFault> {
+/// Counts the deletions from the full-text index.
+#[derive(Default)]
+struct Deletions {
+    /// All deletions so far.
+    deleted: u64,
+    /// The deletions that a rewrite has covered.
+    purged: u64,
+}
+
+async fn count_deletions(connection: &mut Connection) -> Result<Deletions, DatabaseFault> {
     let row = connection.fetch_rows("SELECT deleted, purged FROM search_words_deletions", &[]).await?.pop();
-    row.map_or(Ok((0, 0)), |row| Ok((row.get_u64("deleted")?, row.get_u64("purged")?)))
+    let Some(row) = row else { return Ok(Deletions::default()) };
+    Ok(Deletions { deleted: row.get_u64("deleted")?, purged: row.get_u64("purged")? })
 }
 
 /// Rewrites the full-text index, which drops the deleted words.
 async fn purge_index(connection: &mut Connection) -> Result<(), DatabaseFault> {
     let sql = "SELECT 1 FROM search_entries LIMIT 1 OFFSET $1";
-    if connection.fetch_rows(sql, &[Value::from_u64(REBUILD_MESSAGES_MAX)]).await?.is_empty() {
+    let is_small = connection.fetch_rows(sql, &[Value::from_u64(REBUILD_MESSAGES_MAX)]).await?.is_empty();
+    if is_small {
         return connection.execute("INSERT INTO search_words (search_words) VALUES ('rebuild')", &[]).await.map(drop);
     }
     merge_index_segments(connection).await?;
     // If all segments were on one level, the merge only moved them up a level. FTS5's structure record then ends with
     // an empty level.
     let sql = "SELECT 1 FROM search_words_data WHERE id = 10 AND substr(block, -2) = x'0000'";
-    if !connection.fetch_rows(sql, &[]).await?.is_empty() {
+    let is_last_level_empty = !connection.fetch_rows(sql, &[]).await?.is_empty();
+    if is_last_level_empty {
         // Add a small segment on the first level, so that the next merge ends on the last level and drops the deletion
         // markers.
         connection.execute("INSERT OR IGNORE INTO search_entries (owner, id, words) VALUES (0, 0, 'x')", &[]).await?;

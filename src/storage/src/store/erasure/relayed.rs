@@ -31,6 +31,7 @@ pub struct Mentions<'a> {
     store: &'a SqlStore,
     hosts: &'a [String],
     account: &'a BareJid,
+    /// The account's ids as an author, under which the index lists its messages. `None` if the index is not used.
     authors: Option<&'a [String]>,
     /// The archives that remain to be read, each with its range of ids.
     holders: MessageHolders,
@@ -81,8 +82,8 @@ impl<'a> Mentions<'a> {
     /// The next batch, which may be empty. `None` at the end.
     pub async fn next_batch(&mut self) -> Result<Option<Vec<Message>>, StoreError> {
         if let Some(after) = self.scan {
-            let messages;
-            (messages, self.scan) = self.store.scan_messages_for_mentions(self.hosts, self.account, after).await?;
+            let (messages, next) = self.store.scan_messages_for_mentions(self.hosts, self.account, after).await?;
+            self.scan = next;
             return Ok(Some(messages));
         }
         // Consult the index again before the end, because a holder that was renamed meanwhile has not been read.
@@ -94,12 +95,11 @@ impl<'a> Mentions<'a> {
         if let Some(unread_ids) = rest {
             self.holders.insert(owner.clone(), unread_ids);
         }
-        Ok(Some(
-            found
-                .into_iter()
-                .map(|it| Message { owner: owner.to_string(), id: it.id, stanza: it.stanza.into() })
-                .collect(),
-        ))
+        let mut messages = Vec::new();
+        for message in found {
+            messages.push(Message { owner: owner.to_string(), id: message.id, stanza: message.stanza.into() });
+        }
+        Ok(Some(messages))
     }
 }
 
@@ -114,7 +114,12 @@ impl SqlStore {
     ) -> Result<(Vec<Message>, Option<MessageCursor>), StoreError> {
         let stores = self.message_stores_from(after.owner, after.store_limit()).await?;
         let Some(last) = stores.last() else { return Ok((Vec::new(), None)) };
-        let accounts = BTreeMap::from_iter(stores.iter().filter_map(|it| Some((it.number, it.account_at(hosts)?))));
+        let mut accounts = BTreeMap::new();
+        for store in &stores {
+            if let Some(name) = store.account_at(hosts) {
+                accounts.insert(store.number, name);
+            }
+        }
         // Pass the wanted owners as one space-separated string, which both dialects can search.
         let owners = format!(" {} ", Vec::from_iter(accounts.keys().map(u64::to_string)).join(" "));
         let values = [
@@ -130,20 +135,23 @@ impl SqlStore {
         let mut messages = Vec::new();
         let mut next = MessageCursor::at(&stores, last.number + 1, 0);
         for row in self.reader.fetch_archive_rows(statement.sql, &statement.values).await? {
-            let owner = row.get_u64("number")?;
+            let number = row.get_u64("number")?;
             let id = row.get_u64("id")?;
-            match (row.get("stanza")?, accounts.get(&owner)) {
-                (Some(stanza), Some(&owner)) => {
-                    messages.push(Message { owner: owner.into(), id: StoredId(id), stanza })
-                }
+            let stanza: Option<Vec<u8>> = row.get("stanza")?;
+            if let Some(stanza) = stanza
+                && let Some(&owner) = accounts.get(&number)
+            {
+                messages.push(Message { owner: owner.into(), id: StoredId(id), stanza });
+            } else {
                 // The row without a stanza marks the end of a full batch, so the scan continues from there.
-                _ => next = MessageCursor::at(&stores, owner, id),
+                next = MessageCursor::at(&stores, number, id);
             }
         }
         Ok((messages, Some(next)))
     }
 
-    /// After a full batch, this statement also returns one row without a stanza, which is the last scanned message.
+    /// The statement that scans one batch, and selects the messages of `$owners` that mention the account. After a full
+    /// batch, it also returns one row without a stanza, which is the last scanned message.
     fn select_mentions(&self) -> &'static str {
         macro_rules! select_containing {
             ($condition:literal) => {

@@ -13,15 +13,18 @@ use crate::store::SqlStore;
 
 /// The keys of the values that the triggers index.
 const INDEXED_KEYS: [&str; 4] = ["archive", "blocklist", "pubsub", "reports"];
-/// They also index all keys with this prefix.
+/// The triggers also index all keys with this prefix.
 const INDEXED_PREFIX: &str = "invitation:";
+/// The triggers cut a listed word to this length.
 const NAME_BYTES_MAX: usize = 64;
 /// The number of values that one statement scans.
 const PAGE_SIZE: u32 = 500;
 
-/// The word under which the triggers list an address. Of their separators, a localpart can contain only these two.
+/// The word under which the triggers list an address: the part of its localpart after the last separator. Of the
+/// triggers' separators, a localpart can contain only `=` and `,`.
 fn indexed_name(account: &BareJid) -> &[u8] {
-    let word = account.local().and_then(|it| it.rsplit(['=', ',']).next()).unwrap_or_default().as_bytes();
+    let localpart = account.local().unwrap_or_default();
+    let word = localpart.rsplit(['=', ',']).next().unwrap_or_default().as_bytes();
     &word[..word.len().min(NAME_BYTES_MAX)]
 }
 
@@ -69,6 +72,7 @@ impl SqlStore {
         rows.iter().map(|row| Ok((row.text("key")?, row.bytes("value")?.into()))).collect()
     }
 
+    /// Scans all values under `key`, and returns the owners of those that contain `text`.
     async fn owners_of_value_containing(&self, key: &str, text: &str) -> Result<Vec<BareJid>, StoreError> {
         let sql = self.for_dialect(
             "SELECT account, position($2 IN value) > 0 AS found FROM account_data \
