@@ -1,4 +1,5 @@
-//! Indexes the messages that are already stored.
+//! Adds the messages that are already stored to `message_holders`, the index of the stores that hold messages about an
+//! account.
 //!
 //! A deployment can go back to a release that does not maintain the index, as a single process or a new cluster. That
 //! increments the counter `generation`, but not `indexed-generation`. So the index is complete only while both are
@@ -87,7 +88,12 @@ impl SqlStore {
         rows: &[Row],
         rooms: &RoomValues,
     ) -> Result<(), StoreError> {
-        let names = BTreeMap::from_iter(stores.iter().filter_map(|it| Some((it.number, it.account.as_deref()?))));
+        let mut names = BTreeMap::new();
+        for store in stores {
+            if let Some(name) = store.account.as_deref() {
+                names.insert(store.number, name);
+            }
+        }
         let peers = rows.iter().map(|row| row.text("peer")).collect::<Result<Vec<_>, _>>()?;
         let mut holders = Holders::default();
         for (row, peer) in rows.iter().zip(&peers) {
@@ -96,16 +102,29 @@ impl SqlStore {
             let stanza = row.bytes("stanza")?;
             let peer = peer.split('/').next().unwrap_or_default();
             holders.add_message(owner, peer, id, &stanza);
-            if let Some(moderator) = moderator(&stanza).filter(|it| !rooms.known_moderators.contains(it)) {
+            if let Some(moderator) = moderator(&stanza)
+                && !rooms.known_moderators.contains(&moderator)
+            {
                 holders.add_occupant(owner, peer, &moderator, Ids::starting_at(id));
             }
             tokio::task::consume_budget().await;
         }
-        for (number, author, ids) in &rooms.unknown_subject_authors {
-            if let Some(room) = names.get(number) {
-                holders.add_occupant(room, room, author, *ids);
+        for subject in &rooms.subjects_by_unknown_authors {
+            if let Some(room) = names.get(&subject.store) {
+                holders.add_occupant(room, room, &subject.author, subject.ids);
             }
         }
+        let index_rows = self.index_rows_for(holders, &names).await?;
+        self.add_holders(&index_rows).await
+    }
+
+    /// Converts holders to the rows that [`SqlStore::add_holders`] takes. `names` has the account of each store in the
+    /// batch.
+    async fn index_rows_for(
+        &self,
+        holders: Holders<'_>,
+        names: &BTreeMap<u64, &str>,
+    ) -> Result<Vec<(u64, i64, Ids)>, StoreError> {
         // Rows name their store by its number, because an account may have been renamed since it was read.
         let numbers = BTreeMap::from_iter(names.iter().map(|(number, name)| (*name, *number)));
         let mut index_rows = Vec::new();
@@ -129,15 +148,15 @@ impl SqlStore {
                 index_rows.push((number, number.cast_signed(), ids));
             }
         }
-        self.add_holders(&index_rows).await
+        Ok(index_rows)
     }
 
     /// Adds distinct rows, each given by its store's number and its key's digest.
     pub(crate) async fn add_holders(&self, rows: &[(u64, i64, Ids)]) -> Result<(), StoreError> {
         let for_workers = settings::for_workers(&YIELDING);
-        for rows in rows.chunks(BATCH_SIZE as usize) {
+        for batch in rows.chunks(BATCH_SIZE as usize) {
             let values =
-                &Vec::from_iter(rows.iter().flat_map(|&(store, digest, ids)| row_values(store.into(), digest, ids)));
+                &Vec::from_iter(batch.iter().flat_map(|&(store, digest, ids)| row_values(store.into(), digest, ids)));
             let add = |profile, sql| self.reader.with_retries(move |it| it.fetch_bulk_rows_with(profile, sql, values));
             self.reader.by_layout(add(&YIELDING, &ADD_BY_NUMBER), |_| add(&for_workers, &ADD_ON_WORKERS)).await?;
         }
@@ -154,25 +173,27 @@ impl SqlStore {
         );
         let mut rooms = RoomValues::default();
         let mut known_subject_authors = BTreeSet::new();
-        // The first prefix matches both the subject itself and the keys `subject-by:…`, which hold known authors.
-        for (prefix, known) in [("subject", &mut known_subject_authors), ("moderated-by:", &mut rooms.known_moderators)]
-        {
-            for row in self.reader.fetch_rows(sql, &[first.into(), last.into(), prefix.into()]).await? {
-                let value = row.bytes("value")?;
-                if row.text("key")? != "subject" {
-                    known.insert(String::from_utf8_lossy(&value).into_owned());
-                } else if let Ok(subject) = Element::parse(&value)
-                    && let Some(author) = occupant_id(&subject)
-                {
-                    rooms.unknown_subject_authors.push((
-                        row.number("number")?,
-                        author.to_owned(),
-                        subject_ids(&subject).unwrap_or(Ids::ALL),
-                    ));
-                }
+        // This prefix matches both the subject itself and the keys `subject-by:…`, which hold known authors.
+        for row in self.reader.fetch_rows(sql, &[first.into(), last.into(), "subject".into()]).await? {
+            let value = row.bytes("value")?;
+            if row.text("key")? != "subject" {
+                known_subject_authors.insert(String::from_utf8_lossy(&value).into_owned());
+            } else if let Ok(subject) = Element::parse(&value)
+                && let Some(author) = occupant_id(&subject)
+            {
+                rooms.subjects_by_unknown_authors.push(Subject {
+                    store: row.number("number")?,
+                    author: author.to_owned(),
+                    ids: subject_ids(&subject).unwrap_or(Ids::ALL),
+                });
             }
         }
-        rooms.unknown_subject_authors.retain(|(_, author, _)| !known_subject_authors.contains(author));
+        rooms.subjects_by_unknown_authors.retain(|subject| !known_subject_authors.contains(&subject.author));
+
+        for row in self.reader.fetch_rows(sql, &[first.into(), last.into(), "moderated-by:".into()]).await? {
+            let value = row.bytes("value")?;
+            rooms.known_moderators.insert(String::from_utf8_lossy(&value).into_owned());
+        }
         Ok(rooms)
     }
 }
@@ -181,15 +202,26 @@ impl SqlStore {
 /// under `subject-by:…` or `moderated-by:…`, so that only older ones need the index.
 #[derive(Default)]
 struct RoomValues {
-    /// Each occupant id with the number of its room's store, and the subject's time.
-    unknown_subject_authors: Vec<(u64, String, Ids)>,
+    subjects_by_unknown_authors: Vec<Subject>,
+    /// The occupant ids of the moderators that a room has linked to an account.
     known_moderators: BTreeSet<String>,
+}
+
+/// A room's current subject.
+struct Subject {
+    /// The number of the room's store.
+    store: u64,
+    /// The occupant id of the subject's author.
+    author: String,
+    /// The message ids for the time at which the subject was set.
+    ids: Ids,
 }
 
 /// The range for the time at which a subject was set. The room's own stamp is the last one.
 fn subject_ids(subject: &Element) -> Option<Ids> {
-    let stamp = subject.children().filter(|it| it.is(ns::DELAY, "delay")).last()?.attribute("stamp")?;
-    let time = Timestamp(DateTime::parse(stamp)?.0.try_into().ok()?);
+    let delay = subject.children().filter(|it| it.is(ns::DELAY, "delay")).last()?;
+    let stamp = DateTime::parse(delay.attribute("stamp")?)?;
+    let time = Timestamp(stamp.0.try_into().ok()?);
     Some(Ids::starting_at(StoredId::first_at_or_after(time)))
 }
 

@@ -33,6 +33,7 @@ pub struct MarkedHolders(Vec<MarkedPage>);
 /// The rows of one key that one statement has marked.
 struct MarkedPage {
     digest: i64,
+    /// A random number that tells this cleanup's mark from those of others.
     mark: Value<'static>,
     stores: Vec<MessageStore>,
 }
@@ -59,7 +60,9 @@ impl SqlStore {
 
     /// Marks these stores' rows of a key, unless `name` has an owner. The stores must be in order.
     async fn mark_page(&self, digest: i64, name: &BareJid, stores: &[u64]) -> Result<Option<MarkedPage>, StoreError> {
-        let Some((&first, &last)) = stores.first().zip(stores.last()) else { return Ok(None) };
+        let (Some(&first), Some(&last)) = (stores.first(), stores.last()) else { return Ok(None) };
+        // On PostgreSQL, the statement also raises the counter `holder-deletions`, which invalidates the writers'
+        // caches.
         let sql = self.for_dialect(
             "WITH marked AS (UPDATE message_holders SET mark = $mark WHERE digest = $digest AND owner BETWEEN $first_owner AND $last_owner AND owner = ANY (ARRAY(\
              SELECT owner FROM message_holders WHERE digest = $digest AND owner BETWEEN $first_owner AND $last_owner AND owner = ANY (translate($owners, '[]', '{}')::int[]) \
@@ -85,8 +88,11 @@ impl SqlStore {
         let worker_values = [Value::Integer(digest), mark, Value::Text(&owners)];
         let on_workers = |_| self.mark_on_workers(name, &worker_values);
         let rows = self.reader.by_layout(self.reader.fetch_rows(statement.sql, &statement.values), on_workers).await?;
+        if rows.is_empty() {
+            return Ok(None);
+        }
         let stores = rows.iter().map(MessageStore::read).collect::<Result<_, _>>()?;
-        Ok((!rows.is_empty()).then_some(MarkedPage { digest, mark, stores }))
+        Ok(Some(MarkedPage { digest, mark, stores }))
     }
 
     /// Returns the pages once the transactions that are writing messages have ended, and none after a timeout. On
@@ -105,7 +111,8 @@ impl SqlStore {
                 }
                 sleep(WRITER_POLL_PAUSE).await;
                 // Keep the intersection: transactions that began after the marking need not end.
-                running = &running & &self.writing_transactions().await?;
+                let still_running = self.writing_transactions().await?;
+                running.retain(|id| still_running.contains(id));
             }
         }
         Ok(MarkedHolders(pages))
@@ -127,6 +134,20 @@ impl SqlStore {
         marked: MarkedHolders,
         is_erased_from: impl Fn(&BareJid) -> bool,
     ) -> Result<(), StoreError> {
+        for mut page in marked.0 {
+            page.stores.retain(|store| {
+                // The store of a removed account has no name, and always loses its row.
+                let Some(account) = &store.account else { return true };
+                BareJid::from_prepared(account).is_ok_and(|holder| is_erased_from(&holder))
+            });
+            self.delete_marked_rows(page).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes those rows of a page that still have its mark.
+    async fn delete_marked_rows(&self, page: MarkedPage) -> Result<(), StoreError> {
+        let MarkedPage { digest, mark, stores } = page;
         let sql = self.for_dialect(
             "DELETE FROM message_holders WHERE digest = $digest AND owner BETWEEN $first_owner AND $last_owner AND owner = ANY (ARRAY(\
              SELECT owner FROM message_holders WHERE digest = $digest AND owner BETWEEN $first_owner AND $last_owner AND owner = ANY (translate($owners, '[]', '{}')::int[]) \
@@ -134,27 +155,20 @@ impl SqlStore {
             "DELETE FROM message_holders WHERE digest = $digest AND owner BETWEEN $first_owner AND $last_owner AND owner IN (SELECT value FROM json_each($owners)) \
              AND mark = $mark",
         );
-        for MarkedPage { digest, mark, mut stores } in marked.0 {
-            stores.retain(|store| {
-                // The store of a removed account has no name, and always loses its row.
-                let Some(account) = &store.account else { return true };
-                BareJid::from_prepared(account).is_ok_and(|holder| is_erased_from(&holder))
-            });
-            let numbers = BTreeSet::from_iter(stores.iter().map(|it| it.number));
-            let Some((&first, &last)) = numbers.first().zip(numbers.last()) else { continue };
-            let owners = number_list(numbers.iter().copied());
-            let values = [
-                ("digest", Value::Integer(digest)),
-                ("mark", mark),
-                ("owners", Value::Text(&owners)),
-                ("first_owner", first.into()),
-                ("last_owner", last.into()),
-            ];
-            let statement = bind_by_name(sql, &values)?;
-            let worker_values = [Value::Integer(digest), mark, Value::Text(&owners)];
-            let on_workers = |_| self.reader.fetch_archive_rows(workers::DELETE_MARKED, &worker_values);
-            self.reader.by_layout(self.reader.fetch_rows(statement.sql, &statement.values), on_workers).await?;
-        }
+        let numbers = BTreeSet::from_iter(stores.iter().map(|it| it.number));
+        let (Some(&first), Some(&last)) = (numbers.first(), numbers.last()) else { return Ok(()) };
+        let owners = number_list(numbers.iter().copied());
+        let values = [
+            ("digest", Value::Integer(digest)),
+            ("mark", mark),
+            ("owners", Value::Text(&owners)),
+            ("first_owner", first.into()),
+            ("last_owner", last.into()),
+        ];
+        let statement = bind_by_name(sql, &values)?;
+        let worker_values = [Value::Integer(digest), mark, Value::Text(&owners)];
+        let on_workers = |_| self.reader.fetch_archive_rows(workers::DELETE_MARKED, &worker_values);
+        self.reader.by_layout(self.reader.fetch_rows(statement.sql, &statement.values), on_workers).await?;
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Finds the holders of an account's messages.
+//! Finds the *holders* of an account's messages: the message stores that have a message with or about the account.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -18,11 +18,13 @@ use crate::store::SqlStore;
 
 const KEYS_PER_STATEMENT: usize = 1_000;
 
+/// Selects those of the wanted digests that have a row in the index.
 static SELECT_USED_KEYS: LazyLock<BulkStatement> = LazyLock::new(|| {
     let sql = "SELECT wanted FROM rows \
                WHERE (SELECT owner FROM message_holders WHERE digest = wanted ORDER BY owner LIMIT 1) IS NOT NULL";
     BulkStatement::new(&[("wanted", ColumnType::Integer)], sql)
 });
+/// Selects the value under the wanted key for each room, which is given by its store's number.
 static SELECT_ROOM_VALUES: LazyLock<BulkStatement> = LazyLock::new(|| {
     let sql = "SELECT (SELECT value FROM account_data WHERE account = (SELECT account FROM logs WHERE number = room) AND key = wanted) \
                AS value FROM rows WHERE room IS NOT NULL";
@@ -42,6 +44,7 @@ impl SqlStore {
         self.reader.by_layout(self.reader.fetch_rows(sql, &values), |_| self.holders_on_workers(&values)).await
     }
 
+    /// All rows of a key, in the order of their stores.
     pub(super) async fn all_holders(&self, digest: i64) -> Result<Vec<Row>, StoreError> {
         let mut rows = Vec::new();
         let mut next = Some(0);
@@ -62,9 +65,8 @@ impl SqlStore {
         for authors in authors.chunks(KEYS_PER_STATEMENT) {
             let values = Vec::from_iter(authors.iter().map(|it| Value::Integer(Key::Author(it).digest())));
             let on_workers = |_| self.reader.fetch_archive_bulk_rows(&workers::SELECT_USED_KEYS, &values);
-            for row in
-                self.reader.by_layout(self.reader.fetch_bulk_rows(&SELECT_USED_KEYS, &values), on_workers).await?
-            {
+            let local = self.reader.fetch_bulk_rows(&SELECT_USED_KEYS, &values);
+            for row in self.reader.by_layout(local, on_workers).await? {
                 used.push(row.get("wanted")?);
             }
         }
@@ -90,7 +92,9 @@ impl SqlStore {
             return Ok(None);
         }
         let mut holders = BTreeMap::new();
-        for digest in self.used_keys(address, authors).await?.into_iter().chain([Key::AnyAddress.digest()]) {
+        let mut digests = self.used_keys(address, authors).await?;
+        digests.push(Key::AnyAddress.digest());
+        for digest in digests {
             for row in self.all_holders(digest).await? {
                 if row.optional_text("account")?.is_some() {
                     holders.entry(read_account_jid(&row)?).or_insert(Ids::NONE).extend(read_ids(&row)?);
@@ -112,14 +116,16 @@ impl SqlStore {
         }
         // A room's row has the number of its store in place of a digest, so its upper bits are zero.
         let sql = "SELECT digest FROM message_holders WHERE digest >> 31 = 0 AND last_id >= $1";
-        let rows = self.reader.fetch_archive_rows(sql, &[self.earliest_message_id(accounts).await?.0.into()]).await?;
+        let earliest_id = self.earliest_message_id(accounts).await?;
+        let rows = self.reader.fetch_archive_rows(sql, &[earliest_id.0.into()]).await?;
         let rooms = rows.iter().map(|row| row.number("digest")).collect::<Result<BTreeSet<_>, _>>()?;
         let rooms = Vec::from_iter(rooms);
         let mut found = Vec::new();
-        for rooms in rooms.chunks(KEYS_PER_STATEMENT) {
-            let values = Vec::from_iter(rooms.iter().flat_map(|&room| [room.into(), Value::Text(key)]));
+        for batch in rooms.chunks(KEYS_PER_STATEMENT) {
+            let values = Vec::from_iter(batch.iter().flat_map(|&room| [room.into(), Value::Text(key)]));
             for row in self.reader.fetch_bulk_rows(&SELECT_ROOM_VALUES, &values).await? {
-                found.extend(row.get::<Option<Vec<u8>>>("value")?.as_deref().and_then(read));
+                let value: Option<Vec<u8>> = row.get("value")?;
+                found.extend(value.as_deref().and_then(read));
             }
         }
         Ok(Some(found))
@@ -128,9 +134,12 @@ impl SqlStore {
     /// Lists the holders of a renamed account's old address under its new one too. A retraction removes the address
     /// from a room's message, so the rename does not rewrite all of the account's messages there.
     pub(crate) async fn copy_address_holders(&self, rename: &Rename) -> Result<(), StoreError> {
-        let [old, new] = [&rename.old, &rename.new].map(|it| Key::Address(it.as_str()).digest());
-        let copy = |row: &Row| Ok((row.number("number")?, new, read_ids(row)?));
-        let rows = self.all_holders(old).await?.iter().map(copy).collect::<Result<Vec<_>, StoreError>>()?;
+        let old_digest = Key::Address(rename.old.as_str()).digest();
+        let new_digest = Key::Address(rename.new.as_str()).digest();
+        let mut rows = Vec::new();
+        for row in self.all_holders(old_digest).await? {
+            rows.push((row.number("number")?, new_digest, read_ids(&row)?));
+        }
         self.add_holders(&rows).await
     }
 }
