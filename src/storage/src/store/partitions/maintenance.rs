@@ -54,33 +54,36 @@ impl SqlStore {
     /// Maintains the archive's partitions until it is cancelled. Every router runs this. Returns immediately on SQLite.
     pub async fn run_archive_maintenance(&self) {
         let Database::Postgres(_) = *self.database else { return };
-        let refresh = async {
-            let schedule = Schedule::new("partition-status");
-            let mut pause = Duration::ZERO;
-            loop {
-                schedule.wait(pause).await;
-                pause = REFRESH_INTERVAL;
-                if let Err(error) = self.refresh_partitions().await {
-                    debug!(%error, "cannot check the archive's partitions; will retry");
-                }
-            }
-        };
-        let maintain = async {
-            // Routers publish the cutoffs of their current settings within a minute of starting. The first run comes
-            // after that.
-            let schedule = Schedule::new("partitions");
-            let mut pause = RUN_INTERVAL * 3 / 2;
-            loop {
-                let trigger = schedule.wait(pause).await;
-                pause = RUN_INTERVAL;
-                if let Err(error) = self.maintain_if_due(trigger).await {
-                    warn!(%error, "cannot maintain the archive's partitions; retrying in a minute");
-                }
-            }
-        };
-        tokio::join!(refresh, maintain);
+        tokio::join!(self.refresh_periodically(), self.maintain_periodically());
     }
 
+    async fn refresh_periodically(&self) {
+        let schedule = Schedule::new("partition-status");
+        let mut pause = Duration::ZERO;
+        loop {
+            schedule.wait(pause).await;
+            pause = REFRESH_INTERVAL;
+            if let Err(error) = self.refresh_partitions().await {
+                debug!(%error, "cannot check the archive's partitions; will retry");
+            }
+        }
+    }
+
+    async fn maintain_periodically(&self) {
+        let schedule = Schedule::new("partitions");
+        // Routers publish the cutoffs of their current settings within a minute of starting. The first run comes after
+        // that.
+        let mut pause = RUN_INTERVAL * 3 / 2;
+        loop {
+            let trigger = schedule.wait(pause).await;
+            pause = RUN_INTERVAL;
+            if let Err(error) = self.maintain_if_due(trigger).await {
+                warn!(%error, "cannot maintain the archive's partitions; retrying in a minute");
+            }
+        }
+    }
+
+    /// Loads the cutoffs, updates the metrics, and replaces missing partitions.
     async fn refresh_partitions(&self) -> Result<(), StoreError> {
         let database = self.reader.ready_database()?;
         self.cutoffs.refresh(database).await?;
@@ -88,6 +91,7 @@ impl SqlStore {
         Ok(fill_gaps(database).await?)
     }
 
+    /// Runs the maintenance, unless another router is running it or, for a timer, has just done so.
     async fn maintain_if_due(&self, trigger: Trigger) -> Result<(), StoreError> {
         let pause = if trigger == Trigger::Timer { RUN_INTERVAL - REFRESH_INTERVAL } else { Duration::ZERO };
         if let Some(mut run) = Run::try_start(self.reader.ready_database()?, pause).await? {
@@ -139,6 +143,7 @@ async fn fill_gaps(database: &Database) -> Result<(), DatabaseFault> {
 /// One maintenance run, which holds the lease.
 struct Run<'a> {
     database: &'a Database,
+    /// A random number that identifies this run as the lease's holder.
     id: Value<'static>,
     report: MaintenanceReport,
 }
@@ -168,15 +173,19 @@ impl<'a> Run<'a> {
         if self.report != MaintenanceReport::default() {
             info!(created = self.report.created, dropped = self.report.dropped, "maintained the archive's partitions");
         }
-        outcome.and(recorded).map(|_| self.report)
+        outcome?;
+        recorded?;
+        Ok(self.report)
     }
 
+    /// Creates the next partitions, and drops the expired ones.
     async fn maintain(&mut self) -> Result<(), DatabaseFault> {
         fill_gaps(self.database).await?;
         self.resume().await?;
         let mut archive = state::archive(self.database).await?;
         if let Some(extension) = archive.extension() {
             self.rewrite(&extension).await?;
+            // Each bound between the two outer ones adds a partition.
             self.report.created += extension.bounds.len() as u64 - 2;
             archive.partitions = state::partitions(self.database).await?;
         }
@@ -186,6 +195,7 @@ impl<'a> Run<'a> {
         survivors::mark_due(self.database).await
     }
 
+    /// Splits each partition at those of `ids` that it contains.
     async fn split(&mut self, ids: &[StoredId]) -> Result<(), DatabaseFault> {
         self.resume().await?;
         for partition in state::partitions(self.database).await? {
@@ -211,13 +221,16 @@ impl<'a> Run<'a> {
         }
     }
 
-    async fn rewrite(&mut self, Rewrite { bounds, expires }: &Rewrite) -> Result<(), DatabaseFault> {
+    /// Replaces the partitions between the plan's outer bounds with new ones.
+    async fn rewrite(&mut self, plan: &Rewrite) -> Result<(), DatabaseFault> {
+        let Rewrite { bounds, expires } = plan;
         let bounds = Vec::from_iter(bounds.iter().map(i64::to_string)).join(",");
         let sql = "SELECT archive_begin_rewrite(string_to_array($1, ',')::bigint[], $2)";
         self.step(&BACKGROUND, sql, &[Value::Text(&bounds), Value::Boolean(*expires)]).await?;
         self.complete_rewrite().await
     }
 
+    /// Copies the rows of the current rewrite in steps, swaps the partitions, and drops the work tables.
     async fn complete_rewrite(&mut self) -> Result<(), DatabaseFault> {
         loop {
             let started = Instant::now();
@@ -241,7 +254,8 @@ impl<'a> Run<'a> {
             self.renew_lease().await?;
             match self.database.fetch_rows_with(profile, sql, values).await {
                 Err(DatabaseFault::Contended(reason)) if attempt < LOCK_ATTEMPTS => debug!(sql, reason, "retrying"),
-                rows => return Ok(rows?.pop().ok_or(sqlx::Error::RowNotFound)?),
+                Err(fault) => return Err(fault),
+                Ok(mut rows) => return Ok(rows.pop().ok_or(sqlx::Error::RowNotFound)?),
             }
             attempt += 1;
             sleep(RETRY_PAUSE).await;

@@ -5,6 +5,8 @@ use crate::database::{Database, Profile, Row, StatusLine};
 use crate::fault::DatabaseFault;
 use crate::metrics::METRICS;
 
+/// `open_from` is the time at which the last, open-ended partition begins. A message id shifted right by 20 bits is its
+/// time in milliseconds.
 const SELECT_STATE: &str = "SELECT partitions, retention_hours, failure, bounds IS NOT NULL AS is_rewriting, \
     extract(epoch FROM now() - succeeded_at)::bigint AS age_seconds, \
     to_char(to_timestamp((greatest(last_bound, 0) >> 20) / 1000) AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI') AS open_from \

@@ -36,6 +36,8 @@ pub(super) async fn partitions(database: &Database) -> Result<Vec<Partition>, Da
 /// Reads the state from which maintenance is planned, and chooses and records the main retention. That choice samples
 /// the messages once a day, and whenever a retention has changed.
 pub(super) async fn archive(database: &Database) -> Result<Archive, DatabaseFault> {
+    // `now` is the current time as a message id. `inputs` is today's date and a hash of the domains' retentions, and
+    // `sampled_for` is the value that it had at the last sample.
     let sql = "SELECT expired_until, (extract(epoch FROM now()) * 1000)::bigint << 20 AS now, retention_hours, sampled_for, \
                (SELECT concat((now() AT TIME ZONE 'UTC')::date, ' ', hashtext(string_agg(concat(domain, ' ', c.retention_hours), ',' ORDER BY domain))) \
                FROM archive_current_cutoffs() c) AS inputs FROM archive_maintenance";
@@ -49,15 +51,26 @@ pub(super) async fn archive(database: &Database) -> Result<Archive, DatabaseFaul
         let hours: Option<i64> = state.get("retention_hours")?;
         retentions.into_iter().find(|it| Some(it.hours) == hours)
     } else {
-        let bytes = partitions.iter().filter(|it| it.upper > expired_until).map(|it| it.bytes).sum();
-        let sample = if retentions.is_empty() { Vec::new() } else { sample(database, bytes).await? };
-        let retention = partition_plan::prevailing_retention(&retentions, &sample);
-        let hours = Value::Integer(retention.map_or(-1, |it| it.hours));
-        let sql = "UPDATE archive_maintenance SET retention_hours = NULLIF($1, -1), sampled_for = $2";
-        database.fetch_rows(sql, &[hours, Value::Text(&inputs)]).await?;
-        retention
+        let unexpired_bytes = partitions.iter().filter(|it| it.upper > expired_until).map(|it| it.bytes).sum();
+        choose_main_retention(database, &retentions, unexpired_bytes, &inputs).await?
     };
     Ok(Archive { partitions, now: state.get("now")?, retention, expired_until })
+}
+
+/// Samples the messages to find the prevailing retention, and records it with the `inputs` that it is valid for.
+async fn choose_main_retention(
+    database: &Database,
+    retentions: &[Retention],
+    unexpired_bytes: u64,
+    inputs: &str,
+) -> Result<Option<Retention>, DatabaseFault> {
+    let shares = if retentions.is_empty() { Vec::new() } else { sample(database, unexpired_bytes).await? };
+    let retention = partition_plan::prevailing_retention(retentions, &shares);
+    // The statement stores -1 as NULL.
+    let hours = Value::Integer(retention.map_or(-1, |it| it.hours));
+    let sql = "UPDATE archive_maintenance SET retention_hours = NULLIF($1, -1), sampled_for = $2";
+    database.fetch_rows(sql, &[hours, Value::Text(inputs)]).await?;
+    Ok(retention)
 }
 
 /// The retentions in use, in ascending order. Each has the cutoff that all its domains have reached, except those that
@@ -74,6 +87,7 @@ async fn retentions(database: &Database) -> Result<Vec<Retention>, DatabaseFault
         .collect()
 }
 
+/// Counts the messages of each retention in a random sample of the archive.
 async fn sample(database: &Database, total_bytes: u64) -> Result<Vec<Share>, DatabaseFault> {
     let sql = "SELECT retention_hours, messages FROM archive_sample($1)";
     let read = |row: &Row| Ok(Share { hours: row.get("retention_hours")?, messages: row.get_u64("messages")? });

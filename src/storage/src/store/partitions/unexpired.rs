@@ -19,12 +19,14 @@ const SCAN_PAGE_SIZE: u32 = 100;
 
 /// An archive query, split at the cutoff.
 pub(crate) struct SplitQuery {
+    /// The offline messages below the cutoff.
     older_offline: StoredQuery,
+    /// All messages from the cutoff on.
     pub(crate) unexpired: StoredQuery,
 }
 
 impl SqlStore {
-    /// `None` if the query cannot match an expired message.
+    /// Splits a query at its domain's cutoff. `None` if the query cannot match an expired message.
     pub(crate) fn split_at_cutoff(&self, account: &BareJid, query: &StoredQuery) -> Option<SplitQuery> {
         let cutoff = self.cutoffs.first_unexpired_id(account.domain());
         let last_expired = Some(StoredId(cutoff.0.checked_sub(1)?));
@@ -39,6 +41,7 @@ impl SqlStore {
         })
     }
 
+    /// Reads a page of messages without the expired ones.
     pub(crate) async fn unexpired_page(
         &self,
         reader: &Reader,
@@ -53,6 +56,7 @@ impl SqlStore {
         }
     }
 
+    /// Reads both parts of a split query, and joins them into one page. A backward page takes the newer part first.
     async fn split_page(
         &self,
         reader: &Reader,
@@ -70,6 +74,7 @@ impl SqlStore {
         Ok(page)
     }
 
+    /// Counts a query's messages without the expired ones.
     pub(crate) async fn unexpired_count(&self, account: &BareJid, query: &StoredQuery) -> Result<u64, StoreError> {
         let Some(split) = self.split_at_cutoff(account, query) else {
             return MessageQuery::new(&self.reader, account, query).count().await;
