@@ -20,6 +20,7 @@ use crate::store::query::number_list;
 /// The number of messages per statement.
 const BATCH_SIZE: u64 = 256;
 
+/// Replaces stanzas and peers. It also accepts a stanza that already has the new text, so that a retry succeeds.
 static UPDATE_MESSAGES: LazyLock<BulkStatement> = LazyLock::new(|| {
     let columns = [
         ("store", ColumnType::Integer),
@@ -36,10 +37,12 @@ static UPDATE_MESSAGES: LazyLock<BulkStatement> = LazyLock::new(|| {
     BulkStatement::per_dialect(&columns, &sql.replace("owner = store", "owner = ($1::bigint[])[1]"), sql)
 });
 
+/// The rewrite of one stored message.
 struct Update {
     id: u64,
     old_stanza: Vec<u8>,
     new_stanza: Vec<u8>,
+    /// `None` if the peer stays.
     new_peer: Option<Jid>,
 }
 
@@ -48,7 +51,9 @@ impl SqlStore {
     /// the accounts at `hosts`.
     pub async fn readdress_conversations(&self, rename: &Rename, hosts: &[String]) -> Result<(), StoreError> {
         if let Some(store) = self.message_store_number(rename.new.as_str()).await? {
-            self.readdress_store(rename, store, None, 0).await?;
+            let any_peer = None;
+            let from_start = 0;
+            self.readdress_store(rename, store, any_peer, from_start).await?;
         }
         self.copy_address_holders(rename).await?;
         let after = self.end_of_predecessors(&rename.old, &rename.new).await?.0;
@@ -61,9 +66,10 @@ impl SqlStore {
             let local = Vec::from_iter(local.map(|store| store.number));
             // Conversations with the old name's earlier owners keep that name, so their rows in the index must stay.
             let is_first_owner = after == 0;
-            let marked = self.mark_peer(&rename.old, if is_first_owner { &local } else { &[] }).await?;
+            let stores_to_unlist: &[u64] = if is_first_owner { &local } else { &[] };
+            let marked = self.mark_peer(&rename.old, stores_to_unlist).await?;
             self.readdress_peers(rename, &local, after).await?;
-            self.forget_holders(marked, |_| true).await?;
+            self.forget_holders(marked, |_holder| true).await?;
         }
     }
 
@@ -126,6 +132,7 @@ impl SqlStore {
         }
     }
 
+    /// Replaces each of these messages' stanzas with the new one that it is paired with.
     pub(crate) async fn replace_stanzas(
         &self,
         rename: &Rename,
@@ -152,11 +159,17 @@ impl SqlStore {
                 None => as_address.get_or_insert(Ids::NONE).extend(Ids::starting_at(StoredId(update.id))),
             }
         }
-        let keys = [(Key::Peer(rename.new.as_str()), as_peer), (Key::Address(rename.new.as_str()), as_address)];
-        let rows = Vec::from_iter(keys.into_iter().filter_map(|(key, ids)| Some((store, key.digest(), ids?))));
+        let mut rows = Vec::new();
+        if let Some(ids) = as_peer {
+            rows.push((store, Key::Peer(rename.new.as_str()).digest(), ids));
+        }
+        if let Some(ids) = as_address {
+            rows.push((store, Key::Address(rename.new.as_str()).digest(), ids));
+        }
         self.add_holders(&rows).await
     }
 
+    /// Stores updates in batches. Fails if the rename has ended, or a message has changed since it was read.
     async fn update_messages(&self, rename: &Rename, store: u64, updates: &[Update]) -> Result<(), StoreError> {
         for batch in updates.chunks(BATCH_SIZE as usize) {
             let sql = "SELECT 1 FROM pending_renames WHERE old_name = $1";

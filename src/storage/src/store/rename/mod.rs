@@ -66,6 +66,7 @@ impl SqlStore {
         Ok(holders)
     }
 
+    /// Replaces the beginning of an item's value, if it is unchanged and the rename is still pending.
     pub(crate) async fn replace_item_prefix(
         &self,
         rename: &Rename,
