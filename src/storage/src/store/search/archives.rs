@@ -10,7 +10,6 @@ use vesta_xmpp::BareJid;
 use super::{Backend, Key, SearchHit, Searcher, comma_separated};
 use crate::database::reads::Reader;
 use crate::database::{Row, Value};
-use crate::fault::DatabaseFault;
 use crate::writes::search_index::{UNKNOWN_DOMAIN_KEY, domain_key};
 
 /// A domain with up to this many accounts is searched by its owners, which also excludes other domains' entries from
@@ -67,26 +66,40 @@ impl Searcher {
         for row in self.reader.fetch_rows(sql, &[Value::Text(&owners)]).await? {
             accounts.insert(row.get("number")?, row.get("account")?);
         }
-        Ok(keys.iter().filter_map(|key| Some((*key, accounts.get(&key.owner)?.clone()?))).collect())
+        let mut found = Vec::new();
+        for key in keys {
+            if let Some(Some(account)) = accounts.get(&key.owner) {
+                found.push((*key, account.clone()));
+            }
+        }
+        Ok(found)
     }
 
     /// The peers of these messages.
     pub(super) async fn peers(&self, keys: &[Key]) -> Result<HashMap<Key, String>, StoreError> {
-        self.fetch_messages(keys, false).await?.iter().map(|row| Ok((Key::read(row)?, row.get("peer")?))).collect()
+        let with_stanzas = false;
+        let rows = self.fetch_messages(keys, with_stanzas).await?;
+        rows.iter().map(|row| Ok((Key::read(row)?, row.get("peer")?))).collect()
     }
 
     /// Reads the messages of these keys and accounts, in the given order.
     pub(super) async fn hits(&self, found: &[(Key, String)]) -> Result<Vec<SearchHit>, StoreError> {
         let keys = Vec::from_iter(found.iter().map(|(key, _)| *key));
-        let rows = self.fetch_messages(&keys, true).await?;
-        let stanzas = rows.iter().map(|row| Ok((Key::read(row)?, row.get("stanza")?)));
-        let mut stanzas = stanzas.collect::<Result<HashMap<Key, Vec<u8>>, DatabaseFault>>()?;
-        let hit = |(key, owner): &(Key, String)| {
-            Some(SearchHit { owner: owner.clone(), id: StoredId(key.id), stanza: stanzas.remove(key)? })
-        };
-        Ok(found.iter().filter_map(hit).collect())
+        let with_stanzas = true;
+        let mut stanzas = HashMap::<Key, Vec<u8>>::new();
+        for row in self.fetch_messages(&keys, with_stanzas).await? {
+            stanzas.insert(Key::read(&row)?, row.get("stanza")?);
+        }
+        let mut hits = Vec::new();
+        for (key, owner) in found {
+            if let Some(stanza) = stanzas.remove(key) {
+                hits.push(SearchHit { owner: owner.clone(), id: StoredId(key.id), stanza });
+            }
+        }
+        Ok(hits)
     }
 
+    /// Reads the rows of those messages that still exist, in any order.
     async fn fetch_messages(&self, keys: &[Key], with_stanzas: bool) -> Result<Vec<Row>, StoreError> {
         let sql = match self.backend {
             Backend::Sqlite => {

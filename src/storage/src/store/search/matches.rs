@@ -33,9 +33,11 @@ const FULL_TEXT: Profile = Profile {
     ..Profile::DEFAULT
 };
 
+/// The first step of a search of whole domains.
 const NEWEST_ENTRIES: &str = "SELECT owner, id, domain_key, CAST(words AS TEXT) AS words FROM search_entries \
     WHERE domain_key <= 0 AND id >= $start AND id < $end ORDER BY id DESC LIMIT $limit + 0";
 
+/// The first step of a search of one archive.
 macro_rules! entries_of_archive {
     ($direction:literal) => {
         concat!(
@@ -47,6 +49,7 @@ macro_rules! entries_of_archive {
     };
 }
 
+/// The first step of a search of one conversation.
 macro_rules! entries_of_conversation {
     ($direction:literal) => {
         concat!(
@@ -89,7 +92,12 @@ impl Scope {
 
     fn contains(&self, entry: &Row) -> Result<bool, DatabaseFault> {
         let Scope::Keys(keys) = self else { return Ok(true) };
-        Ok(keys.contains(&entry.get::<i32>("owner")?.into()) || keys.contains(&entry.get::<i32>("domain_key")?.into()))
+        let owner = i64::from(entry.get::<i32>("owner")?);
+        if keys.contains(&owner) {
+            return Ok(true);
+        }
+        let domain_key = i64::from(entry.get::<i32>("domain_key")?);
+        Ok(keys.contains(&domain_key))
     }
 }
 
@@ -111,7 +119,10 @@ impl<'a> Matches<'a> {
 
     /// The next matches in order, or `None` at the end. Matches with the same id are in the same batch.
     pub(super) async fn next_batch(&mut self) -> Result<Option<Vec<Key>>, StoreError> {
-        while !self.windows.remaining.is_empty() && !self.words.is_empty() && !self.scope.keys().is_empty() {
+        if self.words.is_empty() || self.scope.keys().is_empty() {
+            return Ok(None);
+        }
+        while !self.windows.remaining.is_empty() {
             if Instant::now() > self.deadline {
                 return Err(StoreError::Unavailable("the search takes too long; add a word or limit its dates".into()));
             }
@@ -125,6 +136,7 @@ impl<'a> Matches<'a> {
         Ok(None)
     }
 
+    /// The first step: reads entries in order, returns the matches among them, and sizes the first window.
     async fn search_first_entries(&mut self) -> Result<Vec<Key>, StoreError> {
         let entries = self.fetch_first_entries().await?;
         let mut found = Vec::new();
@@ -141,7 +153,9 @@ impl<'a> Matches<'a> {
         // Further archives may have an entry with the last id, so that id is left to the next step.
         let last_id = last.get_u64("id")?;
         found.retain(|key| key.id != last_id);
-        self.windows.skip(self.windows.distance(entries[0].get_u64("id")?));
+        // The ids before the first entry are empty, so they do not count towards the density of matches.
+        let first_id = entries[0].get_u64("id")?;
+        self.windows.skip(self.windows.distance(first_id));
         self.windows.advance(self.windows.distance(last_id), found.len());
         Ok(found)
     }
@@ -209,11 +223,17 @@ impl<'a> Matches<'a> {
         reader.fetch_archive_rows_with(&FULL_TEXT, statement.sql, &statement.values).await
     }
 
+    /// SQLite's query for the entries with all words, one of the scope's keys, and one of the periods. The index lists
+    /// a key as the word `#key`, and a period as `@period`.
     fn fts5_query(&self, periods: Option<RangeInclusive<u64>>) -> String {
         let any_of = |terms: Vec<String>| format!("(\"{}\")", terms.join("\" OR \""));
         let mut conditions = Vec::from_iter(self.words.iter().map(|word| format!("\"{word}\"")));
-        conditions.push(any_of(self.scope.keys().iter().map(|key| format!("#{key}")).collect()));
-        conditions.extend(periods.map(|periods| any_of(periods.map(|period| format!("@{period}")).collect())));
+        let key_terms = self.scope.keys().iter().map(|key| format!("#{key}")).collect();
+        conditions.push(any_of(key_terms));
+        if let Some(periods) = periods {
+            let period_terms = periods.map(|period| format!("@{period}")).collect();
+            conditions.push(any_of(period_terms));
+        }
         conditions.join(" AND ")
     }
 }

@@ -96,12 +96,20 @@ impl SqlStore {
         Ok(Searcher { reader: self.reader.prefer_replica(), backend })
     }
 
+    /// The first id after `after` that is within the retention of one of these domains.
+    fn first_searchable_id(&self, domains: &[&str], after: StoredId) -> u64 {
+        let cutoffs = domains.iter().map(|domain| self.cutoffs.first_unexpired_id(domain).0);
+        let earliest_cutoff = cutoffs.min().unwrap_or(0);
+        after.0.saturating_add(1).max(earliest_cutoff)
+    }
+
     /// Whether an account's message belongs to one of these domains, and is within that domain's retention.
     fn is_unexpired_in(&self, domains: &[&str], account: &str, id: StoredId) -> bool {
         let domain = account.rsplit('@').next().unwrap_or_default();
         domains.contains(&domain) && id >= self.cutoffs.first_unexpired_id(domain)
     }
 
+    /// The ids of one account's messages that contain all words of `text`. `None` if there is no index.
     pub(crate) async fn search_archive(
         &self,
         account: &BareJid,
@@ -114,8 +122,9 @@ impl SqlStore {
         let searcher = self.searcher().await?;
         let Some(owner) = archives::number_of(&searcher.reader, account).await? else { return Ok(Some(Vec::new())) };
         let scope = Scope::Archive { owner, peer_hash: query.peer.as_ref().map(peer::hash) };
-        let ids = query.after.map_or(0, |id| id.0.saturating_add(1))..query.before.map_or(u64::MAX, |id| id.0);
-        let windows = Windows::new(ids, query.backwards, query.limit);
+        let first_id = query.after.map_or(0, |id| id.0.saturating_add(1));
+        let end_id = query.before.map_or(u64::MAX, |id| id.0);
+        let windows = Windows::new(first_id..end_id, query.backwards, query.limit);
         let mut matches = Matches::new(&searcher, search_words(text), scope, windows);
         let is_wanted = |peer: &String| query.peer.as_ref().is_none_or(|wanted| is_with_peer(peer, wanted));
         let limit = query.limit as usize;
@@ -124,7 +133,11 @@ impl SqlStore {
             && let Some(keys) = matches.next_batch().await?
         {
             let peers = searcher.peers(&keys).await?;
-            found.extend(keys.iter().filter(|key| peers.get(key).is_some_and(is_wanted)).map(|key| StoredId(key.id)));
+            for key in &keys {
+                if peers.get(key).is_some_and(is_wanted) {
+                    found.push(StoredId(key.id));
+                }
+            }
         }
         found.truncate(limit);
         Ok(Some(found))
@@ -142,10 +155,9 @@ impl SqlStore {
     ) -> Result<Vec<SearchHit>, StoreError> {
         let searcher = self.searcher().await?;
         let scope = Scope::Keys(searcher.keys_of_domains(domains).await?);
-        let unexpired = domains.iter().map(|domain| self.cutoffs.first_unexpired_id(domain).0).min().unwrap_or(0);
         let (before_id, _) = before;
         // The cursor's own id is included, because other owners may have an entry with the same id.
-        let ids = after.0.saturating_add(1).max(unexpired)..before_id.0.saturating_add(1);
+        let ids = self.first_searchable_id(domains, after)..before_id.0.saturating_add(1);
         let is_newest_first = true;
         let windows = Windows::new(ids, is_newest_first, limit);
         let mut matches = Matches::new(&searcher, search_words(text), scope, windows);
@@ -159,8 +171,10 @@ impl SqlStore {
                 let id = StoredId(key.id);
                 self.is_unexpired_in(domains, account, id) && (id, account.as_str()) < before
             });
+            // Newest first, and then by descending owner, as the cursor requires.
             found.sort_unstable_by(|(a, a_account), (b, b_account)| (b.id, b_account).cmp(&(a.id, a_account)));
-            for chunk in found.chunks((limit - hits.len()).max(LOOKUPS_MIN)) {
+            let lookups_per_statement = (limit - hits.len()).max(LOOKUPS_MIN);
+            for chunk in found.chunks(lookups_per_statement) {
                 if hits.len() < limit {
                     hits.extend(searcher.hits(chunk).await?);
                 }

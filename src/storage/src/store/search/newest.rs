@@ -24,8 +24,7 @@ impl SqlStore {
     ) -> Result<(Vec<SearchHit>, Option<Position>), StoreError> {
         let sql = "SELECT owner, id, stanza FROM log_entries WHERE archived AND length(peer) >= 0 \
                    AND id >= $1 AND id <= $2 AND (id < $2 OR owner <= $3) ORDER BY id DESC, owner DESC LIMIT $4 + 1";
-        let unexpired = domains.iter().map(|domain| self.cutoffs.first_unexpired_id(domain).0).min().unwrap_or(0);
-        let first = after.0.saturating_add(1).max(unexpired);
+        let first = self.first_searchable_id(domains, after);
         let (start_id, start_owner) = start;
         let values = [first.into(), start_id.0.into(), Value::Integer(start_owner), u64::from(count).into()];
         let searcher = self.searcher().await?;
@@ -34,8 +33,10 @@ impl SqlStore {
         let mut accounts: HashMap<_, _> = searcher.with_accounts(&keys).await?.into_iter().collect();
         let mut hits = Vec::new();
         for (key, row) in keys.iter().zip(&rows).take(count as usize) {
-            if let Some(owner) = accounts.remove(key).filter(|it| self.is_unexpired_in(domains, it, StoredId(key.id))) {
-                hits.push(SearchHit { owner, id: StoredId(key.id), stanza: row.bytes("stanza")? });
+            let id = StoredId(key.id);
+            let Some(owner) = accounts.remove(key) else { continue };
+            if self.is_unexpired_in(domains, &owner, id) {
+                hits.push(SearchHit { owner, id, stanza: row.bytes("stanza")? });
             }
         }
         // The statement reads one row more than `count`, which is where the next batch starts.

@@ -36,14 +36,21 @@ impl SqlStore {
         let searcher = self.searcher().await?;
         let mut recent = Vec::new();
         for domain in domains {
-            let after = after.max(StoredId(self.cutoffs.first_unexpired_id(domain).0.saturating_sub(1)));
+            let last_expired = StoredId(self.cutoffs.first_unexpired_id(domain).0.saturating_sub(1));
+            let after = after.max(last_expired);
             let mut cursor = String::new();
             loop {
                 let archives = searcher.archives(domain, &cursor, ACCOUNTS_PER_STEP).await?;
                 let Some(last) = archives.last() else { break };
                 cursor.clone_from(&last.account);
                 let newest = searcher.newest_ids(&archives, after, before).await?;
-                recent.extend(archives.into_iter().filter_map(|it| Some((it.account, *newest.get(&it.number?)?))));
+                for archive in archives {
+                    if let Some(number) = archive.number
+                        && let Some(&id) = newest.get(&number)
+                    {
+                        recent.push((archive.account, id));
+                    }
+                }
                 recent.sort_by_key(|(_, id)| Reverse(*id));
                 recent.truncate(usize::try_from(limit).unwrap_or(usize::MAX));
             }
@@ -53,6 +60,7 @@ impl SqlStore {
 }
 
 impl Searcher {
+    /// The last id between `after` and `before` in each archive that has one, by owner number.
     async fn newest_ids(
         &self,
         archives: &[Archive],
@@ -77,7 +85,7 @@ impl Searcher {
         Ok(newest)
     }
 
-    /// Without Citus, all owners are in one group.
+    /// Groups the archives' owner numbers by their Citus shard. Without Citus, all owners are in one group.
     async fn owners_by_citus_shard(&self, archives: &[Archive]) -> Result<Vec<Vec<i64>>, StoreError> {
         if self.backend != Backend::Citus {
             return Ok(vec![archives.iter().filter_map(|archive| archive.number).collect()]);

@@ -6,12 +6,15 @@
 
 use std::ops::{Range, RangeInclusive};
 
-/// An entry is indexed under its id shifted right by each of these. They are part of the schema.
+/// A *period* is a span of ids that share their upper bits. An entry is indexed under one period of each length, which
+/// is its id shifted right by one of these. They are part of the schema.
 const PERIOD_SHIFTS: [u32; 4] = [31, 37, 43, 49];
 /// The most periods in one statement. This many make one period of the next length.
 const PERIODS_MAX: u64 = 64;
 /// How much wider the window after an empty one is.
 const GROWTH: u64 = 64;
+/// The fewest matches for which a window is sized.
+const TARGET_MIN: u64 = 16;
 /// The most matches for which a window is sized.
 const TARGET_MAX: u64 = 1_000;
 /// A window with this many matches is narrowed instead of read.
@@ -26,6 +29,8 @@ pub(super) fn periods(window: &Range<u64>) -> Option<RangeInclusive<u64>> {
 /// Widens a window by up to four times if the next length of periods then covers it. Each period costs a lookup in each
 /// partition, which is most of the cost of a window without matches.
 fn round_to_longer_period(width: u64) -> u64 {
+    // From each of these widths on, a window needs more than `PERIODS_MAX` periods of that length, however it is
+    // aligned.
     let thresholds = PERIOD_SHIFTS.map(|shift| (PERIODS_MAX + 2) << shift);
     thresholds.into_iter().find(|threshold| (threshold / 4..*threshold).contains(&width)).unwrap_or(width)
 }
@@ -43,6 +48,7 @@ pub(super) struct Windows {
     /// The number of matches for which the next window is sized. It doubles while the caller discards matches and asks
     /// for more.
     target: u64,
+    /// The number of ids in the next window, unless `crowded_at` is set.
     width: u64,
     /// An id up to which the remaining range has too many matches for one window.
     crowded_at: Option<u64>,
@@ -51,7 +57,7 @@ pub(super) struct Windows {
 impl Windows {
     pub(super) fn new(ids: Range<u64>, is_newest_first: bool, page_size: u32) -> Self {
         let remaining = ids.start..ids.end.min(i64::MAX.cast_unsigned());
-        let target = (2 * u64::from(page_size)).clamp(16, TARGET_MAX);
+        let target = (2 * u64::from(page_size)).clamp(TARGET_MIN, TARGET_MAX);
         Self { remaining, is_newest_first, target, width: 1, crowded_at: None }
     }
 
@@ -93,7 +99,9 @@ impl Windows {
     pub(super) fn advance(&mut self, width: u64, matches: usize) {
         self.skip(width);
         if matches == 0 {
-            self.width = round_to_longer_period(width.saturating_mul(GROWTH).max(1 << PERIOD_SHIFTS[0]));
+            let shortest_period = 1 << PERIOD_SHIFTS[0];
+            let grown_width = width.saturating_mul(GROWTH).max(shortest_period);
+            self.width = round_to_longer_period(grown_width);
             self.crowded_at = self.crowded_at.filter(|id| self.remaining.contains(id));
         } else {
             self.width = width.saturating_mul(self.target) / matches as u64;
