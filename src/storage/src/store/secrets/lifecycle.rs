@@ -43,8 +43,10 @@ impl SqlStore {
             return Ok(Some(problem));
         }
         let lost = self.decrypt_settings(&mut settings).await?;
-        Ok((!lost.is_empty())
-            .then(|| format!("cannot decrypt the stored secrets; enter these again: {}", lost.join(", "))))
+        if lost.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(format!("cannot decrypt the stored secrets; enter these again: {}", lost.join(", "))))
     }
 
     /// Turns encryption on, and encrypts the secrets that are still plaintext. Returns the number of changed rows.
@@ -55,6 +57,14 @@ impl SqlStore {
         }
         let data_key = self.usable_data_key().await?;
         let mut count = self.encrypt_stored_settings(&data_key).await?;
+        count += self.encrypt_stored_signing_keys(&data_key).await?;
+        count += self.encrypt_stored_shared_state(&data_key).await?;
+        Ok(count)
+    }
+
+    /// Encrypts the signing keys that are still plaintext, and returns their number.
+    async fn encrypt_stored_signing_keys(&self, data_key: &DataKey) -> Result<usize, StoreError> {
+        let mut count = 0;
         for name in SIGNING_KEYS {
             if let Some(old) = self.find_deployment_secret(name).await?
                 && !is_encrypted(&old)
@@ -63,14 +73,18 @@ impl SqlStore {
                 count += usize::from(self.replace_deployment_secret(name, Some(&old), &new).await?);
             }
         }
+        Ok(count)
+    }
+
+    /// Encrypts the values of the module `shared_state` that are still plaintext, and returns their number.
+    async fn encrypt_stored_shared_state(&self, data_key: &DataKey) -> Result<usize, StoreError> {
+        let mut count = 0;
         for (entity, old) in self.shared_state_rows().await? {
             if old.starts_with(SHARED_VALUE_START) {
                 let sql = "UPDATE account_data SET value = $3 WHERE account = $1 AND key = 'value' AND value = $2 RETURNING key";
                 let new = data_key.encrypt(&entity, &old)?;
-                count += self
-                    .query(sql, &[entity.as_str().into(), old.as_slice().into(), new.as_slice().into()])
-                    .await?
-                    .len();
+                let params = [entity.as_str().into(), old.as_slice().into(), new.as_slice().into()];
+                count += self.query(sql, &params).await?.len();
             }
         }
         Ok(count)
@@ -134,6 +148,7 @@ impl SqlStore {
         Ok(())
     }
 
+    /// Encrypts the settings' secrets that are still plaintext, and returns the number of changed settings.
     async fn encrypt_stored_settings(&self, data_key: &DataKey) -> Result<usize, StoreError> {
         let mut count = 0;
         for StoredSetting { scope, key, value, .. } in self.stored_settings().await? {
@@ -150,6 +165,7 @@ impl SqlStore {
         Ok(count)
     }
 
+    /// All values of the module `shared_state`, each with its entity.
     async fn shared_state_rows(&self) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
         let sql = "SELECT account, value FROM account_data WHERE key = 'value' AND account LIKE '%@shared-state.%'";
         self.query(sql, &[]).await?.iter().map(|row| Ok((row.text("account")?, row.bytes("value")?))).collect()
