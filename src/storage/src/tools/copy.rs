@@ -155,44 +155,58 @@ impl SqliteCopy {
         target: &mut PgConnection,
         progress: &dyn Fn(u64),
     ) -> Result<(), sqlx::Error> {
-        // The old content's retention must not expire the new content, and work tables must not keep its messages.
-        target.execute("SELECT archive_discard_rewrite(); DELETE FROM archive_cutoffs").await?;
-        let tables = COPIED_TABLES.iter().chain(DERIVED_TABLES).copied().filter(|table| *table != "deployment_secrets");
-        target
-            .execute(AssertSqlSafe(format!(
-                "TRUNCATE archive_cutoffs, inbox_values, message_claims, {}",
-                Vec::from_iter(tables).join(", ")
-            )))
-            .await?;
-        sqlx::query("DELETE FROM deployment_secrets WHERE name <> $1")
-            .persistent(false)
-            .bind(CLUSTER_SECRET_NAME)
-            .execute(&mut *target)
-            .await?;
+        clear_tables(target).await?;
         for &table in COPIED_TABLES {
             copy_table(&mut self.source, target, table, progress).await?;
         }
         // The source may have messages that an earlier release has written.
         target.execute(RESTART_BACKFILL).await?;
-        // Counters only rise. For example, temporary rooms record the generation of the Raft group that they were
-        // created in, so the new cluster must continue with a higher one.
-        let counters: Vec<(String, i64)> =
-            sqlx::query_as("SELECT name, value FROM deployment_counters").fetch_all(&mut self.source).await?;
-        for (name, value) in counters {
-            let sql = "INSERT INTO deployment_counters VALUES ($1, $2) \
-                       ON CONFLICT (name) DO UPDATE SET value = GREATEST(deployment_counters.value, excluded.value)";
-            sqlx::query(sql).persistent(false).bind(name).bind(value).execute(&mut *target).await?;
-        }
-        // A rollback does not undo `setval`, so a sequence is never lowered.
-        for (table, column) in [("logs", "number"), ("audit_log", "id")] {
-            let sequence = format!("pg_get_serial_sequence('{table}', '{column}')");
-            let sql = format!("SELECT setval({sequence}, GREATEST(MAX({column}), nextval({sequence}))) FROM {table}");
-            target.execute(AssertSqlSafe(sql)).await?;
-        }
-        Ok(())
+        raise_counters(&mut self.source, target).await?;
+        raise_sequences(target).await
     }
 }
 
+/// Deletes all data in the target, except for the secret that ties it to its cluster.
+async fn clear_tables(target: &mut PgConnection) -> Result<(), sqlx::Error> {
+    // The old content's retention must not expire the new content, and work tables must not keep its messages.
+    target.execute("SELECT archive_discard_rewrite(); DELETE FROM archive_cutoffs").await?;
+    let mut tables = [COPIED_TABLES, DERIVED_TABLES].concat();
+    tables.retain(|table| *table != "deployment_secrets");
+    let truncate = format!("TRUNCATE archive_cutoffs, inbox_values, message_claims, {}", tables.join(", "));
+    target.execute(AssertSqlSafe(truncate)).await?;
+    sqlx::query("DELETE FROM deployment_secrets WHERE name <> $1")
+        .persistent(false)
+        .bind(CLUSTER_SECRET_NAME)
+        .execute(&mut *target)
+        .await?;
+    Ok(())
+}
+
+/// Raises the target's counters to the source's values. They never fall: for example, temporary rooms record the
+/// generation of the Raft group that they were created in, so the new cluster must continue with a higher one.
+async fn raise_counters(source: &mut SqliteConnection, target: &mut PgConnection) -> Result<(), sqlx::Error> {
+    let counters: Vec<(String, i64)> =
+        sqlx::query_as("SELECT name, value FROM deployment_counters").fetch_all(source).await?;
+    for (name, value) in counters {
+        let sql = "INSERT INTO deployment_counters VALUES ($1, $2) \
+                       ON CONFLICT (name) DO UPDATE SET value = GREATEST(deployment_counters.value, excluded.value)";
+        sqlx::query(sql).persistent(false).bind(name).bind(value).execute(&mut *target).await?;
+    }
+    Ok(())
+}
+
+/// Moves the target's sequences past the copied rows. A rollback does not undo `setval`, so a sequence is never
+/// lowered.
+async fn raise_sequences(target: &mut PgConnection) -> Result<(), sqlx::Error> {
+    for (table, column) in [("logs", "number"), ("audit_log", "id")] {
+        let sequence = format!("pg_get_serial_sequence('{table}', '{column}')");
+        let sql = format!("SELECT setval({sequence}, GREATEST(MAX({column}), nextval({sequence}))) FROM {table}");
+        target.execute(AssertSqlSafe(sql)).await?;
+    }
+    Ok(())
+}
+
+/// Streams one table to PostgreSQL with `COPY`.
 async fn copy_table(
     source: &mut SqliteConnection,
     target: &mut PgConnection,

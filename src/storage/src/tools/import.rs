@@ -102,18 +102,26 @@ static IDEMPOTENT_STATEMENTS: LazyLock<[BulkStatement; STATEMENT_COUNT]> =
     LazyLock::new(|| statements("ON CONFLICT DO NOTHING"));
 static STRICT_STATEMENTS: LazyLock<[BulkStatement; STATEMENT_COUNT]> = LazyLock::new(|| statements(""));
 
-/// `on_duplicate` is the conflict clause for the tables in which two rows with one key can hold different data.
+/// A statement whose input rows have the column `account`, followed by `columns`.
+fn bulk(columns: &[(&str, ColumnType)], sql: &str) -> BulkStatement {
+    let mut all_columns = vec![("account", ColumnType::Text)];
+    all_columns.extend_from_slice(columns);
+    BulkStatement::new(&all_columns, sql)
+}
+
+/// A statement that inserts its input rows into `table`.
+fn insert(table: &str, columns: &[(&str, ColumnType)], on_conflict: &str) -> BulkStatement {
+    let names = String::from_iter(columns.iter().map(|(name, _)| format!(", {name}")));
+    let sql =
+        format!("INSERT INTO {table} (account{names}) SELECT * FROM rows WHERE account IS NOT NULL {on_conflict}");
+    bulk(columns, &sql)
+}
+
+/// The SQL of each [`Statement`], in the order of its variants. `on_duplicate` is the conflict clause for the tables in
+/// which two rows with one key can hold different data.
 fn statements(on_duplicate: &str) -> [BulkStatement; STATEMENT_COUNT] {
     use ColumnType::{Boolean, Integer, OptionalBytes as Bytes, OptionalText, Text};
-    let bulk =
-        |columns: &[(&str, ColumnType)], sql: &str| BulkStatement::new(&[&[("account", Text)], columns].concat(), sql);
-    let insert = |table: &str, columns: &[(&str, ColumnType)], on_conflict: &str| {
-        let names = String::from_iter(columns.iter().flat_map(|(name, _)| [", ", name]));
-        bulk(
-            columns,
-            &format!("INSERT INTO {table} (account{names}) SELECT * FROM rows WHERE account IS NOT NULL {on_conflict}"),
-        )
-    };
+    let fail_on_conflict = "";
     let ignore_conflicts = "ON CONFLICT DO NOTHING";
     let keys = [
         ("hash", Text),
@@ -139,14 +147,15 @@ fn statements(on_duplicate: &str) -> [BulkStatement; STATEMENT_COUNT] {
         insert(
             "accounts",
             &[("domain", Text), ("created_at", Integer), ("roster_version", Integer), ("generation", Integer)],
-            "",
+            fail_on_conflict,
         ),
-        insert("logs", &[], ""),
+        insert("logs", &[], fail_on_conflict),
         insert(
             "account_ids",
             &[("name", Text), ("id", Text)],
             "ON CONFLICT (id) DO UPDATE SET account = excluded.account",
         ),
+        // An id is free if no account has it, and it is not the name of an account without an id of its own.
         bulk(
             &[("new_id", Text)],
             "UPDATE account_ids SET id = new_id FROM rows WHERE account_ids.account = rows.account \
@@ -170,6 +179,137 @@ fn statements(on_duplicate: &str) -> [BulkStatement; STATEMENT_COUNT] {
             on_duplicate,
         ),
     ]
+}
+
+/// The fields of a row that need encoding. They are prepared first, because the statements' values borrow them.
+#[derive(Default)]
+struct EncodedFields {
+    /// A roster item's groups, as JSON.
+    groups: String,
+    /// The alternative keys of each verifier.
+    alternative_keys: Vec<Option<Vec<u8>>>,
+}
+
+impl EncodedFields {
+    fn of(row: &Row) -> Self {
+        let mut encoded = Self::default();
+        match row {
+            Row::Change(Change::RosterPut { item, .. }) => encoded.groups = serde_json::json!(item.groups).to_string(),
+            Row::Credentials(credentials) => {
+                for verifier in credentials.verifiers.values() {
+                    encoded.alternative_keys.push(encode_keys(&verifier.alternatives));
+                }
+            }
+            _ => {}
+        }
+        encoded
+    }
+}
+
+/// Collects the input rows of the statements for one batch.
+struct Inputs<'a> {
+    /// For each [`Statement`], the values of its rows, one row after the other.
+    values: [Vec<Value<'a>>; STATEMENT_COUNT],
+    /// The import's name.
+    source: &'a str,
+    roster_version: u64,
+}
+
+impl<'a> Inputs<'a> {
+    /// Adds an input row to a statement. `columns` are its values after `account`.
+    fn push(&mut self, statement: Statement, account: &'a BareJid, columns: &[Value<'a>]) {
+        let values = &mut self.values[statement as usize];
+        values.push(Value::Jid(account));
+        values.extend_from_slice(columns);
+    }
+
+    /// Adds the input rows for one piece of imported data.
+    fn add_row(&mut self, account: &'a BareJid, row: &'a Row, encoded: &'a EncodedFields) -> Result<(), DatabaseFault> {
+        match row {
+            Row::Account { created, replaces } => {
+                if *replaces {
+                    self.push(Statement::Delete, account, &[]);
+                }
+                self.add_account(account, *created)?;
+            }
+            Row::Id(id) => self.push(Statement::Id, account, &[Value::Jid(account), Value::Text(id.as_str())]),
+            Row::ExportedId(id) => self.push(Statement::ExportedId, account, &[Value::Text(id.as_str())]),
+            Row::Created(at) => self.push(Statement::CreatedAt, account, &[Value::from_u64(at.0)]),
+            Row::Credentials(credentials) => self.add_verifiers(account, credentials, encoded),
+            Row::Locked => self.push(Statement::Lock, account, &[]),
+            Row::Role(role, scope) => self.push(Statement::Role, account, &[Value::Text(role), Value::Text(scope)]),
+            Row::Properties(json) => self.push(Statement::Properties, account, &[Value::Text(json)]),
+            Row::Seen(at) => {
+                let unknown_client = Value::Text("");
+                let columns = [Value::Text(account.domain()), Value::from_u64(at.0), unknown_client];
+                self.push(Statement::LastSeen, account, &columns);
+            }
+            Row::Change(change) => self.add_change(account, change, encoded)?,
+        }
+        Ok(())
+    }
+
+    /// Adds an account, its message store, and the value that marks its import as unfinished.
+    fn add_account(&mut self, account: &'a BareJid, created: Timestamp) -> Result<(), DatabaseFault> {
+        // No login to an earlier account of this name has that generation.
+        let generation = random_step(VERSION_STEP_MAX)?;
+        let roster_version = Value::from_u64(self.roster_version);
+        let columns = [Value::Text(account.domain()), Value::from_u64(created.0), roster_version, generation];
+        self.push(Statement::Account, account, &columns);
+        self.push(Statement::MessageStore, account, &[]);
+        let unfinished_mark = [Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes())];
+        self.push(Statement::Value, account, &unfinished_mark);
+        Ok(())
+    }
+
+    fn add_verifiers(&mut self, account: &'a BareJid, credentials: &'a Credentials, encoded: &'a EncodedFields) {
+        for ((hash, verifier), alternative_keys) in credentials.verifiers.iter().zip(&encoded.alternative_keys) {
+            let columns = [
+                Value::Text(hash_name(*hash)),
+                Value::Bytes(&verifier.salt),
+                Value::Integer(verifier.iterations.into()),
+                Value::Bytes(verifier.stored_key.expose()),
+                Value::Bytes(verifier.server_key.expose()),
+                Value::OptionalBytes(alternative_keys.as_deref()),
+            ];
+            self.push(Statement::Verifier, account, &columns);
+        }
+    }
+
+    fn add_change(
+        &mut self,
+        account: &'a BareJid,
+        change: &'a Change,
+        encoded: &'a EncodedFields,
+    ) -> Result<(), DatabaseFault> {
+        match change {
+            Change::RosterPut { item, .. } => {
+                let columns = [
+                    Value::Jid(&item.contact),
+                    Value::OptionalText(item.name.as_deref()),
+                    Value::Text(&encoded.groups),
+                    Value::Text(subscription_name(item.subscription)),
+                    Value::Boolean(item.pending_out),
+                    Value::OptionalBytes(item.pending_in.as_deref()),
+                    Value::Boolean(item.approved),
+                    Value::Boolean(item.listed),
+                ];
+                self.push(Statement::Contact, account, &columns);
+            }
+            Change::DataPut { key, value } => {
+                self.push(Statement::Value, account, &[Value::Text(key), Value::Bytes(value)])
+            }
+            Change::ItemPut { collection, key, position, value } => {
+                let columns =
+                    [Value::Text(collection), Value::Text(key), Value::from_u64(*position), Value::Bytes(value)];
+                self.push(Statement::Item, account, &columns);
+            }
+            // `Writer::insert_messages` stores the messages.
+            Change::Log(_) => {}
+            _ => return Err(DatabaseFault::Broken("an import can only add data".into())),
+        }
+        Ok(())
+    }
 }
 
 /// Writes an import's rows over a dedicated database connection.
@@ -224,106 +364,30 @@ impl Writer {
         }
     }
 
+    /// Writes the rows in the open transaction.
     async fn insert(&mut self, rows: &[(BareJid, Row)], is_distributed: bool) -> Result<(), DatabaseFault> {
-        // Encode the roster groups and keys first, because the values below borrow them.
-        let encode = |(_, row): &(BareJid, Row)| match row {
-            Row::Change(Change::RosterPut { item, .. }) => (serde_json::json!(item.groups).to_string(), Vec::new()),
-            Row::Credentials(it) => {
-                (String::new(), it.verifiers.values().map(|it| encode_keys(&it.alternatives)).collect())
-            }
-            _ => (String::new(), Vec::new()),
-        };
-        let encoded: Vec<(String, Vec<Option<Vec<u8>>>)> = rows.iter().map(encode).collect();
-        let mut values: [Vec<Value<'_>>; STATEMENT_COUNT] = Default::default();
+        let encoded_rows = Vec::from_iter(rows.iter().map(|(_, row)| EncodedFields::of(row)));
+        let mut inputs =
+            Inputs { values: Default::default(), source: &self.source, roster_version: self.roster_version };
         let mut messages: Vec<(&BareJid, &MessageEntry)> = Vec::new();
-        for ((account, row), (groups, alternatives)) in rows.iter().zip(&encoded) {
-            let domain = Value::Text(account.domain());
-            macro_rules! add_row {
-                ($statement:ident $(, $value:expr)*) => {
-                    values[Statement::$statement as usize].extend([Value::Jid(account) $(, $value)*])
-                };
-            }
+        let mut replaced = Vec::new();
+        for ((account, row), encoded) in rows.iter().zip(&encoded_rows) {
+            inputs.add_row(account, row, encoded)?;
             match row {
-                Row::Account { created, replaces } => {
-                    if *replaces {
-                        add_row!(Delete);
-                    }
-                    // No login to an earlier account of this name has that generation.
-                    let generation = random_step(VERSION_STEP_MAX)?;
-                    add_row!(
-                        Account,
-                        domain,
-                        Value::from_u64(created.0),
-                        Value::from_u64(self.roster_version),
-                        generation
-                    );
-                    add_row!(MessageStore);
-                    add_row!(Value, Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes()));
-                }
-                Row::Id(id) => add_row!(Id, Value::Jid(account), Value::Text(id.as_str())),
-                Row::ExportedId(id) => add_row!(ExportedId, Value::Text(id.as_str())),
-                Row::Created(at) => add_row!(CreatedAt, Value::from_u64(at.0)),
-                Row::Credentials(credentials) => {
-                    for ((hash, it), alternatives) in credentials.verifiers.iter().zip(alternatives) {
-                        let [stored, server] = [&it.stored_key, &it.server_key].map(|key| Value::Bytes(key.expose()));
-                        let iterations = Value::Integer(it.iterations.into());
-                        let alternatives = Value::OptionalBytes(alternatives.as_deref());
-                        add_row!(
-                            Verifier,
-                            Value::Text(hash_name(*hash)),
-                            Value::Bytes(&it.salt),
-                            iterations,
-                            stored,
-                            server,
-                            alternatives
-                        );
-                    }
-                }
-                Row::Locked => add_row!(Lock),
-                Row::Role(role, scope) => add_row!(Role, Value::Text(role), Value::Text(scope)),
-                Row::Properties(json) => add_row!(Properties, Value::Text(json)),
-                Row::Seen(at) => add_row!(LastSeen, domain, Value::from_u64(at.0), Value::Text("")),
-                Row::Change(Change::RosterPut { item, .. }) => {
-                    let [pending_out, approved, listed] =
-                        [item.pending_out, item.approved, item.listed].map(Value::Boolean);
-                    let name = Value::OptionalText(item.name.as_deref());
-                    let request = Value::OptionalBytes(item.pending_in.as_deref());
-                    let subscription = Value::Text(subscription_name(item.subscription));
-                    add_row!(
-                        Contact,
-                        Value::Jid(&item.contact),
-                        name,
-                        Value::Text(groups),
-                        subscription,
-                        pending_out,
-                        request,
-                        approved,
-                        listed
-                    );
-                }
-                Row::Change(Change::DataPut { key, value }) => add_row!(Value, Value::Text(key), Value::Bytes(value)),
-                Row::Change(Change::ItemPut { collection, key, position, value }) => {
-                    add_row!(
-                        Item,
-                        Value::Text(collection),
-                        Value::Text(key),
-                        Value::from_u64(*position),
-                        Value::Bytes(value)
-                    );
-                }
                 Row::Change(Change::Log(entry)) => messages.push((account, entry)),
-                Row::Change(_) => return Err(DatabaseFault::Broken("an import can only add data".into())),
+                Row::Account { replaces: true, .. } => replaced.push(account),
+                _ => {}
             }
         }
-        let replaced = Vec::from_iter(
-            rows.iter()
-                .filter(|(_, row)| matches!(row, Row::Account { replaces: true, .. }))
-                .map(|(account, _)| account),
-        );
-        let old_stores = Locations::find(&mut self.connection, if is_distributed { &replaced } else { &[] }).await?;
+
+        // On Citus, a replaced account's message store must be located before the account is deleted.
+        let replaced_on_workers: &[&BareJid] = if is_distributed { &replaced } else { &[] };
+        let old_stores = Locations::find(&mut self.connection, replaced_on_workers).await?;
         let statements = if self.ignores_duplicates { &IDEMPOTENT_STATEMENTS } else { &STRICT_STATEMENTS };
-        for (statement, values) in statements.iter().zip(&values).filter(|(_, values)| !values.is_empty()) {
-            self.connection.execute_bulk(statement, values).await?;
+        for (statement, values) in statements.iter().zip(&inputs.values) {
+            if !values.is_empty() {
+                self.connection.execute_bulk(statement, values).await?;
+            }
         }
         self.insert_messages(&messages, is_distributed).await?;
         let owners = Vec::from_iter(messages.iter().map(|(account, _)| *account));

@@ -66,6 +66,7 @@ async fn version_line(connection: &mut PgConnection) -> Result<StatusLine, Datab
     Ok(StatusLine::new("database", connection.fetch_one(sql).await?.try_get::<String, _>(0)?))
 }
 
+/// Describes the archive's layout and each Citus worker.
 async fn citus_lines(connection: &mut PgConnection) -> Result<Vec<StatusLine>, DatabaseFault> {
     let mut layouts = Vec::new();
     for table in layout::TABLES.into_iter().chain(layout::CLAIMED_TABLES) {
@@ -73,7 +74,7 @@ async fn citus_lines(connection: &mut PgConnection) -> Result<Vec<StatusLine>, D
     }
     // If all tables have the same layout, one element remains.
     layouts.dedup();
-    let mut lines = vec![match layouts[..] {
+    let archive_line = match layouts[..] {
         [Layout::Local] if layout::has_claims(connection).await? => StatusLine::problem(
             "archive",
             "still has the layout for Citus. Stop the routers, and run `SELECT archive_undistribute()`",
@@ -84,7 +85,8 @@ async fn citus_lines(connection: &mut PgConnection) -> Result<Vec<StatusLine>, D
             "archive",
             "partly distributed. Let `vesta database distribute` finish, or run it again",
         ),
-    }];
+    };
+    let mut lines = vec![archive_line];
     if layout::has_extension(connection).await? {
         lines.extend(Worker::list(connection).await?.into_iter().map(worker_line));
     }

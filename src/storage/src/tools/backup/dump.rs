@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use futures_util::TryStreamExt;
+use futures_util::stream::TryChunksError;
 use sqlx::postgres::PgRow;
 use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, PgConnection, Row, SqliteConnection};
@@ -59,10 +60,7 @@ fn quote(name: &str) -> String {
 
 /// Creates the schema of `version` in `to`, and fills it. Returns the source's tables that this schema does not have.
 pub(super) async fn copy_tables(source: &mut PgConnection, version: i64, to: &Path) -> sqlx::Result<Vec<String>> {
-    // PostgreSQL has enforced the foreign keys. The caller syncs the file when it is complete.
-    let options = SqliteConnectOptions::new().filename(to).create_if_missing(true).foreign_keys(false);
-    let mut target = options.pragma("synchronous", "OFF").pragma("cache_size", "-32768").connect().await?;
-    SQLITE_MIGRATIONS.run_direct(Some(version), &mut target, false).await?;
+    let mut target = create_target(to, version).await?;
     let sql = "SELECT name FROM pragma_table_list WHERE type = 'table' AND name NOT LIKE 'sqlite%'";
     let tables: Vec<String> = sqlx::query_scalar(sql).fetch_all(&mut target).await?;
     target.execute("BEGIN").await?;
@@ -76,13 +74,26 @@ pub(super) async fn copy_tables(source: &mut PgConnection, version: i64, to: &Pa
         merge_worker_tables(source, &mut target).await?;
     }
     // On Citus, the workers' messages can be newer than their index, so the restored database must index them again.
-    if tables.iter().any(|table| table == "message_holders")
-        && Layout::read(source, layout::MESSAGES).await? != Layout::Local
-    {
+    let has_holders_index = tables.iter().any(|table| table == "message_holders");
+    if has_holders_index && Layout::read(source, layout::MESSAGES).await? != Layout::Local {
         target.execute(RESTART_BACKFILL).await?;
     }
     target.execute("COMMIT").await?;
     target.close().await?;
+    find_foreign_tables(source, tables).await
+}
+
+/// Creates an SQLite file with the schema of `version`.
+async fn create_target(path: &Path, version: i64) -> sqlx::Result<SqliteConnection> {
+    // PostgreSQL has enforced the foreign keys. The caller syncs the file when it is complete.
+    let options = SqliteConnectOptions::new().filename(path).create_if_missing(true).foreign_keys(false);
+    let mut target = options.pragma("synchronous", "OFF").pragma("cache_size", "-32768").connect().await?;
+    SQLITE_MIGRATIONS.run_direct(Some(version), &mut target, false).await?;
+    Ok(target)
+}
+
+/// The tables in Vesta's PostgreSQL schema that are neither among `tables` nor one of Vesta's PostgreSQL-only tables.
+async fn find_foreign_tables(source: &mut PgConnection, tables: Vec<String>) -> sqlx::Result<Vec<String>> {
     let sql = "SELECT relname::text FROM pg_class WHERE relkind IN ('r', 'p') AND NOT relispartition AND relname::text <> ALL($1) \
                AND relname NOT IN ('archive_cutoffs', 'archive_maintenance', 'inbox_values', 'message_claims') \
                AND obj_description(oid, 'pg_class') IS DISTINCT FROM 'vesta: work table' \
@@ -124,6 +135,7 @@ async fn copy_table(source: &mut PgConnection, target: &mut SqliteConnection, ta
     }
 }
 
+/// Copies the rows of a table that satisfy an SQL condition.
 async fn copy_rows(
     source: &mut PgConnection,
     target: &mut SqliteConnection,
@@ -139,12 +151,13 @@ async fn copy_rows(
     let sql = format!("SELECT {expressions} FROM {table} WHERE {condition}");
     let rows = sqlx::query(AssertSqlSafe(sql)).persistent(false).fetch(source);
     let mut batches = rows.try_chunks(ROWS_PER_INSERT);
-    while let Some(batch) = batches.try_next().await.map_err(|error| error.1)? {
+    while let Some(batch) = batches.try_next().await.map_err(|TryChunksError(_rows, error)| error)? {
         insert(target, table, &columns, &batch).await?;
     }
     Ok(())
 }
 
+/// Inserts PostgreSQL's rows into SQLite with one statement.
 async fn insert(target: &mut SqliteConnection, table: &str, columns: &[Column], rows: &[PgRow]) -> sqlx::Result<()> {
     let names = Vec::from_iter(columns.iter().map(|column| column.quoted_name.as_str())).join(", ");
     let placeholders = format!("({})", vec!["?"; columns.len()].join(", "));

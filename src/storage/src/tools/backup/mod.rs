@@ -68,6 +68,8 @@ impl SqlStore {
     /// The time that [`PostgresDatabase::record_backup`] has stored.
     pub async fn last_backup(&self) -> std::result::Result<Option<Timestamp>, StoreError> {
         let value = self.find_deployment_secret(LAST_BACKUP_KEY).await?;
-        Ok(value.and_then(|bytes| bytes.try_into().ok()).map(|bytes| Timestamp(u64::from_be_bytes(bytes))))
+        let Some(bytes) = value else { return Ok(None) };
+        let Ok(bytes) = bytes.try_into() else { return Ok(None) };
+        Ok(Some(Timestamp(u64::from_be_bytes(bytes))))
     }
 }

@@ -70,16 +70,11 @@ impl SqliteFile {
     /// Moves the write-ahead log into the file, so that the file alone holds all data. Fails if another process has the
     /// file open. A corrupt file is left as it is.
     pub async fn merge_write_ahead_log(path: &Path) -> Result<()> {
-        /// SQLITE_CORRUPT and SQLITE_NOTADB.
-        const CORRUPTION_CODES: [&str; 2] = ["11", "26"];
         let options = SqliteConnectOptions::new().filename(path).pragma("journal_mode", "DELETE");
         match options.connect().await {
-            Err(sqlx::Error::Database(error))
-                if error.code().is_some_and(|code| CORRUPTION_CODES.contains(&&*code)) =>
-            {
-                Ok(())
-            }
-            connection => Ok(connection?.close().await?),
+            Ok(connection) => Ok(connection.close().await?),
+            Err(error) if is_corruption(&error) => Ok(()),
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -87,4 +82,13 @@ impl SqliteFile {
     pub async fn close(self) -> Result<()> {
         Ok(self.0.close().await?)
     }
+}
+
+/// Whether SQLite reports that a file is corrupt, or is not a database.
+fn is_corruption(error: &sqlx::Error) -> bool {
+    const SQLITE_CORRUPT: &str = "11";
+    const SQLITE_NOTADB: &str = "26";
+    let sqlx::Error::Database(error) = error else { return false };
+    let code = error.code();
+    matches!(code.as_deref(), Some(SQLITE_CORRUPT | SQLITE_NOTADB))
 }

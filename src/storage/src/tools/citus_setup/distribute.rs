@@ -81,6 +81,7 @@ async fn remaining_tables(connection: &mut PgConnection) -> Result<Vec<&'static 
     Ok(remaining)
 }
 
+/// Runs the steps of a distribution while it holds the schema's lock.
 struct Distributor<'a> {
     editor: SchemaEditor,
     options: DistributeOptions,
@@ -109,6 +110,7 @@ impl Distributor<'_> {
         Ok(shards)
     }
 
+    /// The number of shards: that of an earlier run, the requested one, or the default.
     async fn shard_count(&mut self) -> Result<u32> {
         match (Layout::read(&mut self.editor.connection, MESSAGES).await?, self.options.shards) {
             (Layout::Distributed { shards }, Some(wanted)) if wanted != shards => {
@@ -122,6 +124,7 @@ impl Distributor<'_> {
         }
     }
 
+    /// Copies the remaining tables to the workers. Blocks writes only if that is requested, brief or harmless.
     async fn copy(&mut self, shards: u32) -> Result<()> {
         let tables = remaining_tables(&mut self.editor.connection).await?;
         if tables.is_empty() {
@@ -177,6 +180,7 @@ impl Distributor<'_> {
         Ok(())
     }
 
+    /// Deletes the rows that the distributed tables have left on the coordinator.
     async fn free_local_copies(&mut self) -> Result<()> {
         let purpose = "deleting the coordinator's copy";
         for table in TABLES {

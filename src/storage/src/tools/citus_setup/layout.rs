@@ -27,6 +27,7 @@ impl Layout {
         if !has_extension(connection).await? {
             return Ok(Self::Local);
         }
+        // Citus's `partmethod` is `n` for a table without a distribution column, and `h` for distribution by hash.
         let sql = format!(
             "SELECT partmethod = 'n' AND colocationid = 0 AS is_registered, \
                  (partmethod = 'h' AND column_to_column_name(logicalrelid, partkey) = 'owner' AND colocationid = \
@@ -71,6 +72,7 @@ pub(crate) async fn placements(connection: &mut PgConnection) -> sqlx::Result<Op
     connection.fetch_one(AssertSqlSafe(sql)).await?.try_get(0)
 }
 
+/// Evaluates an SQL condition.
 pub(crate) async fn is_true(connection: &mut PgConnection, condition: &str) -> sqlx::Result<bool> {
     connection.fetch_one(AssertSqlSafe(format!("SELECT {condition}"))).await?.try_get(0)
 }

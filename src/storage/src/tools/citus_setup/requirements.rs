@@ -47,6 +47,7 @@ impl SqlStore {
     }
 }
 
+/// Checks that the connection leads to a Citus coordinator.
 pub(super) async fn check_coordinator(connection: &mut PgConnection) -> Result<(), DistributeError> {
     if !has_extension(connection).await? {
         return Err(DistributeError::NoExtension);
@@ -57,6 +58,7 @@ pub(super) async fn check_coordinator(connection: &mut PgConnection) -> Result<(
     Ok(())
 }
 
+/// Checks that the connection's role has the rights of the tables' owner.
 pub(super) async fn check_role(connection: &mut PgConnection) -> Result<(), DistributeError> {
     let sql = "SELECT relowner::regrole::text FROM pg_class \
                WHERE oid = to_regclass('log_entries') AND NOT pg_has_role(relowner, 'USAGE')";
@@ -99,6 +101,7 @@ pub(super) async fn check_routers(connection: &mut PgConnection) -> Result<bool,
     Err(DistributeError::OlderRouters)
 }
 
+/// Checks that Citus can copy the archive while routers write.
 pub(super) async fn check_online_copy(connection: &mut PgConnection) -> Result<(), DistributeError> {
     for (condition, remedy) in ONLINE_REQUIREMENTS {
         if !is_true(connection, condition).await? {
