@@ -48,8 +48,10 @@ impl<'a> Batch<'a> {
         connection: &mut Connection,
     ) -> Result<Vec<(&'a BareJid, &'a Operation)>, DatabaseFault> {
         let mut plan = Plan::default();
-        for (index, write) in self.writes.iter().enumerate().filter(|(index, _)| self.outcomes[*index].is_ok()) {
-            plan.add(index, &write.account, &write.operation);
+        for (index, write) in self.writes.iter().enumerate() {
+            if self.outcomes[index].is_ok() {
+                plan.add(index, &write.account, &write.operation);
+            }
         }
         for round in plan.rounds {
             self.change_accounts(connection, &round.operations).await?;
@@ -57,14 +59,30 @@ impl<'a> Batch<'a> {
                 self.refuse_missing_accounts(connection, &round.changes).await?;
             }
             self.change_data(connection, &round.changes).await?;
-            let reads = Vec::from_iter(round.reads.iter().map(|step| (step.account, step.action)));
-            let states = state::load(connection, &reads, self.distributed.map(|it| (it.workers, it.locations))).await?;
-            for (step, state) in round.reads.iter().zip(states) {
-                self.outcomes[step.write] = Ok(OperationOutput::MessageStoreState(state));
+            self.read_message_store_states(connection, &round.reads).await?;
+        }
+        let mut applied = Vec::new();
+        for (write, outcome) in self.writes.iter().zip(&self.outcomes) {
+            if outcome.is_ok() {
+                applied.push((&write.account, &write.operation));
             }
         }
-        let applied = self.writes.iter().zip(&self.outcomes).filter(|(_, outcome)| outcome.is_ok());
-        Ok(applied.map(|(write, _)| (&write.account, &write.operation)).collect())
+        Ok(applied)
+    }
+
+    /// Runs a round's reads, and makes each state the outcome of its write.
+    async fn read_message_store_states(
+        &mut self,
+        connection: &mut Connection,
+        steps: &[Step<'a, u32>],
+    ) -> Result<(), DatabaseFault> {
+        let reads = Vec::from_iter(steps.iter().map(|step| (step.account, step.action)));
+        let on_workers = self.distributed.map(|it| (it.workers, it.locations));
+        let states = state::load(connection, &reads, on_workers).await?;
+        for (step, state) in steps.iter().zip(states) {
+            self.outcomes[step.write] = Ok(OperationOutput::MessageStoreState(state));
+        }
+        Ok(())
     }
 
     /// Runs a round's operations on accounts, and records whether each had an effect. Most share their statements.
@@ -74,56 +92,20 @@ impl<'a> Batch<'a> {
         connection: &mut Connection,
         steps: &[Step<'a, &'a Operation>],
     ) -> Result<(), DatabaseFault> {
+        let workers = self.distributed.map(|it| it.workers);
         let mut changes = AccountChanges::default();
         let mut changed_singly = Vec::new();
         for &Step { account, action, .. } in steps {
             if action.changes_owner() {
                 self.holders.forget(account.as_str());
             }
-            match action {
-                Operation::Create { credentials, id, now } => {
-                    changes.created.push(NewAccount {
-                        account,
-                        credentials: Some(credentials),
-                        id: id.as_ref(),
-                        now: *now,
-                    });
-                }
-                Operation::Replace { now, .. } => {
-                    changes.removed.push(account);
-                    changes.created.push(NewAccount { account, credentials: None, id: None, now: *now });
-                }
-                Operation::SetCredentials(credentials) => changes.credentials.push((account, credentials)),
-                Operation::Remove => changes.removed.push(account),
-                Operation::BeginRemoval => {
-                    changes.removed.push(account);
-                    changes.begun_removals.push(account);
-                }
-                Operation::FinishRemoval => changes.finished_removals.push(account),
-                Operation::IncrementGeneration(change) => {
-                    let exists = accounts::increment_generation(connection, account, change).await?;
-                    if exists {
-                        changed_singly.push(account.to_string());
-                    }
-                    changes.credentials.extend(change.credentials.as_ref().map(|it| (account, it)));
-                }
-                Operation::MoveMessages { new, .. } => {
-                    let workers = self.distributed.map(|it| it.workers);
-                    let has_moved = accounts::move_messages(connection, account, new, workers).await?;
-                    if has_moved {
-                        changed_singly.push(account.to_string());
-                    }
-                }
-                Operation::BeginRename { new, now, .. } => {
-                    let has_moved = accounts::move_account(connection, account, new, *now).await?;
-                    if has_moved {
-                        changed_singly.push(account.to_string());
-                    }
-                }
-                Operation::Change(_) | Operation::ReadMessageStoreState(_) => {}
+            let has_effect = run_single_operation(connection, account, action, workers).await?;
+            if has_effect {
+                changed_singly.push(account.to_string());
             }
+            add_shared_changes(&mut changes, account, action);
         }
-        let mut changed = changes.write(connection, self.distributed.map(|it| it.workers)).await?;
+        let mut changed = changes.write(connection, workers).await?;
         changed.extend(changed_singly);
         for step in steps {
             self.outcomes[step.write] = Ok(OperationOutput::Done(changed.contains(step.account.as_str())));
@@ -131,6 +113,7 @@ impl<'a> Batch<'a> {
         Ok(())
     }
 
+    /// Refuses the writes that would insert rows for an account that does not exist.
     async fn refuse_missing_accounts(
         &mut self,
         connection: &mut Connection,
@@ -159,8 +142,8 @@ impl<'a> Batch<'a> {
         let mut updates = MessageUpdates::default();
         let mut data = DataChanges::default();
         for &Step { write, account, action } in steps.iter().filter(|step| self.outcomes[step.write] == ACCEPTED) {
-            let is_left_to_lane = self.distributed.is_some_and(|it| Home::of(action, it.allows_claims) == Home::Worker)
-                && !self.writes[write].operation.changes_owner();
+            let is_on_worker = self.distributed.is_some_and(|it| Home::of(action, it.allows_claims) == Home::Worker);
+            let is_left_to_lane = is_on_worker && !self.writes[write].operation.changes_owner();
             if is_left_to_lane {
                 continue;
             }
@@ -185,5 +168,50 @@ impl<'a> Batch<'a> {
         entries.flush(connection, self.holders).await?;
         updates.write(connection).await?;
         data.write(connection).await
+    }
+}
+
+/// Runs an operation that needs statements of its own, and returns whether it had an effect. Returns `false` for all
+/// other operations.
+async fn run_single_operation(
+    connection: &mut Connection,
+    account: &BareJid,
+    operation: &Operation,
+    workers: Option<WorkerReader<'_>>,
+) -> Result<bool, DatabaseFault> {
+    match operation {
+        Operation::IncrementGeneration(change) => accounts::increment_generation(connection, account, change).await,
+        Operation::MoveMessages { new, .. } => accounts::move_messages(connection, account, new, workers).await,
+        Operation::BeginRename { new, now, .. } => accounts::move_account(connection, account, new, *now).await,
+        _ => Ok(false),
+    }
+}
+
+/// Adds the part of an operation that shares its statements with other accounts.
+fn add_shared_changes<'a>(changes: &mut AccountChanges<'a>, account: &'a BareJid, operation: &'a Operation) {
+    match operation {
+        Operation::Create { credentials, id, now } => {
+            changes.created.push(NewAccount { account, credentials: Some(credentials), id: id.as_ref(), now: *now });
+        }
+        Operation::Replace { now, .. } => {
+            changes.removed.push(account);
+            changes.created.push(NewAccount { account, credentials: None, id: None, now: *now });
+        }
+        Operation::SetCredentials(credentials) => changes.credentials.push((account, credentials)),
+        Operation::Remove => changes.removed.push(account),
+        Operation::BeginRemoval => {
+            changes.removed.push(account);
+            changes.begun_removals.push(account);
+        }
+        Operation::FinishRemoval => changes.finished_removals.push(account),
+        Operation::IncrementGeneration(change) => {
+            if let Some(credentials) = change.credentials.as_ref() {
+                changes.credentials.push((account, credentials));
+            }
+        }
+        Operation::MoveMessages { .. }
+        | Operation::BeginRename { .. }
+        | Operation::Change(_)
+        | Operation::ReadMessageStoreState(_) => {}
     }
 }

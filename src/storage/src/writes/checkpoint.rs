@@ -15,7 +15,8 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
-use crate::database::Database;
+use crate::database::{Connection, Database};
+use crate::fault::DatabaseFault;
 
 /// The number of writes between checkpoints. Under load, this many writes take a few milliseconds. An idle server runs
 /// no checkpoints.
@@ -30,15 +31,7 @@ const CHECKPOINT_PAUSE: Duration = Duration::from_millis(100);
 pub(crate) async fn run(database: Arc<Database>, due: Arc<Notify>, stop: CancellationToken) {
     let mut connection = None;
     while stop.run_until_cancelled(due.notified()).await.is_some() {
-        let open = match connection.take() {
-            Some(open) => Ok(open),
-            None => database.connect().await,
-        };
-        let checkpointed = match open {
-            Ok(mut open) => open.fetch_rows("PRAGMA wal_checkpoint(PASSIVE)", &[]).await.map(|_| open),
-            Err(fault) => Err(fault),
-        };
-        match checkpointed {
+        match checkpoint(&database, connection.take()).await {
             Ok(open) => {
                 connection = Some(open);
                 sync_to_disk(database.clone()).await;
@@ -51,6 +44,16 @@ pub(crate) async fn run(database: Arc<Database>, due: Arc<Notify>, stop: Cancell
     if let Some(connection) = connection {
         connection.close().await;
     }
+}
+
+/// Runs one checkpoint on the idle connection, or on a new one. Returns the connection for the next checkpoint.
+async fn checkpoint(database: &Database, idle: Option<Connection>) -> Result<Connection, DatabaseFault> {
+    let mut connection = match idle {
+        Some(connection) => connection,
+        None => database.connect().await?,
+    };
+    connection.fetch_rows("PRAGMA wal_checkpoint(PASSIVE)", &[]).await?;
+    Ok(connection)
 }
 
 /// Syncs the database file. Restarting the write-ahead log blocks until all copied pages are on disk, so syncing early

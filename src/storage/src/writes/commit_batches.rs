@@ -81,8 +81,8 @@ impl Batches {
             }
         }
         let urgent = batch.iter().filter(|write| !write.is_deferrable).count();
-        self.next_transaction_at =
-            Instant::now() + if urgent < BUSY_BATCH_WRITES_MIN { Duration::ZERO } else { BUSY_COMMIT_INTERVAL };
+        let interval = if urgent < BUSY_BATCH_WRITES_MIN { Duration::ZERO } else { BUSY_COMMIT_INTERVAL };
+        self.next_transaction_at = Instant::now() + interval;
     }
 }
 

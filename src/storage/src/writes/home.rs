@@ -14,14 +14,17 @@ pub(crate) enum Home {
 
 impl Home {
     pub(crate) fn of_key(key: &str) -> Self {
-        match key {
-            _ if key.starts_with(KEY_PREFIX) || key == TIMELINE_KEY => Self::Worker,
-            _ if key.starts_with(READER_KEY_PREFIX) => Self::Both,
-            _ => Self::Coordinator,
+        if key.starts_with(KEY_PREFIX) || key == TIMELINE_KEY {
+            Self::Worker
+        } else if key.starts_with(READER_KEY_PREFIX) {
+            Self::Both
+        } else {
+            Self::Coordinator
         }
     }
 
-    /// Until claims are allowed, routers of an earlier release may read the inbox's values on the coordinator.
+    /// The node that stores a change. Until claims are allowed, the inbox's values stay on the coordinator, because
+    /// routers of an earlier release may read them there.
     pub(super) fn of(change: &Change, allows_claims: bool) -> Self {
         match change {
             Change::Log(_) | Change::LogReplace { .. } | Change::LogWait(_) | Change::LogSettle { .. } => Self::Worker,

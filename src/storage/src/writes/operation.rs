@@ -77,9 +77,13 @@ impl Operation {
 
     /// Whether the operation involves the account's Citus worker. An empty write checks the fence there.
     pub(crate) fn uses_worker(&self) -> bool {
-        self.uses_only_worker(true)
-            || (self.changes_owner() && !matches!(self, Operation::Create { .. }))
-            || self.data_changes().iter().any(|change| Home::of(change, true) != Home::Coordinator)
+        let allows_claims = true;
+        if self.uses_only_worker(allows_claims) {
+            return true;
+        }
+        let changes_existing_owner = self.changes_owner() && !matches!(self, Operation::Create { .. });
+        let is_on_worker = |change: &Change| Home::of(change, allows_claims) != Home::Coordinator;
+        changes_existing_owner || self.data_changes().iter().any(is_on_worker)
     }
 
     /// Whether the operation changes nothing on the Citus coordinator.

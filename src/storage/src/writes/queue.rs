@@ -11,10 +11,10 @@ use vesta_xmpp::BareJid;
 
 use super::operation::{Operation, OperationOutput};
 
-/// The maximum number of queued writes per writer. Further ones fail as `Unavailable` (P7). This covers all clients'
+/// The maximum number of queued writes per writer. Further ones fail as `Unavailable`. This covers all clients'
 /// writes in flight during a database outage of a few seconds.
 const QUEUED_WRITES_MAX: usize = 65_536;
-/// The maximum number of bytes queued across all writers of a store. Further writes fail as `Unavailable` (P7).
+/// The maximum number of bytes queued across all writers of a store. Further writes fail as `Unavailable`.
 pub(crate) const QUEUED_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 /// The result of a write.
@@ -119,7 +119,8 @@ impl WriteQueue {
     /// Queues an operation and waits until it is durable.
     pub(crate) async fn write(&self, fence: Fence, account: &BareJid, operation: Operation) -> WriteOutcome {
         let (task, outcome) = oneshot::channel();
-        self.enqueue(fence, account, operation, ReplyTarget::Task(task), false);
+        let is_deferrable = false;
+        self.enqueue(fence, account, operation, ReplyTarget::Task(task), is_deferrable);
         outcome.await.unwrap_or_else(|_| {
             Err(StoreError::Unavailable("the store was closed before the operation completed".into()))
         })
@@ -127,12 +128,14 @@ impl WriteQueue {
 
     /// Queues an operation. `done` is called when the operation is durable or has failed.
     pub(crate) fn submit(&self, fence: Fence, account: &BareJid, operation: Operation, done: Callback) {
-        self.enqueue(fence, account, operation, ReplyTarget::Callback(Mutex::new(done)), false);
+        let is_deferrable = false;
+        self.enqueue(fence, account, operation, ReplyTarget::Callback(Mutex::new(done)), is_deferrable);
     }
 
     /// Like [`WriteQueue::submit`], for an operation that may wait briefly for others to share its commit.
     pub(crate) fn submit_deferrable(&self, fence: Fence, account: &BareJid, operation: Operation, done: Callback) {
-        self.enqueue(fence, account, operation, ReplyTarget::Callback(Mutex::new(done)), true);
+        let is_deferrable = true;
+        self.enqueue(fence, account, operation, ReplyTarget::Callback(Mutex::new(done)), is_deferrable);
     }
 
     fn enqueue(&self, fence: Fence, account: &BareJid, operation: Operation, target: ReplyTarget, is_deferrable: bool) {

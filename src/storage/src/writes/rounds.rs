@@ -27,6 +27,7 @@ pub(super) struct Round<'a> {
     pub(super) reads: Vec<Step<'a, u32>>,
 }
 
+/// The kinds of statements, in the order in which a round runs them.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
     #[default]
@@ -34,9 +35,13 @@ enum Phase {
     Operation,
     /// Values, rosters and collections, which are independent of messages.
     Data,
+    /// New messages.
     Append,
+    /// Changes to stored messages.
     Update,
+    /// Deliveries of offline messages.
     Settle,
+    /// Reads of message store states.
     Read,
 }
 
@@ -73,6 +78,7 @@ impl<'a> Plan<'a> {
                 self.advance(account, Phase::Read).reads.push(Step { write, account, action: *recent });
             }
             _ => {
+                // A rename must follow the earlier steps of both names, and precede their later ones.
                 self.align(account, owner);
                 self.advance(account, Phase::Operation).operations.push(Step { write, account, action: operation });
                 self.align(account, owner);

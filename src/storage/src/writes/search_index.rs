@@ -14,6 +14,7 @@ use crate::statements::message_store::peer;
 const WORDS_PER_MESSAGE_MAX: usize = 2_000;
 const WORD_CHARS_MAX: usize = 40;
 
+/// Inserts new entries. `$1` is a JSON array of [`index_entry`] values.
 const INSERT_POSTGRES: &str = "INSERT INTO search_entries (owner, id, words, domain_key) \
     SELECT l.number, (e ->> 1)::bigint, array_to_tsvector(string_to_array(e ->> 2, ' ')), (e ->> 3)::integer \
     FROM json_array_elements($1::json) e, LATERAL (SELECT number FROM logs WHERE account = e ->> 0 LIMIT 1) l \
@@ -26,6 +27,7 @@ static DELETE_ENTRY: RepeatedStatement<2> = RepeatedStatement::new(
     "DELETE FROM search_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2",
 );
 
+/// Inserts entries for the owner `$2`, and gives existing ones their domain key if they have none.
 pub(crate) const REINDEX_POSTGRES: &str = "INSERT INTO search_entries AS s (owner, id, words, domain_key) \
     SELECT $2::integer, (e ->> 1)::bigint, array_to_tsvector(string_to_array(e ->> 2, ' ')), (e ->> 3)::integer \
     FROM json_array_elements($1::json) e \
@@ -61,8 +63,10 @@ pub(crate) fn extract_words(text: &str) -> BTreeSet<String> {
 
 /// The words of a message's body or kept original, separated by spaces. Returns `None` if it has none.
 pub(crate) fn indexed_words(stanza: &[u8]) -> Option<String> {
-    let words = Vec::from_iter(extract_words(&vesta_engine::audit::body(&Element::parse(stanza).ok()?)?));
-    (!words.is_empty()).then(|| words.join(" "))
+    let message = Element::parse(stanza).ok()?;
+    let body = vesta_engine::audit::body(&message)?;
+    let words = Vec::from_iter(extract_words(&body));
+    if words.is_empty() { None } else { Some(words.join(" ")) }
 }
 
 /// The index entry of a message, as `[account, id, words, domain key]`.

@@ -12,6 +12,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use futures_util::TryFutureExt;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
@@ -69,22 +70,19 @@ impl Writer {
         checkpoint_due: Arc<Notify>,
     ) -> (WriteQueue, Self) {
         let (sender, queue) = WriteQueue::new(budget);
-        let is_retry = false;
-        (
-            sender,
-            Self {
-                database,
-                has_search_index: Arc::default(),
-                retry_policy,
-                batches: Batches::new(queue, stop),
-                connection: None,
-                stored_fences: Default::default(),
-                holders: HolderCache::default(),
-                is_retry,
-                writes_since_checkpoint: 0,
-                checkpoint_due,
-            },
-        )
+        let writer = Self {
+            database,
+            has_search_index: Arc::default(),
+            retry_policy,
+            batches: Batches::new(queue, stop),
+            connection: None,
+            stored_fences: Default::default(),
+            holders: HolderCache::default(),
+            is_retry: false,
+            writes_since_checkpoint: 0,
+            checkpoint_due,
+        };
+        (sender, writer)
     }
 
     /// Commits batches of queued writes until the writer is stopped. Notifies `changed` after each batch. Once the
@@ -153,8 +151,9 @@ impl Writer {
                 self.holders.clear();
             }
             METRICS.record_operation("write", started.elapsed(), outcome.is_ok());
-            retry.write_failures.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
-            retry_state.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
+            let fault = outcome.as_ref().err().map(|failure| &failure.fault);
+            retry.write_failures.record_attempt(fault);
+            retry_state.record_attempt(fault);
             match outcome {
                 Err(failure) if failure.is_retryable(sub_batch) && retry_state.wait_before_retry().await => {}
                 outcome => return outcome,
@@ -167,6 +166,7 @@ impl Writer {
         Self { has_search_index, ..self }
     }
 
+    /// Makes one attempt at a batch: with a single statement if possible, and otherwise with a transaction.
     async fn try_write_batch(&mut self, sub_batch: &[QueuedWrite]) -> Result<Vec<WriteOutcome>, BatchFailure> {
         let connection = self.connection.take().filter(|connection| !connection.is_retired());
         let has_unknown_fence = |write: &QueuedWrite| self.stored_fences.get(&write.fence.shard) != Some(&write.fence);
@@ -222,6 +222,7 @@ impl Writer {
         holders.fit_into(entries.len()).then_some((entries, holders))
     }
 
+    /// Stores and commits messages with a single statement.
     async fn run_statement(
         &mut self,
         mut connection: Connection,
@@ -229,28 +230,26 @@ impl Writer {
         holders: Holders<'_>,
     ) -> Result<(), BatchFailure> {
         let outcome =
-            timeout(OPERATION_TIMEOUT, fenced_append::commit(&mut connection, entries, holders, &mut self.holders))
-                .await
-                .unwrap_or_else(|_| Err(DatabaseFault::timed_out("a commit")));
+            in_time("a commit", fenced_append::commit(&mut connection, entries, holders, &mut self.holders)).await;
         if matches!(outcome, Ok(()) | Err(DatabaseFault::Broken(_))) {
             self.connection = Some(connection);
         }
         outcome.map_err(|fault| BatchFailure { fault, is_commit_outcome_unknown: true })
     }
 
+    /// Runs and commits a transaction, and remembers which fences the database has accepted.
     async fn run_transaction(
         &mut self,
         mut connection: Connection,
         sub_batch: &[QueuedWrite],
     ) -> Result<Vec<WriteOutcome>, BatchFailure> {
         let has_search_index = self.has_search_index.load(Ordering::Relaxed);
-        let outcomes = timeout(
-            OPERATION_TIMEOUT,
+        let executed = in_time(
+            "a transaction",
             execute_batch(&mut connection, sub_batch, self.is_retry, has_search_index, &mut self.holders),
         )
-        .await
-        .unwrap_or_else(|_| Err(DatabaseFault::timed_out("a transaction")));
-        let outcomes = match outcomes {
+        .await;
+        let outcomes = match executed {
             Ok(outcomes) => outcomes,
             Err(fault) => {
                 // After a rejected statement, roll back and keep the connection, because reconnecting is expensive.
@@ -262,10 +261,8 @@ impl Writer {
                 return Err(BatchFailure::before_commit(fault));
             }
         };
-        timeout(OPERATION_TIMEOUT, connection.commit())
-            .await
-            .unwrap_or_else(|_| Err(DatabaseFault::timed_out("a commit")))
-            .map_err(|fault| BatchFailure { fault, is_commit_outcome_unknown: true })?;
+        let committed = in_time("a commit", connection.commit()).await;
+        committed.map_err(|fault| BatchFailure { fault, is_commit_outcome_unknown: true })?;
         self.connection = Some(connection);
         for (write, outcome) in sub_batch.iter().zip(&outcomes) {
             match outcome {
@@ -282,10 +279,21 @@ impl BatchFailure {
         Self { fault, is_commit_outcome_unknown: false }
     }
 
+    /// Whether the database was unavailable, and a retry cannot apply a write twice.
     pub(crate) fn is_retryable(&self, sub_batch: &[QueuedWrite]) -> bool {
-        matches!(self.fault, DatabaseFault::Unavailable(_))
-            && (!self.is_commit_outcome_unknown || sub_batch.iter().all(|write| write.operation.is_idempotent()))
+        let is_unavailable = matches!(self.fault, DatabaseFault::Unavailable(_));
+        let is_safe_to_repeat =
+            !self.is_commit_outcome_unknown || sub_batch.iter().all(|write| write.operation.is_idempotent());
+        is_unavailable && is_safe_to_repeat
     }
+}
+
+/// Limits an operation to [`OPERATION_TIMEOUT`]. `name` appears in the error.
+fn in_time<T>(
+    name: &'static str,
+    operation: impl Future<Output = Result<T, DatabaseFault>>,
+) -> impl Future<Output = Result<T, DatabaseFault>> {
+    timeout(OPERATION_TIMEOUT, operation).unwrap_or_else(move |_| Err(DatabaseFault::timed_out(name)))
 }
 
 /// Runs a transaction up to, but not including, its commit. The writes must be sorted by shard.
@@ -332,6 +340,7 @@ pub(crate) fn split_failed_batch(
     }
 }
 
+/// Answers all writes with the fault.
 pub(crate) fn fail_writes(sub_batch: Vec<QueuedWrite>, fault: DatabaseFault) {
     warn!(writes = sub_batch.len(), reason = %fault, "database write failed and the senders get errors; check the database");
     let error = StoreError::from(fault);

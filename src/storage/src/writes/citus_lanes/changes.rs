@@ -17,6 +17,7 @@ use crate::writes::queue::QueuedWrite;
 use crate::writes::rounds::{Plan, Step};
 use crate::writes::search_index::{domain_key, indexed_words};
 
+/// The settings that decide which statements a change needs.
 #[derive(Clone, Copy)]
 pub(super) struct Options {
     pub(super) has_search_index: bool,
@@ -75,6 +76,7 @@ pub(super) fn add_holders(call: &mut Call<'_>, holders: Holders<'_>, locations: 
     }
 }
 
+/// Converts a number to PostgreSQL's `bigint`, whose maximum stands for all larger numbers.
 fn bigint(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
@@ -82,24 +84,58 @@ fn bigint(number: u64) -> i64 {
 /// One round's changes to one Citus shard. The maps' keys are, or begin with, the owner.
 #[derive(Default)]
 struct ShardChanges<'a> {
+    /// The new rows of `log_entries`.
     messages: Vec<InsertedRow<'a>>,
+    /// The new rows of `search_entries`.
     words: Vec<InsertedRow<'a>>,
     /// An unarchived entry is deleted on delivery, so its id is recorded to prevent reuse.
     last_ids: BTreeMap<i64, i64>,
-    replaced: Vec<(i64, i64, &'a [u8])>,
+    replaced: Vec<Replacement<'a>>,
+    /// The ids of the messages that become offline messages.
     offline: BTreeMap<i64, Vec<i64>>,
-    delivered: BTreeMap<i64, Vec<[i64; 2]>>,
+    /// The ranges of offline messages that have been delivered.
+    delivered: BTreeMap<i64, Vec<IdRange>>,
+    /// The inbox's values by owner and key. `None` deletes a value.
     values: BTreeMap<(i64, &'a str), Option<&'a [u8]>>,
+}
+
+/// A new stanza for a stored message.
+struct Replacement<'a> {
+    owner: i64,
+    id: i64,
+    stanza: &'a [u8],
+}
+
+/// An inclusive range of message ids.
+struct IdRange {
+    first: i64,
+    last: i64,
+}
+
+impl IdRange {
+    /// The SQL condition for the messages in this range.
+    fn condition(&self) -> String {
+        format!("id BETWEEN {} AND {}", self.first, self.last)
+    }
+}
+
+/// The SQL literal for a deduplication key.
+fn dedup_literal(key: Option<DedupHash>) -> String {
+    match key {
+        Some(DedupHash(hash)) => format!(r"E'\\x{hash:032x}'"),
+        None => "NULL".into(),
+    }
 }
 
 impl<'a> ShardChanges<'a> {
     fn push(&mut self, owner: i64, account: &BareJid, change: &'a Change, options: Options) {
         match change {
             Change::Log(entry) => self.push_message(owner, account, entry, options),
-            Change::LogReplace { id, stanza } => self.replaced.push((owner, bigint(id.0), stanza)),
+            Change::LogReplace { id, stanza } => self.replaced.push(Replacement { owner, id: bigint(id.0), stanza }),
             Change::LogWait(id) => self.offline.entry(owner).or_default().push(bigint(id.0)),
             Change::LogSettle { from, up_to } => {
-                self.delivered.entry(owner).or_default().push([from.0, up_to.0].map(bigint))
+                let range = IdRange { first: bigint(from.0), last: bigint(up_to.0) };
+                self.delivered.entry(owner).or_default().push(range);
             }
             Change::DataPut { key, value } => {
                 self.values.insert((owner, &**key), Some(&**value));
@@ -119,8 +155,8 @@ impl<'a> ShardChanges<'a> {
         let id = bigint(id.0);
         let hash = peer::hash(peer);
         let peer = literal(peer.as_str());
-        let [ingress, origin] =
-            [ingress, origin].map(|key| key.map_or("NULL".into(), |DedupHash(key)| format!(r"E'\\x{key:032x}'")));
+        let ingress = dedup_literal(*ingress);
+        let origin = dedup_literal(*origin);
         let values = format!("{owner}, {id}, {hash}, {peer}, {ingress}, {origin}, {archived}, {waiting}");
         self.messages.push((values, stanza[..].into()));
         if !archived {
@@ -133,6 +169,7 @@ impl<'a> ShardChanges<'a> {
         }
     }
 
+    /// Adds the statements for all changes. In an insert, `$` stands for the row's binary parameter.
     fn add_to(self, call: &mut Call<'a>, options: Options) {
         let target = "log_entries (owner, id, peer_hash, peer, ingress, origin, archived, waiting, stanza)";
         call.insert(target, "$", "DO NOTHING", self.messages);
@@ -144,50 +181,61 @@ impl<'a> ShardChanges<'a> {
                 None,
             );
         }
-        for (owner, id, stanza) in self.replaced {
-            call.add(format!("UPDATE log_entries SET stanza = $1 WHERE owner = {owner} AND id = {id}"), Some(stanza));
-            // A retracted message must not be found by its former text, even if the index is switched off now.
-            if indexed_words(stanza).is_none() {
-                call.add(format!("DELETE FROM search_entries WHERE owner = {owner} AND id = {id}"), None);
-            }
+        for replacement in self.replaced {
+            add_replacement(call, replacement);
         }
         for (owner, ids) in self.offline {
             let ids = comma_separated(ids);
             call.add(format!("UPDATE log_entries SET waiting = TRUE WHERE owner = {owner} AND id IN ({ids})"), None);
         }
         for (owner, ranges) in self.delivered {
-            // The smallest range that contains all of them.
-            let span = ranges
-                .iter()
-                .fold([i64::MAX, 0], |[lowest, highest], &[first, last]| [lowest.min(first), highest.max(last)]);
-            let between = |[first, last]: [i64; 2]| format!("id BETWEEN {first} AND {last}");
-            let ranges = Vec::from_iter(ranges.into_iter().map(between)).join(" OR ");
-            let condition = format!("owner = {owner} AND waiting AND {} AND ({ranges})", between(span));
-            call.add(format!("DELETE FROM log_entries WHERE {condition} AND NOT archived"), None);
-            call.add(format!("UPDATE log_entries SET waiting = FALSE WHERE {condition}"), None);
+            add_delivery(call, owner, &ranges);
         }
-        let mut saved = Vec::new();
-        for ((owner, key), value) in self.values {
-            let home = Home::of_key(key);
-            let key = literal(key);
-            match value {
-                None => call.add(format!("DELETE FROM inbox_values WHERE owner = {owner} AND key = {key}"), None),
-                // The coordinator has the key if the worker has it. So the call may update an existing row, but must
-                // fail if the key is new.
-                Some(_) if home == Home::Both && options.skips_coordinator => {
-                    let sql = format!(
-                        "UPDATE inbox_values SET value = $1 WHERE owner = {owner} AND key = {key} RETURNING owner"
-                    );
-                    call.require_rows(1, sql, value);
-                }
-                Some(value) => saved.push((format!("{owner}, {key}"), value.into())),
-            }
-        }
-        call.insert(
-            "inbox_values (owner, key, value)",
-            "$",
-            "(owner, key) DO UPDATE SET value = excluded.value",
-            saved,
-        );
+        add_inbox_values(call, self.values, options);
     }
+}
+
+/// Adds the statements that replace a message's stanza.
+fn add_replacement<'a>(call: &mut Call<'a>, replacement: Replacement<'a>) {
+    let Replacement { owner, id, stanza } = replacement;
+    call.add(format!("UPDATE log_entries SET stanza = $1 WHERE owner = {owner} AND id = {id}"), Some(stanza));
+    // A retracted message must not be found by its former text, even if the index is switched off now.
+    if indexed_words(stanza).is_none() {
+        call.add(format!("DELETE FROM search_entries WHERE owner = {owner} AND id = {id}"), None);
+    }
+}
+
+/// Adds the statements that settle delivered offline messages. Only the archived ones stay stored.
+fn add_delivery(call: &mut Call<'_>, owner: i64, ranges: &[IdRange]) {
+    // The smallest range that contains all of them.
+    let mut span = IdRange { first: i64::MAX, last: 0 };
+    for range in ranges {
+        span.first = span.first.min(range.first);
+        span.last = span.last.max(range.last);
+    }
+    let in_any_range = Vec::from_iter(ranges.iter().map(IdRange::condition)).join(" OR ");
+    let condition = format!("owner = {owner} AND waiting AND {} AND ({in_any_range})", span.condition());
+    call.add(format!("DELETE FROM log_entries WHERE {condition} AND NOT archived"), None);
+    call.add(format!("UPDATE log_entries SET waiting = FALSE WHERE {condition}"), None);
+}
+
+/// Adds the statements that store and delete the inbox's values.
+fn add_inbox_values<'a>(call: &mut Call<'a>, values: BTreeMap<(i64, &'a str), Option<&'a [u8]>>, options: Options) {
+    let mut saved = Vec::new();
+    for ((owner, key), value) in values {
+        let home = Home::of_key(key);
+        let key = literal(key);
+        match value {
+            None => call.add(format!("DELETE FROM inbox_values WHERE owner = {owner} AND key = {key}"), None),
+            // The coordinator has the key if the worker has it. So the call may update an existing row, but must
+            // fail if the key is new.
+            Some(_) if home == Home::Both && options.skips_coordinator => {
+                let sql =
+                    format!("UPDATE inbox_values SET value = $1 WHERE owner = {owner} AND key = {key} RETURNING owner");
+                call.require_rows(1, sql, value);
+            }
+            Some(value) => saved.push((format!("{owner}, {key}"), value.into())),
+        }
+    }
+    call.insert("inbox_values (owner, key, value)", "$", "(owner, key) DO UPDATE SET value = excluded.value", saved);
 }

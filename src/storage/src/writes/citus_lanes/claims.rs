@@ -22,25 +22,41 @@ use crate::writes::home::Home;
 use crate::writes::operation::Operation;
 use crate::writes::queue::QueuedWrite;
 
+/// Deletes the claimed accounts' inbox values on the coordinator, and returns them. `;` follows `:` in ASCII, so the
+/// range covers all conversations.
 static TAKE_INBOX_VALUES: LazyLock<BulkStatement> = LazyLock::new(|| {
     let select = "SELECT account, key FROM account_data WHERE account = claimed";
-    let end = KEY_PREFIX.trim_end_matches(':');
+    let stem = KEY_PREFIX.trim_end_matches(':');
     let sql = format!(
         "DELETE FROM account_data WHERE (account, key) IN (SELECT found.* FROM rows, LATERAL ({select} AND key = '{TIMELINE_KEY}' \
-         UNION ALL {select} AND key >= '{end}:' AND key < '{end};' OFFSET 0) found) RETURNING account, key, value"
+         UNION ALL {select} AND key >= '{stem}:' AND key < '{stem};' OFFSET 0) found) RETURNING account, key, value"
     );
     BulkStatement::new(&[("claimed", ColumnType::Text)], &sql)
 });
 
 /// Whether an account's claim suffices for a write, so that it needs nothing from the coordinator.
 pub(super) fn covers(location: &Location, write: &QueuedWrite) -> bool {
-    let is_covered = |change: &Change| match (change, Home::of(change, true)) {
-        (Change::DataPut { .. }, Home::Both) => messages(write).next().is_some(),
-        (_, home) => home == Home::Worker && !delivers_expired(change, location),
-    };
-    location.claim.is_some_and(|claim| claim.fence == write.fence)
-        && matches!(&write.operation, Operation::Change(changes) if changes.iter().all(is_covered))
-        && Holders::of(messages(write)).rooms.is_empty()
+    let is_claimed_by_writer = location.claim.is_some_and(|claim| claim.fence == write.fence);
+    if !is_claimed_by_writer {
+        return false;
+    }
+    let Operation::Change(changes) = &write.operation else { return false };
+    if !changes.iter().all(|change| covers_change(location, write, change)) {
+        return false;
+    }
+    // An index row for a room needs the number of the room's store, which only the coordinator knows.
+    Holders::of(messages(write)).rooms.is_empty()
+}
+
+/// Whether the worker alone can store one change of a write.
+fn covers_change(location: &Location, write: &QueuedWrite, change: &Change) -> bool {
+    let allows_claims = true;
+    match Home::of(change, allows_claims) {
+        Home::Worker => !delivers_expired(change, location),
+        // A reader's position that is stored together with a message only updates the worker's copy.
+        Home::Both => matches!(change, Change::DataPut { .. }) && messages(write).next().is_some(),
+        Home::Coordinator => false,
+    }
 }
 
 /// Whether a change delivers an offline message that pruning has skipped, so that the message store is due again.
@@ -69,12 +85,20 @@ pub(super) fn claimed_call<'a>(
     call
 }
 
-/// Each claim's account, owner number and token, by Citus shard.
-fn by_shard(locations: &Locations) -> BTreeMap<i64, Vec<(&str, i64, i64)>> {
+/// An account with its claim's token.
+struct ClaimedAccount<'a> {
+    account: &'a str,
+    owner: i64,
+    token: i64,
+}
+
+/// The claimed accounts by Citus shard.
+fn by_shard(locations: &Locations) -> BTreeMap<i64, Vec<ClaimedAccount<'_>>> {
     let mut shards = BTreeMap::<_, Vec<_>>::new();
     for (account, location) in &locations.0 {
         if let Some(claim) = location.claim {
-            shards.entry(location.citus_shard).or_default().push((account.as_str(), location.owner, claim.token));
+            let claimed = ClaimedAccount { account: account.as_str(), owner: location.owner, token: claim.token };
+            shards.entry(location.citus_shard).or_default().push(claimed);
         }
     }
     shards
@@ -83,8 +107,9 @@ fn by_shard(locations: &Locations) -> BTreeMap<i64, Vec<(&str, i64, i64)>> {
 /// Stores the locations' claims. With its name, a claim also tells readers that the worker has the account's inbox.
 pub(super) fn add_claims(call: &mut Call<'_>, locations: &Locations, has_names: bool) {
     for claims in by_shard(locations).into_values() {
-        let rows = comma_separated(claims.iter().map(|(account, owner, token)| {
-            format!("({owner}, {}, {token})", if has_names { literal(account) } else { "NULL".into() })
+        let rows = comma_separated(claims.iter().map(|ClaimedAccount { account, owner, token }| {
+            let name = if has_names { literal(account) } else { "NULL".into() };
+            format!("({owner}, {name}, {token})")
         }));
         let update = "ON CONFLICT (owner) DO UPDATE SET account = excluded.account, token = excluded.token";
         call.add(format!("INSERT INTO message_claims (owner, account, token) VALUES {rows} {update}"), None);
@@ -95,8 +120,8 @@ pub(super) fn add_claims(call: &mut Call<'_>, locations: &Locations, has_names: 
 /// changes: only they keep Citus from moving the shard, which would leave the locks behind.
 pub(super) fn add_check(call: &mut Call<'_>, locations: &Locations) {
     for (citus_shard, claims) in by_shard(locations) {
-        let owners = comma_separated(claims.iter().map(|&(_, owner, _)| owner));
-        let tokens = comma_separated(claims.iter().map(|&(_, _, token)| token));
+        let owners = comma_separated(claims.iter().map(|claim| claim.owner));
+        let tokens = comma_separated(claims.iter().map(|claim| claim.token));
         let sql = format!(
             "SELECT txid_current() FROM message_claims WHERE owner IN ({owners}) AND token IN ({tokens}) FOR SHARE"
         );
@@ -115,9 +140,12 @@ pub(super) async fn move_inboxes(
     let accounts = Vec::from_iter(locations.0.keys().map(|it| Value::Text(it)));
     let mut shards = BTreeMap::<_, Vec<_>>::new();
     for row in connection.query_bulk(&TAKE_INBOX_VALUES, &accounts).await? {
-        let location = locations.0[&row.get::<String>("account")?];
-        let values = format!("{}, {}", location.owner, literal(&row.get::<String>("key")?));
-        shards.entry(location.citus_shard).or_default().push((values, row.get::<Vec<u8>>("value")?.into()));
+        let account: String = row.get("account")?;
+        let location = locations.0[&account];
+        let key: String = row.get("key")?;
+        let value: Vec<u8> = row.get("value")?;
+        let columns = format!("{}, {}", location.owner, literal(&key));
+        shards.entry(location.citus_shard).or_default().push((columns, value.into()));
     }
     for rows in shards.into_values() {
         call.insert("inbox_values (owner, key, value)", "$", "DO NOTHING", rows);

@@ -18,7 +18,7 @@ use crate::statements::citus::location::{Locations, SELECT_LOCATIONS};
 use crate::writes::commit_batches::{Batches, WRITES_PER_BATCH_MAX};
 use crate::writes::queue::{QUEUED_BYTES_MAX, QueuedWrite};
 
-/// A lane's share of the store's byte budget. A worker that is down leaves the rest to the others (P7).
+/// A lane's share of the store's byte budget. A worker that is down leaves the rest to the others.
 const LANE_BYTES_MAX: usize = QUEUED_BYTES_MAX / 4;
 /// A lane's channel holds every write that the store's byte budget admits.
 const LANE_CAPACITY: usize = QUEUED_BYTES_MAX / size_of::<QueuedWrite>();
@@ -27,6 +27,7 @@ const REPORTS_MAX: usize = 256;
 
 struct LaneQueue {
     writes: mpsc::Sender<QueuedWrite>,
+    /// The size of the lane's unanswered writes.
     size_bytes: usize,
 }
 
@@ -76,8 +77,8 @@ impl Dispatcher {
         }
     }
 
-    /// If the lookup fails, the writes go to the coordinator's lane, which waits for the database and splits them by
-    /// worker.
+    /// Looks up and caches the workers of accounts that have none cached. If the lookup fails, the writes go to the
+    /// coordinator's lane, which waits for the database and splits them by worker.
     async fn locate_new_accounts(&self, writes: &[QueuedWrite]) {
         let is_new = |write: &&QueuedWrite| write.operation.uses_worker() && self.worker_for(write).is_none();
         let accounts: Vec<_> = writes.iter().filter(is_new).map(|write| &write.account).collect();
@@ -103,6 +104,7 @@ impl Dispatcher {
         }
     }
 
+    /// Passes a write to its lane, or holds it behind its account's earlier writes. Refuses it if the lane is full.
     fn dispatch(&mut self, mut write: QueuedWrite) {
         let lane = self.lane_for(&write);
         if self.lanes.get(&lane).is_some_and(|queue| queue.size_bytes >= LANE_BYTES_MAX) {
@@ -118,6 +120,7 @@ impl Dispatcher {
         }
     }
 
+    /// Accounts for a lane's answered writes, and passes on the writes that were held behind them.
     fn finish(&mut self, report: Finished) {
         self.lane(report.lane).size_bytes -= report.size_bytes;
         for account in &report.accounts {

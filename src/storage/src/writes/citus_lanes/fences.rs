@@ -19,7 +19,7 @@ use crate::statements::fence::{self, fence_values};
 #[derive(Clone, Copy)]
 pub(super) enum FenceLock {
     None,
-    /// Only a leader of release 0.1.2 waits, for up to 5 s.
+    /// A new leader can advance the fences without waiting. Only a leader of release 0.1.2 waits, for up to 5 s.
     Bypassable,
     /// The fences cannot change.
     Strict,
@@ -74,7 +74,8 @@ pub(super) async fn advance(
         // A new generation's accounts may have other shards, so `add_legacy_locks` does not wait for its predecessor.
         for fence in fences {
             let sql = "SELECT FROM fences WHERE shard = $1 AND generation < $2 FOR UPDATE";
-            connection.execute(sql, &fence_values(fence)[..2]).await?;
+            let [shard, generation, ..] = fence_values(fence);
+            connection.execute(sql, &[shard, generation]).await?;
         }
     }
     fence::check(connection, fences).await.map(drop)
@@ -83,7 +84,8 @@ pub(super) async fn advance(
 /// Takes the advisory locks on an owner's worker that release 0.1.2 uses instead of claims. Their keys are "vest" and
 /// the shard.
 pub(super) fn add_legacy_locks(call: &mut Call<'_>, owner: i64, shards: &BTreeSet<u32>) {
-    // The table only routes the statement. The aggregate yields a row although no entry matches.
+    // The table only routes the statement to the owner's worker. No entry has the id -1, but `COUNT(*)` still yields
+    // one row, for which the locks are taken.
     let shards = comma_separated(shards.iter().map(|shard| shard.cast_signed()));
     let lock = format!("pg_advisory_xact_lock(x'76657374'::integer, unnest('{{{shards}}}'::integer[]))");
     call.add(format!("SELECT COUNT(*), {lock} FROM log_entries WHERE owner = {owner} AND id = -1"), None);

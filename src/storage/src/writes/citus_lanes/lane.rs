@@ -55,6 +55,15 @@ pub(super) struct Lane {
     last_commit: Option<WorkerTransaction>,
 }
 
+/// A batch, split by whether its accounts' claims cover the writes.
+#[derive(Default)]
+struct Coverage {
+    covered: Vec<QueuedWrite>,
+    others: Vec<QueuedWrite>,
+    /// The locations of the covered writes' accounts.
+    locations: Locations,
+}
+
 impl Lane {
     pub(super) fn new(id: LaneId, context: LaneContext, layout: Arc<ArchiveLayout>) -> Self {
         let retry_policy = context.retry_policy.independent();
@@ -87,7 +96,9 @@ impl Lane {
         }
     }
 
+    /// Answers all writes of a batch. Writes without a valid claim go through a transaction on the coordinator.
     async fn write_batch(&mut self, batch: Vec<QueuedWrite>) {
+        // A stack: the last part is written next.
         let mut parts = split_batch(batch);
         while let Some(writes) = parts.pop() {
             let writes = self.write_claimed(writes).await;
@@ -118,21 +129,7 @@ impl Lane {
     /// Makes one attempt at the writes that their accounts' claims cover. Returns the unanswered writes.
     async fn write_claimed(&mut self, writes: Vec<QueuedWrite>) -> Vec<QueuedWrite> {
         let LaneId::Worker(worker) = self.id else { return writes };
-        let mut locations = Locations::default();
-        // Once a write is not covered, the later writes of its account count as uncovered too, so that they stay in
-        // order.
-        let mut uncovered = HashSet::new();
-        let (mut covered, others): (Vec<_>, Vec<_>) = writes.into_iter().partition(|write| {
-            let location = self.layout.locations.lock().get(write.account.as_str());
-            let location = location
-                .filter(|it| it.worker == worker && !uncovered.contains(&write.account) && claims::covers(it, write));
-            if let Some(location) = location {
-                locations.0.insert(write.account.to_string(), location);
-            } else {
-                uncovered.insert(write.account.clone());
-            }
-            location.is_some()
-        });
+        let Coverage { mut covered, others, locations } = self.split_by_coverage(writes, worker);
         if covered.is_empty() {
             return others;
         }
@@ -145,7 +142,8 @@ impl Lane {
         };
         match outcome {
             Ok(transaction_id) => {
-                METRICS.record_operation("write", started.elapsed(), true);
+                let is_success = true;
+                METRICS.record_operation("write", started.elapsed(), is_success);
                 self.retry_policy.begin_operation().record_attempt(None);
                 let outcomes = vec![ACCEPTED; covered.len()];
                 self.answer(covered, outcomes, transaction_id.map(|id| (worker, id)));
@@ -163,6 +161,30 @@ impl Lane {
         }
     }
 
+    /// Separates the writes that their accounts' claims on `worker` cover from the others.
+    fn split_by_coverage(&self, writes: Vec<QueuedWrite>, worker: WorkerId) -> Coverage {
+        let mut coverage = Coverage::default();
+        // Once a write is not covered, the later writes of its account count as uncovered too, so that they stay in
+        // order.
+        let mut uncovered_accounts = HashSet::new();
+        for write in writes {
+            let location = self.layout.locations.lock().get(write.account.as_str());
+            if let Some(location) = location
+                && location.worker == worker
+                && !uncovered_accounts.contains(&write.account)
+                && claims::covers(&location, &write)
+            {
+                coverage.locations.0.insert(write.account.to_string(), location);
+                coverage.covered.push(write);
+            } else {
+                uncovered_accounts.insert(write.account.clone());
+                coverage.others.push(write);
+            }
+        }
+        coverage
+    }
+
+    /// Runs a call on a direct connection to the worker. Returns its transaction id there.
     async fn call_worker(
         &mut self,
         link: &Arc<Link>,
@@ -180,6 +202,7 @@ impl Lane {
         outcome
     }
 
+    /// Runs a call for a worker to which this lane has no direct link. Returns its transaction id on the worker.
     async fn call_through_coordinator(
         &mut self,
         call: &Call<'_>,
@@ -205,6 +228,7 @@ impl Lane {
         }
     }
 
+    /// Runs a transaction on the coordinator, and retries it during an outage if that is safe.
     async fn attempt_with_retries(&mut self, writes: &[QueuedWrite]) -> Result<Executed, BatchFailure> {
         let coordinator_policy = self.context.retry_policy.clone();
         let lane_policy = self.retry_policy.clone();
@@ -214,8 +238,9 @@ impl Lane {
             let coordinator_attempt = coordinator_policy.begin_operation();
             let outcome = self.attempt(writes).await;
             METRICS.record_operation("write", started.elapsed(), outcome.is_ok());
-            coordinator_policy.write_failures.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
-            coordinator_attempt.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
+            let fault = outcome.as_ref().err().map(|failure| &failure.fault);
+            coordinator_policy.write_failures.record_attempt(fault);
+            coordinator_attempt.record_attempt(fault);
             let outcome = outcome.map_err(contention_as_outage);
             retry_state.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
             match outcome {
@@ -225,6 +250,7 @@ impl Lane {
         }
     }
 
+    /// Runs and commits one transaction. Keeps the connection only if its state is known afterwards.
     async fn attempt(&mut self, writes: &[QueuedWrite]) -> Result<Executed, BatchFailure> {
         let mut connection = self.take_connection().await.map_err(BatchFailure::before_commit)?;
         let has_search_index = self.context.has_search_index.load(Ordering::Relaxed);
@@ -246,13 +272,21 @@ impl Lane {
         executed.map_err(BatchFailure::before_commit)
     }
 
+    /// Records a committed batch in the metrics, and sends each write its outcome.
     fn answer(&mut self, writes: Vec<QueuedWrite>, outcomes: Vec<WriteOutcome>, on_worker: Option<WorkerTransaction>) {
         METRICS.writes.inc_by(writes.len() as u64);
-        let stored = || {
-            writes.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok()).flat_map(|(write, _)| messages(write))
-        };
-        let archived = stored().filter(|(_, entry)| entry.archived).count();
-        METRICS.record_messages(archived, stored().filter(|(_, entry)| entry.waiting).count());
+        let mut archived = 0;
+        let mut offline = 0;
+        for (write, outcome) in writes.iter().zip(&outcomes) {
+            if outcome.is_err() {
+                continue;
+            }
+            for (_, entry) in messages(write) {
+                archived += usize::from(entry.archived);
+                offline += usize::from(entry.waiting);
+            }
+        }
+        METRICS.record_messages(archived, offline);
         if let Some(transaction) = on_worker {
             METRICS.worker_transactions.inc();
             self.check_for_lost_commits(transaction);
@@ -266,7 +300,7 @@ impl Lane {
         }
     }
 
-    /// A worker's transaction ids only grow, unless it has lost commits.
+    /// Reports a worker that has lost commits. Otherwise, its transaction ids only grow.
     fn check_for_lost_commits(&mut self, (worker, id): WorkerTransaction) {
         let lost_commit =
             self.last_commit.take_if(|(earlier_worker, earlier_id)| *earlier_worker == worker && id <= *earlier_id);
@@ -288,6 +322,7 @@ fn contention_as_outage(failure: BatchFailure) -> BatchFailure {
     }
 }
 
+/// Limits an operation to [`OPERATION_TIMEOUT`]. `name` appears in the error.
 async fn in_time<T>(name: &str, operation: impl Future<Output = Result<T, DatabaseFault>>) -> Result<T, DatabaseFault> {
     timeout(OPERATION_TIMEOUT, operation).await.unwrap_or_else(|_| Err(DatabaseFault::timed_out(name)))
 }

@@ -13,7 +13,7 @@ use crate::writes::queue::QueuedWrite;
 pub(super) enum LaneId {
     /// Writes that need no worker, such as rosters and passwords.
     Coordinator,
-    /// Creations, each of which asks its new owner number's worker.
+    /// Creations of accounts, each of which queries the worker of its new owner number.
     Accounts,
     /// The messages, inboxes, removals and renames of one worker's accounts.
     Worker(WorkerId),
@@ -44,9 +44,13 @@ impl Finished {
 #[derive(Default)]
 pub(super) struct AccountOrder(HashMap<BareJid, ActiveAccount>);
 
+/// An account with unanswered writes.
 struct ActiveAccount {
+    /// The lane that the account is using.
     lane: LaneId,
+    /// The number of its writes that this lane has not answered yet.
     writes_in_lane: usize,
+    /// The writes that wait to enter a lane, oldest first.
     held: VecDeque<RoutedWrite>,
 }
 

@@ -36,27 +36,26 @@ pub(super) enum Executed {
 pub(super) async fn execute(
     connection: &mut Connection,
     writes: &[QueuedWrite],
-    WorkerReader { layout, reader }: WorkerReader<'_>,
+    workers: WorkerReader<'_>,
     has_search_index: bool,
 ) -> Result<Executed, DatabaseFault> {
     let shards = BTreeSet::from_iter(writes.iter().map(|write| write.fence.shard));
-    let (fences, allows_claims) = begin(connection, writes, &shards, layout).await?;
-    let worker_writes =
-        Vec::from_iter(writes.iter().filter(|it| it.operation.uses_worker() && fences.compare(it.fence).is_eq()));
+    let (fences, allows_claims) = begin(connection, writes, &shards, workers.layout).await?;
+    let options = Options { has_search_index, allows_claims, skips_coordinator: false };
+
+    let worker_writes = unfenced_worker_writes(writes, &fences);
     let accounts = Vec::from_iter(worker_writes.iter().map(|write| &write.account));
     let mut locations = Locations::find(connection, &accounts).await?;
-    locations.cache(layout, &accounts);
-    let mut workers = BTreeSet::from_iter(locations.iter().map(|it| it.worker));
-    let worker = workers.pop_first();
-    let spans_workers = !workers.is_empty();
-    if spans_workers {
+    locations.cache(workers.layout, &accounts);
+    let worker_ids = BTreeSet::from_iter(locations.iter().map(|it| it.worker));
+    if worker_ids.len() > 1 {
         return Ok(Executed::SpansWorkers(locations));
     }
+    let worker = worker_ids.first().copied();
 
-    let options = Options { has_search_index, allows_claims, skips_coordinator: false };
-    let changes_owners = writes.iter().any(|write| write.operation.changes_owner());
     // Ordinary writes change the worker before the coordinator. Writes that change owners do so afterwards, because
     // only those that had an effect on the coordinator may change the worker.
+    let changes_owners = writes.iter().any(|write| write.operation.changes_owner());
     let mut on_worker = None;
     if let Some(worker) = worker
         && !changes_owners
@@ -64,39 +63,76 @@ pub(super) async fn execute(
         let call = claiming_call(connection, &worker_writes, &shards, &mut locations, options).await?;
         on_worker = call.run(connection, worker).await?.map(|id| (worker, id));
     }
-    let outcomes = Vec::from_iter(writes.iter().map(|write| admit(write, &fences, &locations)));
-    let distributed =
-        Some(Distributed { workers: WorkerReader { layout, reader }, locations: &locations, allows_claims });
-    let mut batch = Batch { writes, outcomes, is_retry: false, distributed, holders: &mut HolderCache::default() };
-    batch.apply(connection).await?;
-    let outcomes = batch.outcomes;
+    let distributed = Distributed { workers, locations: &locations, allows_claims };
+    let outcomes = apply_on_coordinator(connection, writes, &fences, distributed).await?;
     if let Some(worker) = worker
         && changes_owners
     {
-        let effective = Vec::from_iter(
-            writes.iter().zip(&outcomes).filter(|(_, outcome)| **outcome == ACCEPTED).map(|(write, _)| write),
-        );
-        let mut call = Call::default();
-        changes::add_writes(&mut call, &effective, &locations, options);
+        let call = call_for_effective_writes(writes, &outcomes, &locations, options);
         locations.release(connection).await?;
         call.run(connection, worker).await?;
-        Locations::default().cache(layout, &accounts);
+        // Caching no locations removes the accounts' old ones.
+        Locations::default().cache(workers.layout, &accounts);
     }
 
-    // Only the fences protect the coordinator's data. That includes the messages until their copy to the workers is
-    // complete.
-    let changes_only_worker = worker.is_some_and(|it| it != WorkerId::COORDINATOR)
-        && writes.iter().all(|write| write.operation.uses_only_worker(allows_claims));
-    let lock = match (changes_only_worker, allows_claims) {
-        (true, true) => FenceLock::None,
-        (true, false) => FenceLock::Bypassable,
-        (false, _) => FenceLock::Strict,
-    };
+    let lock = fence_lock(writes, worker, allows_claims);
     if StoredFences::read(connection, &shards, lock).await? != fences {
         return Err(DatabaseFault::Contended("a shard's leader has changed during the transaction".into()));
     }
     locations.0.retain(|_, it| allows_claims && it.claim.is_some());
     Ok(Executed::Applied { outcomes, on_worker, claimed: locations })
+}
+
+/// The writes that involve a worker and come from their shard's current leader.
+fn unfenced_worker_writes<'a>(writes: &'a [QueuedWrite], fences: &StoredFences) -> Vec<&'a QueuedWrite> {
+    writes.iter().filter(|write| write.operation.uses_worker() && fences.compare(write.fence).is_eq()).collect()
+}
+
+/// Applies the coordinator's part of the writes, and returns their outcomes.
+async fn apply_on_coordinator(
+    connection: &mut Connection,
+    writes: &[QueuedWrite],
+    fences: &StoredFences,
+    distributed: Distributed<'_>,
+) -> Result<Vec<WriteOutcome>, DatabaseFault> {
+    let outcomes = Vec::from_iter(writes.iter().map(|write| admit(write, fences, distributed.locations)));
+    let mut holders = HolderCache::default();
+    let mut batch = Batch { writes, outcomes, is_retry: false, distributed: Some(distributed), holders: &mut holders };
+    batch.apply(connection).await?;
+    Ok(batch.outcomes)
+}
+
+/// Prepares the worker's call for those writes that had an effect on the coordinator.
+fn call_for_effective_writes<'a>(
+    writes: &'a [QueuedWrite],
+    outcomes: &[WriteOutcome],
+    locations: &Locations,
+    options: Options,
+) -> Call<'a> {
+    let mut effective = Vec::new();
+    for (write, outcome) in writes.iter().zip(outcomes) {
+        if *outcome == ACCEPTED {
+            effective.push(write);
+        }
+    }
+    let mut call = Call::default();
+    changes::add_writes(&mut call, &effective, locations, options);
+    call
+}
+
+/// The lock that the transaction needs on its fences. Only the fences protect the coordinator's data, which includes
+/// the messages until their copy to the workers is complete.
+fn fence_lock(writes: &[QueuedWrite], worker: Option<WorkerId>, allows_claims: bool) -> FenceLock {
+    let has_remote_worker = worker.is_some_and(|it| it != WorkerId::COORDINATOR);
+    let changes_only_worker =
+        has_remote_worker && writes.iter().all(|write| write.operation.uses_only_worker(allows_claims));
+    if !changes_only_worker {
+        FenceLock::Strict
+    } else if allows_claims {
+        FenceLock::None
+    } else {
+        FenceLock::Bypassable
+    }
 }
 
 /// Begins a transaction in which no write's fence is newer than the stored one. A new leader's fence is committed
@@ -151,11 +187,9 @@ async fn claiming_call<'a>(
     let mut holders = Holders::of(writes.iter().copied().flat_map(messages));
     for write in writes {
         let Some(location) = locations.0.get_mut(write.account.as_str()) else { continue };
-        let mut token = [0; 8];
-        aws_lc_rs::rand::fill(&mut token)
-            .map_err(|_| DatabaseFault::Unavailable("the system has no random numbers".into()))?;
-        location.claim = Some(Claim { fence: write.fence, token: i64::from_be_bytes(token) });
+        location.claim = Some(Claim { fence: write.fence, token: random_token()? });
         if write.operation.data_changes().iter().any(|change| claims::delivers_expired(change, location)) {
+            // This makes the message store due for pruning.
             location.oldest_id = 0;
             connection
                 .execute("UPDATE logs SET oldest_id = 0 WHERE number = $1", &[Value::Integer(location.owner)])
@@ -176,4 +210,12 @@ async fn claiming_call<'a>(
     changes::add_holders(&mut call, holders, locations);
     claims::add_check(&mut call, locations);
     Ok(call)
+}
+
+/// A new token for a claim.
+fn random_token() -> Result<i64, DatabaseFault> {
+    let mut bytes = [0; 8];
+    aws_lc_rs::rand::fill(&mut bytes)
+        .map_err(|_| DatabaseFault::Unavailable("the system has no random numbers".into()))?;
+    Ok(i64::from_be_bytes(bytes))
 }
