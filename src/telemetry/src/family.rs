@@ -31,12 +31,14 @@ pub trait LabelSet: Clone + Eq + Hash + EncodeLabelSet {
 /// ```
 #[macro_export]
 macro_rules! label_set {
+    // `@for_each` runs `$body` for every combination of values, by nesting one `for` loop per label.
     (@for_each $body:block) => { $body };
     (@for_each $body:block $label:ident: $type:ty = $values:expr, $($rest:tt)*) => {
         for $label in &Vec::<$type>::from_iter($values) {
             $crate::label_set!(@for_each $body $($rest)*)
         }
     };
+    // The public form: defines each struct, and implements `LabelSet` for it.
     ($($(#[$attribute:meta])* $visibility:vis struct $name:ident { $($label:ident: $type:ty = $values:expr),+ $(,)? })+) => {$(
         $(#[$attribute])*
         #[derive(Clone, Debug, PartialEq, Eq, Hash, prometheus_client::encoding::EncodeLabelSet)]

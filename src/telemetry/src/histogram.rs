@@ -41,11 +41,13 @@ impl Histogram {
 
     /// Records `age`, the time since `trace` began. If the trace is exported, it becomes its bucket's exemplar.
     pub fn observe_trace(&self, age: Duration, trace: Trace) {
-        if !tracer().is_some_and(|tracer| tracer.is_exemplar(trace, age)) {
+        let is_exemplar = tracer().is_some_and(|tracer| tracer.is_exemplar(trace, age));
+        if !is_exemplar {
             return self.observe(age);
         }
         let label = [("trace_id", format!("{:032x}", trace.trace_id()))];
-        self.0.observe(age.as_secs_f64(), Some(label), Some(UNIX_EPOCH + Duration::from_micros(now_unix_micros())));
+        let now = UNIX_EPOCH + Duration::from_micros(now_unix_micros());
+        self.0.observe(age.as_secs_f64(), Some(label), Some(now));
     }
 }
 

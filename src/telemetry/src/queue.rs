@@ -88,28 +88,51 @@ impl Queue {
 #[derive(Debug)]
 pub struct QueueCollector(pub Vec<&'static Queue>);
 
+/// The name, type and help text of a metric.
+struct MetricDescriptor {
+    name: &'static str,
+    kind: MetricType,
+    help: &'static str,
+}
+
+const ITEMS: MetricDescriptor =
+    MetricDescriptor { name: "vesta_queue_items", kind: MetricType::Gauge, help: "Items in all queues of a kind." };
+const UTILIZATION: MetricDescriptor = MetricDescriptor {
+    name: "vesta_queue_utilization_ratio",
+    kind: MetricType::Gauge,
+    help: "Fill level of the fullest queue of a kind, from 0 to 1.",
+};
+const DROPPED: MetricDescriptor = MetricDescriptor {
+    name: "vesta_queue_dropped",
+    kind: MetricType::Counter,
+    help: "Items refused or dropped by a full queue.",
+};
+
 impl QueueCollector {
-    fn encode_each<M: EncodeMetric>(
+    /// Encodes one metric, with a series for each queue. `read_value` returns the value of a queue's series.
+    fn encode_metric<M: EncodeMetric>(
         &self,
         encoder: &mut DescriptorEncoder<'_>,
-        (name, kind, help): (&str, MetricType, &str),
-        metric: impl Fn(&Queue) -> M,
+        metric: MetricDescriptor,
+        read_value: impl Fn(&Queue) -> M,
     ) -> fmt::Result {
-        let mut family = encoder.encode_descriptor(name, help, None, kind)?;
-        self.0.iter().try_for_each(|queue| metric(queue).encode(family.encode_family(&[("queue", queue.name)])?))
+        let mut family = encoder.encode_descriptor(metric.name, metric.help, None, metric.kind)?;
+        for &queue in &self.0 {
+            let labels = [("queue", queue.name)];
+            read_value(queue).encode(family.encode_family(&labels)?)?;
+        }
+        Ok(())
     }
 }
 
 impl Collector for QueueCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let load = |value: &AtomicU64| value.load(Ordering::Relaxed);
-        let items = ("vesta_queue_items", MetricType::Gauge, "Items in all queues of a kind.");
-        self.encode_each(&mut encoder, items, |queue| ConstGauge::new(load(&queue.item_count)))?;
-        let help = "Fill level of the fullest queue of a kind, from 0 to 1.";
-        let utilization = ("vesta_queue_utilization_ratio", MetricType::Gauge, help);
-        self.encode_each(&mut encoder, utilization, |queue| ConstGauge::new(f64::from_bits(load(&queue.utilization))))?;
-        let dropped = ("vesta_queue_dropped", MetricType::Counter, "Items refused or dropped by a full queue.");
-        self.encode_each(&mut encoder, dropped, |queue| ConstCounter::new(load(&queue.dropped_count)))
+        self.encode_metric(&mut encoder, ITEMS, |queue| ConstGauge::new(load(&queue.item_count)))?;
+        self.encode_metric(&mut encoder, UTILIZATION, |queue| {
+            ConstGauge::new(f64::from_bits(load(&queue.utilization)))
+        })?;
+        self.encode_metric(&mut encoder, DROPPED, |queue| ConstCounter::new(load(&queue.dropped_count)))
     }
 }
 

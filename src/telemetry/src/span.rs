@@ -10,7 +10,9 @@ use crate::{Trace, now_unix_micros, tracer};
 pub struct Span {
     /// The context for this span's children.
     pub(crate) trace: Trace,
+    /// The parent's span number within the trace. `None` for the root span.
     pub(crate) parent: Option<u32>,
+    /// The start time, in microseconds since 1970. Zero if the span is not being recorded.
     pub(crate) start_micros: u64,
 }
 

@@ -41,12 +41,11 @@ impl Trace {
     pub fn begin() -> Self {
         let start_micros = now_unix_micros();
         let random_id_bits = fastrand::u64(1..);
-        Self {
-            start_micros,
-            random_id_bits,
-            span_number: 0,
-            sampling: tracer().map_or(Sampling::No, |tracer| tracer.sample(random_id_bits, start_micros)),
-        }
+        let sampling = match tracer() {
+            Some(tracer) => tracer.sample(random_id_bits, start_micros),
+            None => Sampling::No,
+        };
+        Self { start_micros, random_id_bits, span_number: 0, sampling }
     }
 
     /// Samples the trace if an operator is tracing this account, given as a bare JID.
@@ -70,9 +69,10 @@ impl Trace {
     /// difference.
     pub fn age(self) -> Result<Duration, Duration> {
         let now = now_unix_micros();
-        now.checked_sub(self.start_micros)
-            .map(Duration::from_micros)
-            .ok_or_else(|| Duration::from_micros(self.start_micros - now))
+        if now < self.start_micros {
+            return Err(Duration::from_micros(self.start_micros - now));
+        }
+        Ok(Duration::from_micros(now - self.start_micros))
     }
 
     /// The OpenTelemetry trace id.
@@ -82,6 +82,8 @@ impl Trace {
 
     /// The OpenTelemetry id of one of the trace's spans. It is never zero.
     pub(crate) fn span_id(self, span: u32) -> u64 {
-        (self.random_id_bits | 1 << 63) ^ u64::from(span)
+        // A 32-bit span number cannot clear the top bit, which therefore keeps the id from being zero.
+        const TOP_BIT: u64 = 1 << 63;
+        (self.random_id_bits | TOP_BIT) ^ u64::from(span)
     }
 }

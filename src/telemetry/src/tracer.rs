@@ -38,11 +38,18 @@ pub struct Tracer {
     on_demand_rate_limit: RateLimit,
     slow_span_rate_limit: RateLimit,
     failed_span_rate_limit: RateLimit,
-    /// The traced accounts, each with its expiry.
-    traced_accounts: RwLock<Vec<(String, u64)>>,
+    /// The traced accounts. The one whose tracing expires last comes first.
+    traced_accounts: RwLock<Vec<TracedAccount>>,
     /// The latest expiry in `traced_accounts`. It avoids taking the lock while no account is traced.
     latest_expiry: AtomicU64,
     export: Box<dyn Fn(FinishedSpan) + Send + Sync>,
+}
+
+/// An account whose traces an operator has asked for.
+struct TracedAccount {
+    bare_jid: String,
+    /// When the tracing ends, in microseconds since 1970.
+    expiry: u64,
 }
 
 /// The process's tracer, if it exports spans.
@@ -78,48 +85,58 @@ impl Tracer {
         TRACER.get_or_init(|| self);
     }
 
+    /// Decides whether a new trace with these random id bits is sampled.
     pub(crate) fn sample(&self, random: u64, now: u64) -> Sampling {
-        if random <= self.sampling_threshold
-            && self.sampled_rate_limit.try_acquire(now, self.config.rate_limit_per_second)
-        {
+        let is_chosen = random <= self.sampling_threshold;
+        if is_chosen && self.sampled_rate_limit.try_acquire(now, self.config.rate_limit_per_second) {
             Sampling::Ratio
         } else {
             Sampling::No
         }
     }
 
-    fn trace_until(&self, account: &str, until: u64) {
+    /// Traces `account` until `expiry`, which replaces the account's previous expiry.
+    fn trace_until(&self, account: &str, expiry: u64) {
         let mut accounts = self.traced_accounts.write();
-        accounts.retain(|(other, _)| other != account);
-        accounts.push((account.to_owned(), until));
-        accounts.sort_by_key(|(_, until)| std::cmp::Reverse(*until));
+        accounts.retain(|traced| traced.bare_jid != account);
+        accounts.push(TracedAccount { bare_jid: account.to_owned(), expiry });
+        accounts.sort_by_key(|traced| std::cmp::Reverse(traced.expiry));
         accounts.truncate(TRACED_ACCOUNTS_MAX);
-        let (_, latest_expiry) = accounts[0];
-        self.latest_expiry.store(latest_expiry, Ordering::Relaxed);
+        self.latest_expiry.store(accounts[0].expiry, Ordering::Relaxed);
     }
 
+    /// Whether an operator is tracing `account`. Each positive answer counts against the on-demand rate limit.
     pub(crate) fn is_traced(&self, account: &str, now: u64) -> bool {
-        now < self.latest_expiry.load(Ordering::Relaxed)
-            && self.traced_accounts.read().iter().any(|(traced, until)| traced == account && now < *until)
-            && self.on_demand_rate_limit.try_acquire(now, self.config.rate_limit_per_second)
+        if now >= self.latest_expiry.load(Ordering::Relaxed) {
+            return false;
+        }
+        let is_listed =
+            self.traced_accounts.read().iter().any(|traced| traced.bare_jid == account && now < traced.expiry);
+        is_listed && self.on_demand_rate_limit.try_acquire(now, self.config.rate_limit_per_second)
     }
 
     /// Whether a trace of this age is exported, and can therefore serve as a histogram exemplar.
     pub(crate) fn is_exemplar(&self, trace: Trace, age: Duration) -> bool {
-        trace.sampling != Sampling::No
-            || age >= self.config.slow_threshold
-                && self.slow_span_rate_limit.has_capacity(now_unix_micros(), self.config.rate_limit_per_second)
+        if trace.sampling != Sampling::No {
+            return true;
+        }
+        let is_slow = age >= self.config.slow_threshold;
+        is_slow && self.slow_span_rate_limit.has_capacity(now_unix_micros(), self.config.rate_limit_per_second)
     }
 
+    /// Exports a span that has ended at `end`, if its trace is sampled or slow, or if the span has failed.
     pub(crate) fn finish_span(
         &self,
-        Span { trace, mut parent, start_micros }: Span,
+        span: Span,
         end: u64,
         (name, error): (&'static str, Option<&'static str>),
         attributes: &[(&'static str, AttributeValue)],
     ) {
+        const ROOT_SPAN_NUMBER: u32 = 0;
+        let Span { trace, mut parent, start_micros } = span;
         let TracerConfig { slow_threshold, rate_limit_per_second, .. } = self.config;
-        let is_slow = u128::from(end.saturating_sub(trace.start_micros)) >= slow_threshold.as_micros();
+        let trace_age_micros = end.saturating_sub(trace.start_micros);
+        let is_slow = u128::from(trace_age_micros) >= slow_threshold.as_micros();
         let reason = match trace.sampling {
             Sampling::Ratio => "ratio",
             Sampling::OnDemand => "on_demand",
@@ -127,11 +144,14 @@ impl Tracer {
             Sampling::No if error.is_some() && self.failed_span_rate_limit.try_acquire(end, rate_limit_per_second) => {
                 // Attach the span to the root. The spans in between do not see the failure and are not exported, but
                 // the root is.
-                parent = parent.map(|_| 0);
+                if parent.is_some() {
+                    parent = Some(ROOT_SPAN_NUMBER);
+                }
                 "failed"
             }
             Sampling::No => return,
         };
+        let reason_attribute = ("vesta.sampling.reason", AttributeValue::Text(reason));
         (self.export)(FinishedSpan {
             trace_id: trace.trace_id(),
             span_id: trace.span_id(trace.span_number),
@@ -140,11 +160,7 @@ impl Tracer {
             start_micros,
             end_micros: end.max(start_micros),
             error,
-            attributes: attributes
-                .iter()
-                .copied()
-                .chain([("vesta.sampling.reason", AttributeValue::Text(reason))])
-                .collect(),
+            attributes: attributes.iter().copied().chain([reason_attribute]).collect(),
         });
     }
 }
@@ -156,16 +172,21 @@ struct RateLimit(AtomicU64);
 impl RateLimit {
     /// The state after one more event, or `None` if the current second has reached the limit.
     fn next_state(state: u64, now: u64, limit: u32) -> Option<u64> {
-        let second = (now / MICROS_PER_SECOND) << 32;
-        let is_same_second = state & !u64::from(u32::MAX) == second;
-        let count = if is_same_second { state as u32 } else { 0 };
-        (count < limit).then(|| second | u64::from(count + 1))
+        let current_second = (now / MICROS_PER_SECOND) as u32;
+        let counted_second = (state >> 32) as u32;
+        let count = if counted_second == current_second { state as u32 } else { 0 };
+        if count >= limit {
+            return None;
+        }
+        Some((u64::from(current_second) << 32) | u64::from(count + 1))
     }
 
+    /// Counts one event. Returns `false` instead if the current second has reached the limit.
     fn try_acquire(&self, now: u64, limit: u32) -> bool {
         self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |state| Self::next_state(state, now, limit)).is_ok()
     }
 
+    /// Whether the limit allows one more event, without counting it.
     fn has_capacity(&self, now: u64, limit: u32) -> bool {
         Self::next_state(self.0.load(Ordering::Relaxed), now, limit).is_some()
     }
