@@ -140,9 +140,11 @@ pub fn notice_from_text(text: &str) -> Notice {
 pub fn refusal(condition: Condition, reason: Option<Notice>) -> Notice {
     let condition = condition.name();
     match reason {
+        // A reason with a code of its own keeps that code, and gains the condition as a prefix and an argument.
         Some(reason) if reason.code().is_some() => {
-            reason.reworded(|it| format!("{condition}: {it}")).with("condition", condition)
+            reason.reworded(|text| format!("{condition}: {text}")).with("condition", condition)
         }
+        // Otherwise the code is `refused`, and the argument `rest` holds the reason or repeats the condition.
         Some(rest) => notice!("refused", "{condition}: {rest}", condition, rest),
         None => notice!("refused", "{condition}", condition, rest = *condition),
     }
@@ -210,9 +212,9 @@ pub struct ReshardingStatus {
 impl ClusterStatus {
     /// Whether every router is ready and not leaving, and every shard has its final replicas and leader.
     pub fn is_stable(&self) -> bool {
-        self.resharding.is_none()
-            && self.rebalancing_shards == 0
-            && self.routers.iter().all(|router| router.problem.is_none() && !router.is_leaving)
+        let are_shards_settled = self.resharding.is_none() && self.rebalancing_shards == 0;
+        let are_routers_settled = self.routers.iter().all(|router| router.problem.is_none() && !router.is_leaving);
+        are_shards_settled && are_routers_settled
     }
 }
 

@@ -8,6 +8,8 @@
 //!
 //! A client that has lost its session resends the message from a new session. The message is then recognized by its
 //! origin id, if it has one.
+//!
+//! P1, P2 and P7 name guarantees in `docs/guarantees.md`.
 
 use std::collections::VecDeque;
 
@@ -32,7 +34,9 @@ pub struct DedupKeys {
 /// The deduplication window for one sending session.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SenderWindow {
+    /// The sending session, as in [`DedupKey::sender`].
     pub(crate) sender: u64,
+    /// The highest sequence number received from the sender. The window ends here.
     pub(crate) newest_sequence: u64,
     /// A ring buffer with one bit per received sequence number. See [`bit_position`].
     pub(crate) received_bitmap: [u64; WINDOW_SIZE as usize / 64],
@@ -71,7 +75,10 @@ impl DedupKeys {
     /// Whether a message is recorded as received.
     pub fn contains(&self, DedupKey { sender, sequence, origin }: DedupKey) -> bool {
         let window = self.senders.iter().rfind(|it| it.sender == sender);
-        window.is_some_and(|it| it.contains(sequence)) || (origin != 0 && self.origin_id_hashes.contains(&origin))
+        if window.is_some_and(|it| it.contains(sequence)) {
+            return true;
+        }
+        origin != 0 && self.origin_id_hashes.contains(&origin)
     }
 
     /// Removes the record of a message that did not arrive after all.
@@ -109,6 +116,7 @@ impl FromIterator<DedupKey> for DedupKeys {
 }
 
 impl SenderWindow {
+    /// Marks a sequence number as received. A number above the newest one moves the window forward.
     fn record(&mut self, sequence: u64) {
         // Clear the bits of the skipped sequence numbers, which went to other recipients. Those bits still describe
         // older stanzas.
@@ -139,7 +147,11 @@ impl SenderWindow {
 
 /// Returns the word index and the bit mask of a sequence number in the ring.
 fn bit_position(sequence: u64) -> (usize, u64) {
-    ((sequence % WINDOW_SIZE / 64) as usize, 1 << (sequence % 64))
+    const WORD_BITS: u64 = 64;
+    let position = sequence % WINDOW_SIZE;
+    let word_index = (position / WORD_BITS) as usize;
+    let bit_mask = 1 << (position % WORD_BITS);
+    (word_index, bit_mask)
 }
 
 #[cfg(test)]

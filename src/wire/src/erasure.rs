@@ -28,13 +28,16 @@ impl ErasedStanzas {
         self.0.insert(digest(stanza));
     }
 
-    /// The stanza that takes an erased one's place. A presence only loses its status text, so that no contact stays
-    /// online by mistake.
+    /// The stanza that takes an erased one's place, or `None` if `stanza` is not erased. A presence only loses its
+    /// status text, so that no contact stays online by mistake.
     pub fn replacement(&self, stanza: &Envelope) -> Option<Arc<Envelope>> {
         if !self.0.contains(&digest(stanza)) {
             return None;
         }
-        Some(without_status(stanza).map_or(PLACEHOLDER_STANZA.clone(), Arc::new))
+        match without_status(stanza) {
+            Some(presence) => Some(Arc::new(presence)),
+            None => Some(PLACEHOLDER_STANZA.clone()),
+        }
     }
 
     /// Replaces the erased stanzas of a queue.
@@ -47,6 +50,7 @@ impl ErasedStanzas {
     }
 }
 
+/// Hashes the parts that are the same in every copy of a stanza: whether it is a message, its sender and its content.
 fn digest(stanza: &Envelope) -> u64 {
     let from = stanza.from.as_ref().map_or("", |it| it.as_str());
     let is_message = matches!(stanza.kind, StanzaType::Message(_));
@@ -59,6 +63,9 @@ pub fn without_status(stanza: &Envelope) -> Option<Envelope> {
         return None;
     }
     let mut copy = stanza.clone();
-    let removed = copy.remove_children(|namespace, name| (namespace, name) == (ns::CLIENT, "status")).ok()?;
-    (removed > 0).then_some(Envelope { flags: stanza.flags, ..copy })
+    let removed_count = copy.remove_children(|namespace, name| namespace == ns::CLIENT && name == "status").ok()?;
+    if removed_count == 0 {
+        return None;
+    }
+    Some(Envelope { flags: stanza.flags, ..copy })
 }

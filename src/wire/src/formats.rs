@@ -26,27 +26,29 @@ pub fn assert_compatible(folder: &str, name: &str, written: &[Vec<u8>], read: im
     }
     assert!(current.exists(), "{} is missing: {UPDATE_HINT}", current.display());
     for file in recorded_files(folder, name) {
-        let (bytes, meanings) = parse_records(&fs::read_to_string(&file).expect("the file is readable"));
-        let current_meaning = read(&bytes);
+        let recorded = parse_records(&fs::read_to_string(&file).expect("the file is readable"));
+        let current_meanings = read(&recorded.bytes);
         if should_update {
-            write_records(&file, &bytes, &current_meaning);
+            write_records(&file, &recorded.bytes, &current_meanings);
             continue;
         }
-        for (current_meaning, recorded_meaning) in current_meaning.iter().zip(&meanings) {
-            assert_eq!(
-                current_meaning,
-                recorded_meaning,
-                "{} decodes differently in this version: {UPDATE_HINT}",
+        assert_same_meanings(&file, &current_meanings, &recorded.meanings);
+        if file == current {
+            assert!(
+                recorded.bytes == written,
+                "{} differs from this version's encoding: {UPDATE_HINT}",
                 file.display()
             );
         }
-        assert_eq!(current_meaning.len(), meanings.len(), "{}", file.display());
-        assert!(
-            file != current || bytes == written,
-            "{} differs from this version's encoding: {UPDATE_HINT}",
-            file.display()
-        );
     }
+}
+
+/// Checks that this version decodes each record of `file` to the meaning that is stored beside it.
+fn assert_same_meanings(file: &Path, current_meanings: &[String], recorded_meanings: &[String]) {
+    for (current, recorded) in current_meanings.iter().zip(recorded_meanings) {
+        assert_eq!(current, recorded, "{} decodes differently in this version: {UPDATE_HINT}", file.display());
+    }
+    assert_eq!(current_meanings.len(), recorded_meanings.len(), "{}", file.display());
 }
 
 /// Returns the file called `name` of each version that has one.
@@ -56,16 +58,35 @@ fn recorded_files(folder: &str, name: &str) -> Vec<PathBuf> {
     files.filter(|file| file.exists()).collect()
 }
 
-/// Splits a file into its records' bytes and their meanings.
-fn parse_records(text: &str) -> (Vec<Vec<u8>>, Vec<String>) {
-    let lines: Vec<&str> = text.lines().collect();
-    let record = |lines: &[&str]| {
-        let digit = |at| u8::from_str_radix(&lines[0][at..at + 2], 16).expect("hexadecimal digits");
-        ((0..lines[0].len()).step_by(2).map(digit).collect(), lines[1].trim_start().to_owned())
-    };
-    lines.chunks(2).map(record).unzip()
+/// The records of one file. Both lists have one item per record.
+#[derive(Default)]
+struct Records {
+    bytes: Vec<Vec<u8>>,
+    meanings: Vec<String>,
 }
 
+/// Splits a file into its records' bytes and their meanings.
+fn parse_records(text: &str) -> Records {
+    let lines: Vec<&str> = text.lines().collect();
+    let mut records = Records::default();
+    for record in lines.chunks(2) {
+        let hex_line = record[0];
+        let meaning_line = record[1];
+        records.bytes.push(decode_hex(hex_line));
+        records.meanings.push(meaning_line.trim_start().to_owned());
+    }
+    records
+}
+
+fn decode_hex(digits: &str) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for at in (0..digits.len()).step_by(2) {
+        bytes.push(u8::from_str_radix(&digits[at..at + 2], 16).expect("hexadecimal digits"));
+    }
+    bytes
+}
+
+/// Replaces `file` with these records, and creates its folder if necessary.
 fn write_records(file: &Path, records: &[Vec<u8>], meanings: &[String]) {
     let mut text = String::new();
     for (bytes, meaning) in records.iter().zip(meanings) {

@@ -44,12 +44,19 @@ struct ReceivedIds {
 impl ReceivedMessages {
     /// Creates a set of all ids up to and including `up_to`, plus the ids in `newer`.
     pub fn new(up_to: u64, newer: impl IntoIterator<Item = u64>) -> Self {
-        let mut entries =
-            Self((up_to > 0).then(|| Box::new(ReceivedIds { received_up_to: up_to, ..ReceivedIds::default() })));
-        for id in newer {
-            entries.record_id(id);
+        let mut received = Self::default();
+        if up_to > 0 {
+            received.ids_mut().received_up_to = up_to;
         }
-        entries
+        for id in newer {
+            received.record_id(id);
+        }
+        received
+    }
+
+    /// The set's content, which is allocated on first use.
+    fn ids_mut(&mut self) -> &mut ReceivedIds {
+        self.0.get_or_insert_default()
     }
 
     /// Adds the ids of offline messages, in order of arrival.
@@ -65,7 +72,7 @@ impl ReceivedMessages {
     #[must_use]
     pub fn with_unstored_dedup_keys(mut self, unstored: DedupKeys) -> Self {
         if unstored != DedupKeys::NONE {
-            self.0.get_or_insert_default().unstored_dedup_keys.merge(unstored);
+            self.ids_mut().unstored_dedup_keys.merge(unstored);
         }
         self
     }
@@ -76,19 +83,21 @@ impl ReceivedMessages {
         self.0.as_ref().map_or(&NO_DEDUP_KEYS, |received| &received.unstored_dedup_keys)
     }
 
-    /// Records a stanza as received.
+    /// Records a stanza as received. Feed messages are skipped, because their ids belong to their source's store.
     pub fn record_stanza(&mut self, stanza: &Envelope) {
         if stanza.flags.has(Flags::FEED) {
             return;
         }
         if let Some(dedup_key) = stanza.unstored_dedup_key() {
-            return self.0.get_or_insert_default().unstored_dedup_keys.record(dedup_key);
+            self.ids_mut().unstored_dedup_keys.record(dedup_key);
+            return;
         }
         let id = stanza.account_stored_id();
         self.record_id(id);
         if stanza.flags.has(Flags::DELAY) {
             self.record_offline_id(id);
         }
+        // A client may resend a stored message from a new session, so the origin id is recorded too.
         if let Some(received) = &mut self.0
             && !stanza.flags.has(Flags::SESSION_COPY)
         {
@@ -100,7 +109,7 @@ impl ReceivedMessages {
         if id == 0 || self.offline_ids().any(|known| known == id) {
             return;
         }
-        let ReceivedIds { offline_ids, .. } = &mut **self.0.get_or_insert_default();
+        let ReceivedIds { offline_ids, .. } = self.ids_mut();
         if offline_ids.len() == OFFLINE_IDS_MAX {
             offline_ids.pop_front();
         }
@@ -112,13 +121,13 @@ impl ReceivedMessages {
         if id <= self.received_up_to() {
             return;
         }
-        let ReceivedIds { received_up_to, newer_ids, .. } = &mut **self.0.get_or_insert_default();
-        match newer_ids.back() {
-            Some(last) if *last >= id => match newer_ids.binary_search(&id) {
-                Ok(_) => return,
-                Err(index) => newer_ids.insert(index, id),
-            },
-            _ => newer_ids.push_back(id),
+        let ReceivedIds { received_up_to, newer_ids, .. } = self.ids_mut();
+        let is_newest = newer_ids.back().is_none_or(|last| *last < id);
+        if is_newest {
+            newer_ids.push_back(id);
+        } else {
+            let Err(index) = newer_ids.binary_search(&id) else { return };
+            newer_ids.insert(index, id);
         }
         // To bound the list, its oldest id and all ids below it count as received from now on.
         if newer_ids.len() > NEWER_IDS_MAX {
@@ -134,9 +143,8 @@ impl ReceivedMessages {
     /// Whether this message id is individually recorded as received. Ignores `received_up_to`, because an undelivered
     /// offline message may be older than many received messages.
     pub fn contains_explicitly(&self, id: u64) -> bool {
-        self.0
-            .as_ref()
-            .is_some_and(|received| received.newer_ids.binary_search(&id).is_ok() || received.offline_ids.contains(&id))
+        let Some(received) = &self.0 else { return false };
+        received.newer_ids.binary_search(&id).is_ok() || received.offline_ids.contains(&id)
     }
 
     /// The id up to and including which all entries count as received.
@@ -156,9 +164,10 @@ impl ReceivedMessages {
 
     /// Merges `others` into this set. This set's entries count as having arrived later.
     pub fn merge(&mut self, others: &Self) {
-        let merged =
-            Self::new(self.received_up_to().max(others.received_up_to()), others.newer_ids().chain(self.newer_ids()));
-        let merged = merged.with_offline_ids(others.offline_ids().chain(self.offline_ids()));
+        let up_to = self.received_up_to().max(others.received_up_to());
+        let newer_ids = others.newer_ids().chain(self.newer_ids());
+        let offline_ids = others.offline_ids().chain(self.offline_ids());
+        let merged = Self::new(up_to, newer_ids).with_offline_ids(offline_ids);
         *self = merged
             .with_unstored_dedup_keys(others.unstored_dedup_keys().clone())
             .with_unstored_dedup_keys(self.unstored_dedup_keys().clone());
@@ -166,6 +175,7 @@ impl ReceivedMessages {
 
     /// Returns a copy without the ids in `excluded`, and without the keys of messages that are not stored.
     pub fn without_ids(&self, excluded: &[u64]) -> Self {
+        // `received_up_to` must stay below every excluded id.
         let up_to_limit = excluded.iter().min().map_or(u64::MAX, |oldest_excluded| oldest_excluded - 1);
         let is_kept = |id: &u64| !excluded.contains(id);
         Self::new(self.received_up_to().min(up_to_limit), self.newer_ids().filter(is_kept))
@@ -217,16 +227,21 @@ impl HighWaterMarks {
 
     /// Records a room's message as received.
     pub fn record(&mut self, entry: BroadcastEntry) {
-        if let Some(last) = self.0.last_mut().filter(|last| last.sender_hash == entry.sender_hash) {
+        if let Some(last) = self.0.last_mut()
+            && last.sender_hash == entry.sender_hash
+        {
             last.stored_id = last.stored_id.max(entry.stored_id);
             return;
         }
         // Take the room's mark out, so that it is added again as the most recently active one.
-        let previous = self.0.iter().rposition(|it| it.sender_hash == entry.sender_hash).map(|at| self.0.remove(at));
+        let mut stored_id = entry.stored_id;
+        if let Some(index) = self.0.iter().rposition(|it| it.sender_hash == entry.sender_hash) {
+            let previous = self.0.remove(index);
+            stored_id = stored_id.max(previous.stored_id);
+        }
         if self.0.len() == TRACKED_ROOMS_MAX {
             self.0.remove(0);
         }
-        let stored_id = previous.map_or(0, |previous| previous.stored_id).max(entry.stored_id);
         self.0.push(BroadcastEntry { stored_id, ..entry });
     }
 
@@ -246,15 +261,18 @@ impl HighWaterMarks {
     /// Whether a room's retransmitted message was already received. True for a room without a high-water mark, because
     /// every occupant gets a mark (the room's newest message id) on joining.
     pub fn covers(&self, entry: BroadcastEntry) -> bool {
-        self.0.iter().find(|it| it.sender_hash == entry.sender_hash).is_none_or(|it| entry.stored_id <= it.stored_id)
+        let mark = self.0.iter().find(|it| it.sender_hash == entry.sender_hash);
+        mark.is_none_or(|mark| entry.stored_id <= mark.stored_id)
     }
 
     /// Whether a message that is not flagged as a retransmission is at or below its room's high-water mark. The room's
     /// new leader has then already sent it. False for a room without a high-water mark, and for the stanza that sets
     /// the mark on a join.
     pub fn is_stale(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
-        let known = self.0.iter().rev().find(|it| it.sender_hash == entry.sender_hash);
-        !stanza.flags.has(Flags::SESSION_COPY) && known.is_some_and(|it| entry.stored_id <= it.stored_id)
+        if stanza.flags.has(Flags::SESSION_COPY) {
+            return false;
+        }
+        self.newest_id(entry.sender_hash).is_some_and(|newest_id| entry.stored_id <= newest_id)
     }
 }
 

@@ -73,7 +73,8 @@ pub fn shard_of(bare: &str, shards: u32) -> ShardId {
     for byte in bare.bytes() {
         hash = (hash ^ u64::from(byte)).wrapping_mul(FNV_PRIME);
     }
-    ShardId(((hash >> 32) as u32 ^ hash as u32) % shards.max(1))
+    let folded = (hash >> 32) as u32 ^ hash as u32;
+    ShardId(folded % shards.max(1))
 }
 
 #[cfg(test)]

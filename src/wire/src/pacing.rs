@@ -12,12 +12,12 @@ const QUIET_INTERVAL: Duration = Duration::from_millis(50);
 const QUIET_BURST: u32 = 12;
 /// The least time between a busy link's batches.
 const ROUTINE_INTERVAL: Duration = Duration::from_millis(4);
-/// A client's `<a/>` depends on three consecutive acks (`Taken`, `Done`, `Accepted`), and on a fourth for a message to
-/// a room.
+/// The least time between a busy link's batches if only acks are waiting. The delays add up: a client's `<a/>` depends
+/// on three consecutive acks (`Taken`, `Done`, `Accepted`), and on a fourth for a message to a room.
 const ACK_INTERVAL: Duration = Duration::from_millis(15);
 /// How long an ack waits on any link. Timers are coarse, so the wait may be twice as long.
 pub(crate) const ACK_DELAY: Duration = Duration::from_millis(1);
-/// This many frames are worth a batch at once, so that pacing does not limit throughput.
+/// A batch is sent at once when this many frames are waiting, so that pacing does not limit throughput.
 pub const WAITING_FRAMES_MAX: usize = 64;
 
 /// How soon a frame must be sent.
@@ -50,6 +50,7 @@ impl Pacing {
     pub fn record_batch(&mut self, now: Instant) {
         let backlog = self.backlog.saturating_sub(now - self.last_batch_at) + QUIET_INTERVAL;
         self.last_batch_at = now;
+        // The cap lets a link become quiet again soon after a long busy period.
         self.backlog = backlog.min(QUIET_INTERVAL * QUIET_BURST * 2);
     }
 
@@ -61,7 +62,7 @@ impl Pacing {
             Urgency::Ack => Some(now + ACK_DELAY),
             Urgency::Routine if is_busy => {
                 let deadline = self.last_batch_at + ROUTINE_INTERVAL;
-                (deadline > now).then_some(deadline)
+                if deadline > now { Some(deadline) } else { None }
             }
             Urgency::Routine | Urgency::Immediate => None,
         }

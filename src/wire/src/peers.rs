@@ -87,6 +87,7 @@ pub fn size_limit_error(stanza: &Envelope) -> Option<Envelope> {
     if stanza.kind != StanzaType::Iq(IqType::Result) {
         return stanza.error(&error.with_text("The stanza exceeds the remote server's size limit."));
     }
+    // A result cannot be answered with an error, so rebuild the request that it answers.
     let mut request = Envelope::new(StanzaType::Iq(IqType::Get));
     request.id = stanza.id.clone();
     request.from = stanza.to.clone();
@@ -106,13 +107,16 @@ pub struct ConnectionLog {
 impl ConnectionLog {
     /// Encodes the steps.
     pub fn new(steps: &[Notice]) -> Self {
-        let lines = |encode: fn(&Notice) -> String| Vec::from_iter(steps.iter().map(encode)).join("\n").into();
-        Self { text: lines(Notice::to_string), notices: lines(Notice::to_json) }
+        let text_lines: Vec<String> = steps.iter().map(Notice::to_string).collect();
+        let json_lines: Vec<String> = steps.iter().map(Notice::to_json).collect();
+        Self { text: text_lines.join("\n").into(), notices: json_lines.join("\n").into() }
     }
 
     /// The log of an attempt that has failed after these steps.
     pub fn failed(steps: &[Notice], cause: &Notice) -> Self {
-        Self::new(&[steps, &[failed_step(cause)]].concat())
+        let mut all_steps = steps.to_vec();
+        all_steps.push(failed_step(cause));
+        Self::new(&all_steps)
     }
 
     /// Decodes the steps.
@@ -124,13 +128,17 @@ impl ConnectionLog {
     }
 }
 
+/// The last step of a failed attempt. Its argument `rest` is the cause.
 fn failed_step(rest: &Notice) -> Notice {
     notice!("peer-failed", "failed: {rest}", rest)
 }
 
 /// Decodes a step that came without its notice, as those of release 0.1.2 do.
 fn step_from_text(line: &str) -> Notice {
-    line.strip_prefix("failed: ").map_or_else(|| line.into(), |cause| failed_step(&cause.into()))
+    match line.strip_prefix("failed: ") {
+        Some(cause) => failed_step(&cause.into()),
+        None => line.into(),
+    }
 }
 
 /// Returns a successful step as it is.

@@ -12,8 +12,8 @@ thread_local! {
     pub static TEST_POOL_SIZE: std::cell::Cell<Option<u32>> = const { std::cell::Cell::new(None) };
 }
 
-/// The number of links that this node needs: one for two threads. More links would only make a small node's batches
-/// smaller.
+/// The number of links that this node needs: one for every two threads. More links would only make a small node's
+/// batches smaller.
 pub fn pool_size() -> u32 {
     #[cfg(feature = "testing")]
     if let Some(size) = TEST_POOL_SIZE.get() {
