@@ -98,49 +98,53 @@ impl TryFrom<proto::Outcome> for CommandOutcome {
 
 impl From<Vec<UserRecord>> for proto::UsersReply {
     fn from(users: Vec<UserRecord>) -> Self {
-        let user = |user: UserRecord| users_reply::User {
-            account: user.account.to_string(),
-            created_at_ms: user.created_at_ms,
-        };
-        Self { users: users.into_iter().map(user).collect() }
+        Self { users: users.into_iter().map(user_to_proto).collect() }
     }
 }
 
 /// Extracts the accounts from a reply.
 pub(crate) fn user_records_from_proto(reply: proto::UsersReply) -> Result<Vec<UserRecord>, MalformedMessage> {
-    let user = |user: users_reply::User| {
-        Ok(UserRecord { account: parse_bare_jid(&user.account, "user.account")?, created_at_ms: user.created_at_ms })
-    };
-    reply.users.into_iter().map(user).collect()
+    reply.users.into_iter().map(user_from_proto).collect()
+}
+
+fn user_to_proto(user: UserRecord) -> users_reply::User {
+    users_reply::User { account: user.account.to_string(), created_at_ms: user.created_at_ms }
+}
+
+fn user_from_proto(user: users_reply::User) -> Result<UserRecord, MalformedMessage> {
+    Ok(UserRecord { account: parse_bare_jid(&user.account, "user.account")?, created_at_ms: user.created_at_ms })
 }
 
 impl From<Vec<SessionRecord>> for proto::SessionsReply {
     fn from(sessions: Vec<SessionRecord>) -> Self {
-        let session = |session: SessionRecord| sessions_reply::Session {
-            jid: session.jid.to_string(),
-            manager: session.manager,
-            shard: session.shard.0,
-            bound_at_ms: session.bound_at_ms,
-            priority: session.priority.map(i32::from),
-        };
-        Self { sessions: sessions.into_iter().map(session).collect() }
+        Self { sessions: sessions.into_iter().map(session_to_proto).collect() }
     }
 }
 
 /// Extracts the sessions from a reply.
 pub(crate) fn session_records_from_proto(reply: proto::SessionsReply) -> Result<Vec<SessionRecord>, MalformedMessage> {
-    let session = |session: sessions_reply::Session| {
-        let priority =
-            session.priority.map(i8::try_from).transpose().map_err(|_| MalformedMessage("session.priority"))?;
-        Ok(SessionRecord {
-            jid: parse_full_jid(&session.jid, "session.jid")?,
-            manager: session.manager,
-            shard: ShardId(session.shard),
-            bound_at_ms: session.bound_at_ms,
-            priority,
-        })
-    };
-    reply.sessions.into_iter().map(session).collect()
+    reply.sessions.into_iter().map(session_from_proto).collect()
+}
+
+fn session_to_proto(session: SessionRecord) -> sessions_reply::Session {
+    sessions_reply::Session {
+        jid: session.jid.to_string(),
+        manager: session.manager,
+        shard: session.shard.0,
+        bound_at_ms: session.bound_at_ms,
+        priority: session.priority.map(i32::from),
+    }
+}
+
+fn session_from_proto(session: sessions_reply::Session) -> Result<SessionRecord, MalformedMessage> {
+    let priority = session.priority.map(i8::try_from).transpose().map_err(|_| MalformedMessage("session.priority"))?;
+    Ok(SessionRecord {
+        jid: parse_full_jid(&session.jid, "session.jid")?,
+        manager: session.manager,
+        shard: ShardId(session.shard),
+        bound_at_ms: session.bound_at_ms,
+        priority,
+    })
 }
 
 impl From<ClusterStatus> for proto::ClusterStatus {

@@ -9,7 +9,7 @@ use crate::cluster::{
     Admission, AdmitRequest, ClusterId, HandedOverSession, RouterIdentity, SessionHandOver, ShardChange,
 };
 use crate::proto::{admission, identity};
-use crate::{NodeId, ShardId, proto};
+use crate::{NodeId, ShardId, Term, proto};
 
 fn member_to_proto((cluster, node): (ClusterId, NodeId)) -> identity::Member {
     identity::Member { cluster: cluster.0, node: node.0 }
@@ -73,15 +73,15 @@ impl From<proto::AdmitRequest> for AdmitRequest {
 
 impl From<Admission> for proto::Admission {
     fn from(admission: Admission) -> Self {
-        use admission::Result;
+        use admission::Result as Proto;
         let result = match admission {
             Admission::Admitted { cluster, node } => {
-                Result::Admitted(admission::Admitted { cluster: cluster.0, node: node.0 })
+                Proto::Admitted(admission::Admitted { cluster: cluster.0, node: node.0 })
             }
-            Admission::Redirect(address) => Result::Elsewhere(admission::Elsewhere { address }),
-            Admission::Refused(reason) => Result::Refused(admission::Refused { reason }),
-            Admission::Removed => Result::LetGo(admission::LetGo {}),
-            Admission::RetryLater(reason) => Result::Later(admission::Later { reason }),
+            Admission::Redirect(address) => Proto::Elsewhere(admission::Elsewhere { address }),
+            Admission::Refused(reason) => Proto::Refused(admission::Refused { reason }),
+            Admission::Removed => Proto::LetGo(admission::LetGo {}),
+            Admission::RetryLater(reason) => Proto::Later(admission::Later { reason }),
         };
         Self { result: Some(result) }
     }
@@ -91,15 +91,15 @@ impl TryFrom<proto::Admission> for Admission {
     type Error = MalformedMessage;
 
     fn try_from(admission: proto::Admission) -> Result<Self, MalformedMessage> {
-        use admission::Result;
+        use admission::Result as Proto;
         Ok(match admission.result.ok_or(MalformedMessage("admission.result"))? {
-            Result::Admitted(admitted) => {
+            Proto::Admitted(admitted) => {
                 Admission::Admitted { cluster: ClusterId(admitted.cluster), node: NodeId(admitted.node) }
             }
-            Result::Elsewhere(elsewhere) => Admission::Redirect(elsewhere.address),
-            Result::Refused(refused) => Admission::Refused(refused.reason),
-            Result::LetGo(_) => Admission::Removed,
-            Result::Later(later) => Admission::RetryLater(later.reason),
+            Proto::Elsewhere(elsewhere) => Admission::Redirect(elsewhere.address),
+            Proto::Refused(refused) => Admission::Refused(refused.reason),
+            Proto::LetGo(_) => Admission::Removed,
+            Proto::Later(later) => Admission::RetryLater(later.reason),
         })
     }
 }
@@ -137,21 +137,23 @@ impl From<proto::ShardChange> for ShardChange {
 }
 
 impl From<SessionHandOver> for proto::SessionHandOver {
-    fn from(SessionHandOver { shard, term, sessions }: SessionHandOver) -> Self {
-        let session = |HandedOverSession { session_number: number, frames, unsent_count: unsent }| {
-            proto::HandedOverSession { number, frames, unsent }
-        };
-        Self { shard: shard.0, term: term.0, sessions: sessions.into_iter().map(session).collect() }
+    fn from(hand_over: SessionHandOver) -> Self {
+        let sessions = hand_over.sessions.into_iter().map(session_to_proto).collect();
+        Self { shard: hand_over.shard.0, term: hand_over.term.0, sessions }
     }
 }
 
 impl From<proto::SessionHandOver> for SessionHandOver {
-    fn from(proto::SessionHandOver { shard, term, sessions }: proto::SessionHandOver) -> Self {
-        let session = |proto::HandedOverSession { number, frames, unsent }| HandedOverSession {
-            session_number: number,
-            frames,
-            unsent_count: unsent,
-        };
-        Self { shard: ShardId(shard), term: crate::Term(term), sessions: sessions.into_iter().map(session).collect() }
+    fn from(hand_over: proto::SessionHandOver) -> Self {
+        let sessions = hand_over.sessions.into_iter().map(session_from_proto).collect();
+        Self { shard: ShardId(hand_over.shard), term: Term(hand_over.term), sessions }
     }
+}
+
+fn session_to_proto(session: HandedOverSession) -> proto::HandedOverSession {
+    proto::HandedOverSession { number: session.session_number, frames: session.frames, unsent: session.unsent_count }
+}
+
+fn session_from_proto(session: proto::HandedOverSession) -> HandedOverSession {
+    HandedOverSession { session_number: session.number, frames: session.frames, unsent_count: session.unsent }
 }

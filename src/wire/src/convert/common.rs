@@ -1,4 +1,4 @@
-//! Conversions for `common.proto`: sessions, routers, stanza types and errors.
+//! Conversions for `common.proto`: sessions, routers, stanza types, errors, deduplication keys and high-water marks.
 
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::stream_error::StreamCondition;
@@ -46,44 +46,50 @@ impl From<proto::Leader> for Leader {
     }
 }
 
-/// Generates both conversions from one list of variants, so that neither direction can miss a type. The second rule
-/// takes that list, and passes each type to the first rule twice: as a pattern and as a value.
-macro_rules! stanza_types {
-    ($($here:pat = $value:expr => $there:ident,)*) => {
-        pub(super) fn stanza_type_to_proto(kind: StanzaType) -> proto::StanzaType {
-            match kind { $($here => proto::StanzaType::$there,)* }
-        }
-
-        pub(super) fn stanza_type_from_proto(kind: proto::StanzaType) -> Option<StanzaType> {
-            match kind {
-                proto::StanzaType::Unspecified => None,
-                $(proto::StanzaType::$there => Some($value),)*
-            }
-        }
-    };
-    ($($kind:ident($type:ident::$variant:ident) => $there:ident,)*) => {
-        stanza_types! { $(StanzaType::$kind($type::$variant) = StanzaType::$kind($type::$variant) => $there,)* }
-    };
+pub(super) fn stanza_type_to_proto(kind: StanzaType) -> proto::StanzaType {
+    match kind {
+        StanzaType::Message(MessageType::Normal) => proto::StanzaType::MessageNormal,
+        StanzaType::Message(MessageType::Chat) => proto::StanzaType::MessageChat,
+        StanzaType::Message(MessageType::Groupchat) => proto::StanzaType::MessageGroupchat,
+        StanzaType::Message(MessageType::Headline) => proto::StanzaType::MessageHeadline,
+        StanzaType::Message(MessageType::Error) => proto::StanzaType::MessageError,
+        StanzaType::Presence(PresenceType::Available) => proto::StanzaType::PresenceAvailable,
+        StanzaType::Presence(PresenceType::Unavailable) => proto::StanzaType::PresenceUnavailable,
+        StanzaType::Presence(PresenceType::Subscribe) => proto::StanzaType::PresenceSubscribe,
+        StanzaType::Presence(PresenceType::Subscribed) => proto::StanzaType::PresenceSubscribed,
+        StanzaType::Presence(PresenceType::Unsubscribe) => proto::StanzaType::PresenceUnsubscribe,
+        StanzaType::Presence(PresenceType::Unsubscribed) => proto::StanzaType::PresenceUnsubscribed,
+        StanzaType::Presence(PresenceType::Probe) => proto::StanzaType::PresenceProbe,
+        StanzaType::Presence(PresenceType::Error) => proto::StanzaType::PresenceError,
+        StanzaType::Iq(IqType::Get) => proto::StanzaType::IqGet,
+        StanzaType::Iq(IqType::Set) => proto::StanzaType::IqSet,
+        StanzaType::Iq(IqType::Result) => proto::StanzaType::IqResult,
+        StanzaType::Iq(IqType::Error) => proto::StanzaType::IqError,
+    }
 }
 
-stanza_types! {
-    Message(MessageType::Normal) => MessageNormal,
-    Message(MessageType::Chat) => MessageChat,
-    Message(MessageType::Groupchat) => MessageGroupchat,
-    Message(MessageType::Headline) => MessageHeadline,
-    Message(MessageType::Error) => MessageError,
-    Presence(PresenceType::Available) => PresenceAvailable,
-    Presence(PresenceType::Unavailable) => PresenceUnavailable,
-    Presence(PresenceType::Subscribe) => PresenceSubscribe,
-    Presence(PresenceType::Subscribed) => PresenceSubscribed,
-    Presence(PresenceType::Unsubscribe) => PresenceUnsubscribe,
-    Presence(PresenceType::Unsubscribed) => PresenceUnsubscribed,
-    Presence(PresenceType::Probe) => PresenceProbe,
-    Presence(PresenceType::Error) => PresenceError,
-    Iq(IqType::Get) => IqGet,
-    Iq(IqType::Set) => IqSet,
-    Iq(IqType::Result) => IqResult,
-    Iq(IqType::Error) => IqError,
+/// Returns `None` if the sender has left the type unspecified.
+pub(super) fn stanza_type_from_proto(kind: proto::StanzaType) -> Option<StanzaType> {
+    Some(match kind {
+        proto::StanzaType::Unspecified => return None,
+        proto::StanzaType::MessageNormal => StanzaType::Message(MessageType::Normal),
+        proto::StanzaType::MessageChat => StanzaType::Message(MessageType::Chat),
+        proto::StanzaType::MessageGroupchat => StanzaType::Message(MessageType::Groupchat),
+        proto::StanzaType::MessageHeadline => StanzaType::Message(MessageType::Headline),
+        proto::StanzaType::MessageError => StanzaType::Message(MessageType::Error),
+        proto::StanzaType::PresenceAvailable => StanzaType::Presence(PresenceType::Available),
+        proto::StanzaType::PresenceUnavailable => StanzaType::Presence(PresenceType::Unavailable),
+        proto::StanzaType::PresenceSubscribe => StanzaType::Presence(PresenceType::Subscribe),
+        proto::StanzaType::PresenceSubscribed => StanzaType::Presence(PresenceType::Subscribed),
+        proto::StanzaType::PresenceUnsubscribe => StanzaType::Presence(PresenceType::Unsubscribe),
+        proto::StanzaType::PresenceUnsubscribed => StanzaType::Presence(PresenceType::Unsubscribed),
+        proto::StanzaType::PresenceProbe => StanzaType::Presence(PresenceType::Probe),
+        proto::StanzaType::PresenceError => StanzaType::Presence(PresenceType::Error),
+        proto::StanzaType::IqGet => StanzaType::Iq(IqType::Get),
+        proto::StanzaType::IqSet => StanzaType::Iq(IqType::Set),
+        proto::StanzaType::IqResult => StanzaType::Iq(IqType::Result),
+        proto::StanzaType::IqError => StanzaType::Iq(IqType::Error),
+    })
 }
 
 impl From<StanzaError> for proto::StanzaError {
@@ -113,45 +119,55 @@ impl From<proto::StreamError> for StreamError {
     }
 }
 
+// The wire format calls the deduplication keys `Postmarks`, a sender's window `OfSender`, and its bitmap `come`.
 impl From<&DedupKeys> for proto::Postmarks {
-    fn from(DedupKeys { senders, origin_id_hashes }: &DedupKeys) -> Self {
-        let convert_window = |&SenderWindow { sender, newest_sequence: newest, received_bitmap }| {
-            proto::postmarks::OfSender { sender, newest, come: received_bitmap.into() }
-        };
-        Self { senders: senders.iter().map(convert_window).collect(), origins: origin_id_hashes.clone().into() }
+    fn from(keys: &DedupKeys) -> Self {
+        Self {
+            senders: keys.senders.iter().map(window_to_proto).collect(),
+            origins: keys.origin_id_hashes.clone().into(),
+        }
     }
 }
 
 impl TryFrom<proto::Postmarks> for DedupKeys {
     type Error = MalformedMessage;
 
-    fn try_from(proto::Postmarks { senders, origins }: proto::Postmarks) -> Result<Self, MalformedMessage> {
-        let convert_window = |proto::postmarks::OfSender { sender, newest, come }| {
-            Ok(SenderWindow {
-                sender,
-                newest_sequence: newest,
-                received_bitmap: come.try_into().map_err(|_| MalformedMessage("postmarks.come"))?,
-            })
-        };
-        Ok(Self {
-            senders: senders.into_iter().map(convert_window).collect::<Result<_, MalformedMessage>>()?,
-            origin_id_hashes: origins.into(),
-        })
+    fn try_from(keys: proto::Postmarks) -> Result<Self, MalformedMessage> {
+        let senders = keys.senders.into_iter().map(window_from_proto).collect::<Result<_, MalformedMessage>>()?;
+        Ok(Self { senders, origin_id_hashes: keys.origins.into() })
     }
 }
 
+fn window_to_proto(window: &SenderWindow) -> proto::postmarks::OfSender {
+    proto::postmarks::OfSender {
+        sender: window.sender,
+        newest: window.newest_sequence,
+        come: window.received_bitmap.into(),
+    }
+}
+
+fn window_from_proto(window: proto::postmarks::OfSender) -> Result<SenderWindow, MalformedMessage> {
+    let received_bitmap = window.come.try_into().map_err(|_| MalformedMessage("postmarks.come"))?;
+    Ok(SenderWindow { sender: window.sender, newest_sequence: window.newest, received_bitmap })
+}
+
+// The wire format calls a room's high-water mark `Heard`.
 impl From<HighWaterMarks> for Vec<proto::to_router::Heard> {
-    fn from(marks: HighWaterMarks) -> Self {
-        marks
-            .0
-            .into_iter()
-            .map(|BroadcastEntry { sender_hash: room, stored_id }| proto::to_router::Heard { room, logged: stored_id })
-            .collect()
+    fn from(HighWaterMarks(marks): HighWaterMarks) -> Self {
+        marks.into_iter().map(mark_to_proto).collect()
     }
 }
 
 impl From<Vec<proto::to_router::Heard>> for HighWaterMarks {
-    fn from(rooms: Vec<proto::to_router::Heard>) -> Self {
-        Self(rooms.into_iter().map(|it| BroadcastEntry { sender_hash: it.room, stored_id: it.logged }).collect())
+    fn from(marks: Vec<proto::to_router::Heard>) -> Self {
+        Self(marks.into_iter().map(mark_from_proto).collect())
     }
+}
+
+fn mark_to_proto(mark: BroadcastEntry) -> proto::to_router::Heard {
+    proto::to_router::Heard { room: mark.sender_hash, logged: mark.stored_id }
+}
+
+fn mark_from_proto(mark: proto::to_router::Heard) -> BroadcastEntry {
+    BroadcastEntry { sender_hash: mark.room, stored_id: mark.logged }
 }

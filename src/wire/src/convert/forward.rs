@@ -112,6 +112,7 @@ impl From<FromOwner> for proto::FromOwner {
         use from_owner::Frame;
         let frame = match frame {
             FromOwner::Done { request_numbers } => {
+                // On the wire, a range is its first number and the count of the numbers that follow.
                 let (first, last) = request_numbers.into_inner();
                 let more = u32::try_from(last.saturating_sub(first)).unwrap_or(u32::MAX);
                 Frame::Done(from_owner::Done { number: first, more })

@@ -113,14 +113,14 @@ impl TryFrom<proto::AppendRequest> for AppendRequest {
 
 impl From<AppendReply> for proto::AppendReply {
     fn from(reply: AppendReply) -> Self {
-        use append_reply::Result;
+        use append_reply::Result as Proto;
         let result = match reply {
-            AppendReply::Success => Result::Success(append_reply::Success {}),
+            AppendReply::Success => Proto::Success(append_reply::Success {}),
             AppendReply::PartialSuccess(last) => {
-                Result::PartialSuccess(append_reply::PartialSuccess { last: last.map(Into::into) })
+                Proto::PartialSuccess(append_reply::PartialSuccess { last: last.map(Into::into) })
             }
-            AppendReply::Conflict => Result::Conflict(append_reply::Conflict {}),
-            AppendReply::HigherVote(vote) => Result::HigherVote(vote.into()),
+            AppendReply::Conflict => Proto::Conflict(append_reply::Conflict {}),
+            AppendReply::HigherVote(vote) => Proto::HigherVote(vote.into()),
         };
         Self { result: Some(result) }
     }
@@ -130,12 +130,12 @@ impl TryFrom<proto::AppendReply> for AppendReply {
     type Error = MalformedMessage;
 
     fn try_from(reply: proto::AppendReply) -> Result<Self, MalformedMessage> {
-        use append_reply::Result;
+        use append_reply::Result as Proto;
         Ok(match reply.result.ok_or(MalformedMessage("append_reply.result"))? {
-            Result::Success(_) => AppendReply::Success,
-            Result::PartialSuccess(partial) => AppendReply::PartialSuccess(partial.last.map(Into::into)),
-            Result::Conflict(_) => AppendReply::Conflict,
-            Result::HigherVote(vote) => AppendReply::HigherVote(vote.into()),
+            Proto::Success(_) => AppendReply::Success,
+            Proto::PartialSuccess(partial) => AppendReply::PartialSuccess(partial.last.map(Into::into)),
+            Proto::Conflict(_) => AppendReply::Conflict,
+            Proto::HigherVote(vote) => AppendReply::HigherVote(vote.into()),
         })
     }
 }

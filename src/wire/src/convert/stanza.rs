@@ -69,10 +69,14 @@ const TO_FIELD_INDEX: usize = 1;
 #[derive(PartialEq, Hash)]
 struct EnvelopeFields<'a> {
     kind: i32,
+    /// `from`, `to`, `id` and `xml:lang`.
     text_fields: [(u32, Option<&'a [u8]>); 4],
+    /// The payload's namespace and name, which form a nested message.
     payload: Option<[(u32, &'a [u8]); 2]>,
     flags: u32,
+    /// The other attributes, and the content.
     byte_fields: [(u32, &'a [u8]); 2],
+    /// The stored id, and the three parts of the deduplication key.
     number_fields: [(u32, u64); 4],
 }
 
@@ -85,10 +89,14 @@ impl WireEnvelope {
     /// How soon the stanza must be sent. A message with a body must not wait, and one with only a chat state, a receipt
     /// or a marker may wait longest.
     pub(crate) fn urgency(&self) -> Urgency {
-        let has = |flag| matches!(self.envelope.kind, StanzaType::Message(_)) && self.envelope.flags.has(flag);
-        if has(Flags::BODY) {
+        if !matches!(self.envelope.kind, StanzaType::Message(_)) {
+            return Urgency::Routine;
+        }
+        let flags = self.envelope.flags;
+        let has_notification = flags.has(Flags::CHAT_STATE) || flags.has(Flags::RECEIPT) || flags.has(Flags::MARKER);
+        if flags.has(Flags::BODY) {
             Urgency::Immediate
-        } else if !has(Flags::OTHER) && [Flags::CHAT_STATE, Flags::RECEIPT, Flags::MARKER].into_iter().any(has) {
+        } else if has_notification && !flags.has(Flags::OTHER) {
             Urgency::Ack
         } else {
             Urgency::Routine
@@ -101,14 +109,17 @@ impl WireEnvelope {
 
     /// Whether both are one stanza, at most with different values of `to`.
     pub(crate) fn is_copy_of(&self, other: &Self) -> bool {
-        let differs_only_in_to = || {
-            let mut own = self.fields();
-            let theirs = other.fields();
-            own.text_fields[TO_FIELD_INDEX] = theirs.text_fields[TO_FIELD_INDEX];
-            own == theirs
-        };
-        self.is_same_allocation(other)
-            || (self.to().is_some() && self.envelope.from == other.envelope.from && differs_only_in_to())
+        if self.is_same_allocation(other) {
+            return true;
+        }
+        if self.to().is_none() || self.envelope.from != other.envelope.from {
+            return false;
+        }
+        // Give both the same `to`, so that only the other fields are compared.
+        let mut own_fields = self.fields();
+        let other_fields = other.fields();
+        own_fields.text_fields[TO_FIELD_INDEX] = other_fields.text_fields[TO_FIELD_INDEX];
+        own_fields == other_fields
     }
 
     /// Copies a decoded stanza. If `to` is given, it replaces the recipient, and an invalid one makes the copy
@@ -197,22 +208,39 @@ impl EnvelopeFields<'_> {
         self.number_fields.into_iter().filter(|(_, number)| *number != 0)
     }
 
+    /// The number of bytes that [`Self::write`] produces.
     fn encoded_length(&self) -> usize {
-        let kind = if self.kind == 0 { 0 } else { encoding::int32::encoded_len(tag::KIND, &self.kind) };
-        let texts = self.text_fields.iter().filter_map(|(tag, text)| text.map(|text| field_length(*tag, text.len())));
-        let payload = self.payload.map_or(0, |payload| field_length(tag::PAYLOAD, fields_length(payload)));
-        let flags = if self.flags == 0 { 0 } else { encoding::uint32::encoded_len(tag::FLAGS, &self.flags) };
-        let numbers = self.nonzero_number_fields().map(|(tag, number)| encoding::uint64::encoded_len(tag, &number));
-        kind + texts.sum::<usize>() + payload + flags + fields_length(self.byte_fields) + numbers.sum::<usize>()
+        let mut length = 0;
+        if self.kind != 0 {
+            length += encoding::int32::encoded_len(tag::KIND, &self.kind);
+        }
+        for (tag, text) in self.text_fields {
+            if let Some(text) = text {
+                length += field_length(tag, text.len());
+            }
+        }
+        if let Some(payload) = self.payload {
+            length += field_length(tag::PAYLOAD, fields_length(payload));
+        }
+        if self.flags != 0 {
+            length += encoding::uint32::encoded_len(tag::FLAGS, &self.flags);
+        }
+        length += fields_length(self.byte_fields);
+        for (tag, number) in self.nonzero_number_fields() {
+            length += encoding::uint64::encoded_len(tag, &number);
+        }
+        length
     }
 }
 
+/// Writes one length-delimited field, even if it is empty.
 fn write_field(tag: u32, bytes: &[u8], out: &mut impl BufMut) {
     encode_key(tag, WireType::LengthDelimited, out);
     encode_varint(bytes.len() as u64, out);
     out.put_slice(bytes);
 }
 
+/// Writes the length-delimited fields that are not empty.
 fn write_fields(fields: [(u32, &[u8]); 2], out: &mut impl BufMut) {
     for (tag, bytes) in fields {
         if !bytes.is_empty() {
@@ -221,10 +249,12 @@ fn write_fields(fields: [(u32, &[u8]); 2], out: &mut impl BufMut) {
     }
 }
 
+/// The encoded length of a length-delimited field whose value has this many bytes.
 fn field_length(tag: u32, bytes: usize) -> usize {
     key_len(tag) + encoded_len_varint(bytes as u64) + bytes
 }
 
+/// The number of bytes that [`write_fields`] produces.
 fn fields_length(fields: [(u32, &[u8]); 2]) -> usize {
     fields.iter().filter(|(_, bytes)| !bytes.is_empty()).map(|(tag, bytes)| field_length(*tag, bytes.len())).sum()
 }
@@ -280,7 +310,7 @@ impl Message for WireEnvelope {
             tag::FROM | tag::TO => {
                 let text: Bytes = read_field(encoding::bytes::merge, wire_type, buf, ctx)?;
                 let address = if tag == tag::FROM { &mut envelope.from } else { &mut envelope.to };
-                *address = std::str::from_utf8(&text).ok().and_then(|text| Jid::from_prepared(text).ok());
+                *address = parse_address(&text);
                 self.has_bad_address |= address.is_none();
                 Ok(())
             }
@@ -313,6 +343,12 @@ impl Message for WireEnvelope {
     fn clear(&mut self) {
         *self = Self::default();
     }
+}
+
+/// Parses a JID that the sending node has already normalized. Returns `None` if it is invalid.
+fn parse_address(bytes: &[u8]) -> Option<Jid> {
+    let text = std::str::from_utf8(bytes).ok()?;
+    Jid::from_prepared(text).ok()
 }
 
 /// Decodes one field's value with one of prost's `merge` functions.

@@ -1,17 +1,25 @@
 //! Conversions for `attach.proto`: frames from a router to a connection manager.
+//!
+//! The `.proto` file names the record of a session's received messages differently: `logged` fields hold ids in the
+//! message store, `unlogged` holds the keys of messages that are not stored, and `heard` the rooms' high-water marks.
 
+use std::sync::Arc;
+
+use vesta_telemetry::Trace;
 use vesta_xmpp::sasl::{CredentialAnswer, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_management::{HandledCountTooHigh, Refusal};
+use vesta_xmpp::{Envelope, StanzaError, StreamError};
 
 use super::{MalformedMessage, parse_bare_jid, parse_full_jid, required_field, trace};
 use crate::attach::{AnnounceOutcome, BoundSession, DeliveryTarget, RequestId, ResumedSession, ToManager};
 use crate::erasure::ErasedStanzas;
 use crate::high_water::ReceivedMessages;
 use crate::proto::to_manager;
-use crate::{Epoch, NodeId, Sequence, ShardId, Term, proto};
+use crate::{Epoch, NodeId, Sequence, SessionId, ShardId, Term, proto};
 
 impl From<ToManager> for proto::ToManager {
+    /// Encodes a frame. Each arm only copies one variant's fields into the protobuf message of the same name.
     fn from(frame: ToManager) -> Self {
         use to_manager::Frame;
         let frame = match frame {
@@ -35,70 +43,97 @@ impl From<ToManager> for proto::ToManager {
             ToManager::Answered { request, answer, credential_generation: generation } => {
                 Frame::Answered(to_manager::Answered { request: request.0, answer: Some(answer.into()), generation })
             }
-            ToManager::Bound { request, result } => Frame::Bound(to_manager::Bound {
-                request: request.0,
-                result: Some(match result {
-                    Ok(session) => to_manager::bound::Result::Session(session.into()),
-                    Err(error) => to_manager::bound::Result::Error(error.into()),
-                }),
-            }),
-            ToManager::Resumed { request, result } => Frame::Resumed(Box::new(to_manager::Resumed {
-                request: request.0,
-                result: Some(match result {
-                    Ok(session) => to_manager::resumed::Result::Session(session.into()),
-                    Err(refusal) => refusal.into(),
-                }),
-            })),
+            ToManager::Bound { request, result } => Frame::Bound(bound_to_proto(request, result)),
+            ToManager::Resumed { request, result } => Frame::Resumed(Box::new(resumed_to_proto(request, result))),
             ToManager::Registered { request, stanza } => {
                 Frame::Registered(to_manager::Registered { request: request.0, stanza: Some(stanza.into()) })
             }
             ToManager::NotLeader { request, leader } => {
                 Frame::NotLeader(to_manager::NotLeader { request: request.0, leader: Some(leader.into()) })
             }
-            ToManager::Announced { session, epoch, outcome } => Frame::Announced(to_manager::Announced {
-                session: Some(session.into()),
-                epoch: epoch.0,
-                outcome: Some(outcome.into()),
-            }),
-            ToManager::Deliver { shard, term, targets, stanza, receipt_number: receipt, trace } => {
-                Frame::Deliver(to_manager::Deliver {
-                    trace: trace::encode(trace),
-                    receipt,
-                    shard: shard.0,
-                    term: term.0,
-                    targets: targets.into_iter().map(Into::into).collect(),
-                    stanza: Some(stanza.into()),
-                    ..Default::default()
-                })
+            ToManager::Announced { session, epoch, outcome } => {
+                Frame::Announced(announced_to_proto(session, epoch, outcome))
+            }
+            ToManager::Deliver { shard, term, targets, stanza, receipt_number, trace } => {
+                Frame::Deliver(deliver_to_proto(shard, term, targets, stanza, receipt_number, trace))
             }
             ToManager::Accepted { session, epoch, sequence, uncommitted_count } => {
-                Frame::Accepted(to_manager::Accepted {
-                    uncommitted: uncommitted_count,
-                    session: Some(session.into()),
-                    epoch: epoch.0,
-                    sequence: sequence.0,
-                })
+                Frame::Accepted(accepted_to_proto(session, epoch, sequence, uncommitted_count))
             }
-            ToManager::Close { session, epoch, error } => Frame::Close(to_manager::Close {
-                session: Some(session.into()),
-                epoch: epoch.0,
-                error: Some(error.into()),
-            }),
+            ToManager::Close { session, epoch, error } => Frame::Close(close_to_proto(session, epoch, error)),
             ToManager::TraceAccount { account, duration_seconds: seconds } => {
                 Frame::TraceAccount(to_manager::TraceAccount { account: account.to_string(), seconds })
             }
             ToManager::PeerReply { request, reply } => Frame::PeerReply(super::peers::reply_to_proto(request, *reply)),
             ToManager::Dial(queue) => Frame::Dial(queue.to_string()),
             ToManager::RequestAcks(shard) => Frame::RequestAcks(shard.0),
-            ToManager::EraseUnacked(session, erased) => Frame::EraseUnacked(to_manager::EraseUnacked {
-                session: Some(session.into()),
-                digests: Vec::from_iter(erased.0),
-            }),
+            ToManager::EraseUnacked(session, erased) => Frame::EraseUnacked(erase_unacked_to_proto(session, erased)),
             ToManager::Relay(relay) => Frame::Relay(relay.into()),
             ToManager::Pong => Frame::Pong(to_manager::Pong {}),
         };
         Self { frame: Some(frame) }
     }
+}
+
+fn bound_to_proto(request: RequestId, result: Result<BoundSession, StanzaError>) -> to_manager::Bound {
+    let result = match result {
+        Ok(session) => to_manager::bound::Result::Session(session.into()),
+        Err(error) => to_manager::bound::Result::Error(error.into()),
+    };
+    to_manager::Bound { request: request.0, result: Some(result) }
+}
+
+fn resumed_to_proto(request: RequestId, result: Result<ResumedSession, Refusal>) -> to_manager::Resumed {
+    let result = match result {
+        Ok(session) => to_manager::resumed::Result::Session(session.into()),
+        Err(refusal) => refusal.into(),
+    };
+    to_manager::Resumed { request: request.0, result: Some(result) }
+}
+
+fn announced_to_proto(session: SessionId, epoch: Epoch, outcome: AnnounceOutcome) -> to_manager::Announced {
+    to_manager::Announced { session: Some(session.into()), epoch: epoch.0, outcome: Some(outcome.into()) }
+}
+
+fn deliver_to_proto(
+    shard: ShardId,
+    term: Term,
+    targets: Vec<DeliveryTarget>,
+    stanza: Arc<Envelope>,
+    receipt: u64,
+    trace: Trace,
+) -> to_manager::Deliver {
+    to_manager::Deliver {
+        trace: trace::encode(trace),
+        receipt,
+        shard: shard.0,
+        term: term.0,
+        targets: targets.into_iter().map(Into::into).collect(),
+        stanza: Some(stanza.into()),
+        ..Default::default()
+    }
+}
+
+fn accepted_to_proto(
+    session: SessionId,
+    epoch: Epoch,
+    sequence: Sequence,
+    uncommitted_count: u32,
+) -> to_manager::Accepted {
+    to_manager::Accepted {
+        uncommitted: uncommitted_count,
+        session: Some(session.into()),
+        epoch: epoch.0,
+        sequence: sequence.0,
+    }
+}
+
+fn close_to_proto(session: SessionId, epoch: Epoch, error: StreamError) -> to_manager::Close {
+    to_manager::Close { session: Some(session.into()), epoch: epoch.0, error: Some(error.into()) }
+}
+
+fn erase_unacked_to_proto(session: SessionId, erased: ErasedStanzas) -> to_manager::EraseUnacked {
+    to_manager::EraseUnacked { session: Some(session.into()), digests: Vec::from_iter(erased.0) }
 }
 
 impl TryFrom<proto::ToManager> for ToManager {
@@ -107,82 +142,131 @@ impl TryFrom<proto::ToManager> for ToManager {
     fn try_from(frame: proto::ToManager) -> Result<Self, MalformedMessage> {
         use to_manager::Frame;
         Ok(match frame.frame.ok_or(MalformedMessage("to_manager.frame"))? {
-            Frame::Welcome(welcome) => ToManager::Welcome {
-                version: welcome.version,
-                pool_size: welcome.pool_size,
-                node: NodeId(welcome.node),
-                shard_count: Some(welcome.shards)
-                    .filter(|shards| *shards > 0)
-                    .ok_or(MalformedMessage("welcome.shards"))?,
-                generation: welcome.generation,
-                routers: welcome.routers.into_iter().map(Into::into).collect(),
-                leaders: welcome.leaders.into_iter().map(Into::into).collect(),
-            },
+            Frame::Welcome(welcome) => welcome_from_proto(welcome)?,
             Frame::Leaders(update) => ToManager::Leaders(update.leaders.into_iter().map(Into::into).collect()),
             Frame::Verdict(verdict) => super::login::verdict_from_proto(*verdict)?,
-            Frame::Answered(answered) => ToManager::Answered {
-                request: RequestId(answered.request),
-                answer: answered.answer.map(Into::into).ok_or(MalformedMessage("answered.answer"))?,
-                credential_generation: answered.generation,
-            },
-            Frame::Bound(bound) => ToManager::Bound {
-                request: RequestId(bound.request),
-                result: match bound.result.ok_or(MalformedMessage("bound.result"))? {
-                    to_manager::bound::Result::Session(session) => Ok(session.try_into()?),
-                    to_manager::bound::Result::Error(error) => Err(error.into()),
-                },
-            },
-            Frame::Resumed(resumed) => ToManager::Resumed {
-                request: RequestId(resumed.request),
-                result: resumed_from_proto(resumed.result.ok_or(MalformedMessage("resumed.result"))?)?,
-            },
-            Frame::Registered(registered) => ToManager::Registered {
-                request: RequestId(registered.request),
-                stanza: required_field(registered.stanza, "registered.stanza")?,
-            },
-            Frame::NotLeader(refused) => ToManager::NotLeader {
-                request: RequestId(refused.request),
-                leader: required_field(refused.leader, "not_leader.leader")?,
-            },
-            Frame::Announced(announced) => ToManager::Announced {
-                session: required_field(announced.session, "announced.session")?,
-                epoch: Epoch(announced.epoch),
-                outcome: announced.outcome.map(Into::into).ok_or(MalformedMessage("announced.outcome"))?,
-            },
-            Frame::Deliver(deliver) => ToManager::Deliver {
-                receipt_number: deliver.receipt,
-                trace: trace::decode(deliver.trace),
-                shard: ShardId(deliver.shard),
-                term: Term(deliver.term),
-                targets: deliver.targets.into_iter().map(Into::into).collect(),
-                stanza: required_field(deliver.stanza, "deliver.stanza")?,
-            },
-            Frame::Accepted(accepted) => ToManager::Accepted {
-                session: required_field(accepted.session, "accepted.session")?,
-                epoch: Epoch(accepted.epoch),
-                sequence: Sequence(accepted.sequence),
-                uncommitted_count: accepted.uncommitted,
-            },
-            Frame::Close(close) => ToManager::Close {
-                session: required_field(close.session, "close.session")?,
-                epoch: Epoch(close.epoch),
-                error: required_field(close.error, "close.error")?,
-            },
-            Frame::TraceAccount(request) => ToManager::TraceAccount {
-                account: parse_bare_jid(&request.account, "trace_account.account")?,
-                duration_seconds: request.seconds,
-            },
+            Frame::Answered(answered) => answered_from_proto(answered)?,
+            Frame::Bound(bound) => bound_from_proto(bound)?,
+            Frame::Resumed(resumed) => resumed_from_proto(*resumed)?,
+            Frame::Registered(registered) => registered_from_proto(registered)?,
+            Frame::NotLeader(refused) => not_leader_from_proto(refused)?,
+            Frame::Announced(announced) => announced_from_proto(announced)?,
+            Frame::Deliver(deliver) => deliver_from_proto(deliver)?,
+            Frame::Accepted(accepted) => accepted_from_proto(accepted)?,
+            Frame::Close(close) => close_from_proto(close)?,
+            Frame::TraceAccount(request) => trace_account_from_proto(request)?,
             Frame::PeerReply(reply) => super::peers::reply_from_proto(reply)?,
             Frame::Dial(queue) => ToManager::Dial(parse_bare_jid(&queue, "dial")?),
             Frame::RequestAcks(shard) => ToManager::RequestAcks(ShardId(shard)),
-            Frame::EraseUnacked(erase) => ToManager::EraseUnacked(
-                required_field(erase.session, "erase_unacked.session")?,
-                ErasedStanzas(erase.digests.into_iter().collect()),
-            ),
+            Frame::EraseUnacked(erase) => erase_unacked_from_proto(erase)?,
             Frame::Relay(relay) => ToManager::Relay(relay.try_into()?),
             Frame::Pong(_) => ToManager::Pong,
         })
     }
+}
+
+fn welcome_from_proto(welcome: to_manager::Welcome) -> Result<ToManager, MalformedMessage> {
+    if welcome.shards == 0 {
+        return Err(MalformedMessage("welcome.shards"));
+    }
+    Ok(ToManager::Welcome {
+        version: welcome.version,
+        pool_size: welcome.pool_size,
+        node: NodeId(welcome.node),
+        shard_count: welcome.shards,
+        generation: welcome.generation,
+        routers: welcome.routers.into_iter().map(Into::into).collect(),
+        leaders: welcome.leaders.into_iter().map(Into::into).collect(),
+    })
+}
+
+fn answered_from_proto(answered: to_manager::Answered) -> Result<ToManager, MalformedMessage> {
+    Ok(ToManager::Answered {
+        request: RequestId(answered.request),
+        answer: answered.answer.map(Into::into).ok_or(MalformedMessage("answered.answer"))?,
+        credential_generation: answered.generation,
+    })
+}
+
+fn bound_from_proto(bound: to_manager::Bound) -> Result<ToManager, MalformedMessage> {
+    Ok(ToManager::Bound {
+        request: RequestId(bound.request),
+        result: match bound.result.ok_or(MalformedMessage("bound.result"))? {
+            to_manager::bound::Result::Session(session) => Ok(session.try_into()?),
+            to_manager::bound::Result::Error(error) => Err(error.into()),
+        },
+    })
+}
+
+fn resumed_from_proto(resumed: to_manager::Resumed) -> Result<ToManager, MalformedMessage> {
+    Ok(ToManager::Resumed {
+        request: RequestId(resumed.request),
+        result: resumption_result_from_proto(resumed.result.ok_or(MalformedMessage("resumed.result"))?)?,
+    })
+}
+
+fn registered_from_proto(registered: to_manager::Registered) -> Result<ToManager, MalformedMessage> {
+    Ok(ToManager::Registered {
+        request: RequestId(registered.request),
+        stanza: required_field(registered.stanza, "registered.stanza")?,
+    })
+}
+
+fn not_leader_from_proto(refused: to_manager::NotLeader) -> Result<ToManager, MalformedMessage> {
+    Ok(ToManager::NotLeader {
+        request: RequestId(refused.request),
+        leader: required_field(refused.leader, "not_leader.leader")?,
+    })
+}
+
+fn announced_from_proto(announced: to_manager::Announced) -> Result<ToManager, MalformedMessage> {
+    Ok(ToManager::Announced {
+        session: required_field(announced.session, "announced.session")?,
+        epoch: Epoch(announced.epoch),
+        outcome: announced.outcome.map(Into::into).ok_or(MalformedMessage("announced.outcome"))?,
+    })
+}
+
+fn deliver_from_proto(deliver: to_manager::Deliver) -> Result<ToManager, MalformedMessage> {
+    Ok(ToManager::Deliver {
+        receipt_number: deliver.receipt,
+        trace: trace::decode(deliver.trace),
+        shard: ShardId(deliver.shard),
+        term: Term(deliver.term),
+        targets: deliver.targets.into_iter().map(Into::into).collect(),
+        stanza: required_field(deliver.stanza, "deliver.stanza")?,
+    })
+}
+
+fn accepted_from_proto(accepted: to_manager::Accepted) -> Result<ToManager, MalformedMessage> {
+    Ok(ToManager::Accepted {
+        session: required_field(accepted.session, "accepted.session")?,
+        epoch: Epoch(accepted.epoch),
+        sequence: Sequence(accepted.sequence),
+        uncommitted_count: accepted.uncommitted,
+    })
+}
+
+fn close_from_proto(close: to_manager::Close) -> Result<ToManager, MalformedMessage> {
+    Ok(ToManager::Close {
+        session: required_field(close.session, "close.session")?,
+        epoch: Epoch(close.epoch),
+        error: required_field(close.error, "close.error")?,
+    })
+}
+
+fn trace_account_from_proto(request: to_manager::TraceAccount) -> Result<ToManager, MalformedMessage> {
+    Ok(ToManager::TraceAccount {
+        account: parse_bare_jid(&request.account, "trace_account.account")?,
+        duration_seconds: request.seconds,
+    })
+}
+
+fn erase_unacked_from_proto(erase: to_manager::EraseUnacked) -> Result<ToManager, MalformedMessage> {
+    Ok(ToManager::EraseUnacked(
+        required_field(erase.session, "erase_unacked.session")?,
+        ErasedStanzas(erase.digests.into_iter().collect()),
+    ))
 }
 
 impl From<CredentialAnswer> for to_manager::answered::Answer {
@@ -298,7 +382,8 @@ impl From<Refusal> for to_manager::resumed::Result {
     }
 }
 
-fn resumed_from_proto(
+/// Decodes the result of a resumption. The inner error is the router's refusal, and the outer one a malformed frame.
+fn resumption_result_from_proto(
     result: to_manager::resumed::Result,
 ) -> Result<Result<ResumedSession, Refusal>, MalformedMessage> {
     use to_manager::resumed::Result as Proto;
