@@ -27,38 +27,48 @@ pub(super) async fn accept(
     accepted: mpsc::Sender<Connection>,
     state: ListenerState,
 ) {
-    let stop = state.stop.clone();
-    let listen = async {
-        loop {
-            let permit = state.acquire_permit().await;
-            match listener.accept().await {
-                Ok((stream, address)) => {
-                    let authentication = authenticate(stream, security.clone(), permit, accepted.clone());
-                    state.tasks.spawn(state.stop.clone().run_until_cancelled_owned(async move {
-                        if let Err(error) = authentication.await {
-                            log_failed_handshake(address, &error);
-                        }
-                    }));
-                }
-                Err(error) => {
-                    tracing::warn!(%error, "cannot accept connections on the cluster port; check the limit on open files");
-                    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
-                }
-            }
-        }
-    };
     tokio::select! {
-        () = stop.cancelled() => {}
-        () = listen => {}
+        () = state.stop.cancelled() => {}
+        () = accept_forever(&listener, &security, &accepted, &state) => {}
     }
 }
 
+/// Accepts connections up to the listener's limit. Each handshake runs in its own task, so that a slow peer delays no
+/// other.
+async fn accept_forever(
+    listener: &TcpListener,
+    security: &Security,
+    accepted: &mpsc::Sender<Connection>,
+    state: &ListenerState,
+) {
+    loop {
+        let permit = state.acquire_permit().await;
+        match listener.accept().await {
+            Ok((stream, address)) => {
+                let authentication = authenticate(stream, security.clone(), permit, accepted.clone());
+                let handshake = async move {
+                    if let Err(error) = authentication.await {
+                        log_failed_handshake(address, &error);
+                    }
+                };
+                state.tasks.spawn(state.stop.clone().run_until_cancelled_owned(handshake));
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot accept connections on the cluster port; check the limit on open files");
+                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
+            }
+        }
+    }
+}
+
+/// Logs a failed handshake with its likely cause.
 fn log_failed_handshake(address: SocketAddr, error: &io::Error) {
     let tls_error = error.get_ref().and_then(|inner| inner.downcast_ref::<tokio_rustls::rustls::Error>());
+    if matches!(tls_error, Some(tokio_rustls::rustls::Error::InvalidMessage(_))) {
+        tracing::warn!(%address, %error, "refused a connection to the cluster port that does not use TLS");
+        return;
+    }
     match error.kind() {
-        _ if matches!(tls_error, Some(tokio_rustls::rustls::Error::InvalidMessage(_))) => {
-            tracing::warn!(%address, %error, "refused a connection to the cluster port that does not use TLS");
-        }
         io::ErrorKind::InvalidData | io::ErrorKind::Other => {
             tracing::warn!(%address, %error, "refused a connection to the cluster port; if it came from a node, check that node's certificate");
         }
@@ -83,7 +93,7 @@ async fn authenticate(
             let handshake = TlsAcceptor::from(tls.keys().server.clone()).accept(stream);
             let stream = tokio::time::timeout(CONNECT_TIMEOUT, handshake).await??;
             let (_, tls_session) = stream.get_ref();
-            let certificate = tls_session.peer_certificates().and_then(<[_]>::first);
+            let certificate = tls_session.peer_certificates().and_then(|chain| chain.first());
             let certificate = certificate.ok_or_else(|| io::Error::other("no certificate was presented"))?;
             let node = NodeIdentity::from_certificate(certificate).map_err(io::Error::other)?;
             Connection::new(stream, Peer::Node(node), permit)

@@ -55,11 +55,14 @@ impl Service for AdministrationService {
     }
 
     async fn call(&self, request: Request<proto::Json>) -> Result<Response<proto::Json>, Status> {
-        Ok(Response::new(proto::Json { text: self.administration.run_json_command(request.into_inner().text).await? }))
+        let text = self.administration.run_json_command(request.into_inner().text).await?;
+        Ok(Response::new(proto::Json { text }))
     }
 
     async fn order(&self, request: Request<proto::ClusterCommand>) -> Result<Response<proto::Outcome>, Status> {
-        Ok(Response::new(self.administration.run_cluster_command(request.into_inner().try_into()?).await?.into()))
+        let command = ClusterCommand::try_from(request.into_inner())?;
+        let outcome = self.administration.run_cluster_command(command).await?;
+        Ok(Response::new(outcome.into()))
     }
 }
 
@@ -88,8 +91,8 @@ impl AdministrationClient {
 impl Administration for AdministrationClient {
     async fn run_account_command(&self, command: AccountCommand) -> Result<CommandOutcome, AdministrationError> {
         let mut client = self.client.clone();
-        let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.administer(proto::AccountCommand::from(command))).await;
-        Ok(reply.map_err(|status| status_to_error(&status))?.try_into()?)
+        let reply = await_reply(client.administer(proto::AccountCommand::from(command))).await?;
+        Ok(reply.try_into()?)
     }
 
     async fn users(
@@ -100,25 +103,21 @@ impl Administration for AdministrationClient {
     ) -> Result<Vec<UserRecord>, AdministrationError> {
         let request = proto::UsersRequest { host: host.to_owned(), after: after.map(BareJid::to_string), limit };
         let mut client = self.client.clone();
-        let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.users(request))
-            .await
-            .map_err(|status| status_to_error(&status))?;
+        let reply = await_reply(client.users(request)).await?;
         Ok(user_records_from_proto(reply)?)
     }
 
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Result<Vec<SessionRecord>, AdministrationError> {
         let request = proto::SessionsRequest { host: host.map(str::to_owned), limit };
         let mut client = self.client.clone();
-        let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.sessions(request))
-            .await
-            .map_err(|status| status_to_error(&status))?;
+        let reply = await_reply(client.sessions(request)).await?;
         Ok(session_records_from_proto(reply)?)
     }
 
     async fn cluster_status(&self) -> Result<ClusterStatus, AdministrationError> {
         let mut client = self.client.clone();
-        let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.status(proto::StatusRequest {})).await;
-        Ok(reply.map_err(|status| status_to_error(&status))?.try_into()?)
+        let reply = await_reply(client.status(proto::StatusRequest {})).await?;
+        Ok(reply.try_into()?)
     }
 
     async fn run_json_command(&self, text: bytes::Bytes) -> Result<bytes::Bytes, AdministrationError> {
@@ -136,9 +135,14 @@ impl Administration for AdministrationClient {
 
     async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError> {
         let mut client = self.client.clone();
-        let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.order(proto::ClusterCommand::from(command))).await;
-        Ok(reply.map_err(|status| status_to_error(&status))?.try_into()?)
+        let reply = await_reply(client.order(proto::ClusterCommand::from(command))).await?;
+        Ok(reply.try_into()?)
     }
+}
+
+/// Waits for the router's reply for at most [`ADMINISTRATION_TIMEOUT`], and converts a failed call's status.
+async fn await_reply<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, AdministrationError> {
+    with_timeout(ADMINISTRATION_TIMEOUT, call).await.map_err(|status| status_to_error(&status))
 }
 
 /// The metadata key of an error's notice.
@@ -160,15 +164,25 @@ impl From<AdministrationError> for Status {
         | AdministrationError::Invalid(notice)
         | AdministrationError::Unavailable(notice) = error
         {
-            let json = notice.to_json();
-            if json.len() <= NOTICE_BYTES_MAX {
-                status
-                    .metadata_mut()
-                    .insert_bin(NOTICE_KEY, tonic::metadata::MetadataValue::from_bytes(json.as_bytes()));
-            }
+            attach_notice(&mut status, &notice);
         }
         status
     }
+}
+
+/// Adds an error's notice to the metadata of `status`, unless the notice is too large.
+fn attach_notice(status: &mut Status, notice: &Notice) {
+    let json = notice.to_json();
+    if json.len() <= NOTICE_BYTES_MAX {
+        let value = tonic::metadata::MetadataValue::from_bytes(json.as_bytes());
+        status.metadata_mut().insert_bin(NOTICE_KEY, value);
+    }
+}
+
+/// Reads the notice that [`attach_notice`] has added, if there is one.
+fn attached_notice(status: &Status) -> Option<Notice> {
+    let json = status.metadata().get_bin(NOTICE_KEY)?.to_bytes().ok()?;
+    Notice::from_json(&json)
 }
 
 impl From<MalformedMessage> for AdministrationError {
@@ -179,8 +193,7 @@ impl From<MalformedMessage> for AdministrationError {
 
 /// Extracts the router's own error from a status. Returns `None` if the call failed before the router could answer.
 pub(super) fn administration_error(status: &Status) -> Option<AdministrationError> {
-    let notice = status.metadata().get_bin(NOTICE_KEY).and_then(|it| Notice::from_json(&it.to_bytes().ok()?));
-    let message = notice.unwrap_or_else(|| crate::administration::notice_from_text(status.message()));
+    let message = attached_notice(status).unwrap_or_else(|| crate::administration::notice_from_text(status.message()));
     match status.code() {
         Code::AlreadyExists => Some(AdministrationError::Exists),
         Code::NotFound => Some(AdministrationError::NotFound(message)),
@@ -191,6 +204,7 @@ pub(super) fn administration_error(status: &Status) -> Option<AdministrationErro
     }
 }
 
+/// Converts any failed call into an error. A failure of the transport counts as `Unavailable`.
 fn status_to_error(status: &Status) -> AdministrationError {
     administration_error(status).unwrap_or_else(|| match status.message() {
         "" => AdministrationError::Unavailable(format!("the router did not answer: {}", status.code()).into()),

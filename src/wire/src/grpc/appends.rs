@@ -25,7 +25,9 @@ type AppendResult = Result<AppendReply, RaftCallError>;
 
 /// The links, keyed by the remote router and their index in its pool. The next request reopens a broken link.
 #[derive(Default)]
-pub(super) struct AppendLinks(Mutex<HashMap<(RouterInfo, u32), mpsc::Sender<QueuedAppend>>>);
+pub(super) struct AppendLinks {
+    senders: Mutex<HashMap<(RouterInfo, u32), mpsc::Sender<QueuedAppend>>>,
+}
 
 /// A request and the channel for its outcome.
 pub(super) struct QueuedAppend {
@@ -37,20 +39,25 @@ pub(super) struct QueuedAppend {
 pub(super) async fn send(dialer: &GrpcDialer, to: &RouterInfo, request: AppendRequest) -> AppendResult {
     let broken = || LinkError::Unreachable { address: to.address.to_string(), reason: "the link is broken".into() };
     let (reply, outcome) = oneshot::channel();
-    let requests = request_sender(dialer, to, request.receiver.group.0 % crate::pool::pool_size());
+    // A group always uses the same link of the pool, which keeps its requests in order.
+    let link_index = request.receiver.group.0 % crate::pool::pool_size();
+    let requests = request_sender(dialer, to, link_index);
     requests.send(QueuedAppend { request, reply }).await.map_err(|_| broken())?;
     outcome.await.unwrap_or_else(|_| Err(broken().into()))
 }
 
 /// Returns the channel to the task that owns the link to `to`, and starts that task if necessary.
 fn request_sender(dialer: &GrpcDialer, to: &RouterInfo, index: u32) -> mpsc::Sender<QueuedAppend> {
-    let mut links = dialer.append_links().0.lock();
-    if let Some(requests) = links.get(&(to.clone(), index)).filter(|requests| !requests.is_closed()) {
+    let mut links = dialer.append_links().senders.lock();
+    let key = (to.clone(), index);
+    if let Some(requests) = links.get(&key)
+        && !requests.is_closed()
+    {
         return requests.clone();
     }
     links.retain(|_, requests| !requests.is_closed());
     let (requests, queue) = mpsc::channel(QUEUED_FRAMES_MAX);
-    links.insert((to.clone(), index), requests.clone());
+    links.insert(key, requests.clone());
     dialer.spawn(run_append_link(dialer.clone(), to.clone(), queue));
     requests
 }
@@ -79,21 +86,21 @@ pub(super) async fn send_requests(
     mut queue: mpsc::Receiver<QueuedAppend>,
 ) {
     let mut in_flight: HashMap<u64, oneshot::Sender<AppendResult>> = HashMap::new();
-    let mut number = 0;
+    let mut last_number = 0;
     loop {
         tokio::select! {
             // This task is the link's only sender, so the capacity checked here is still free at `try_send`. If the
             // link is full, the next reply wakes the loop to check again.
             Some(QueuedAppend { request, reply }) = queue.recv(), if link.sender.capacity() > 0 => {
-                number += 1;
-                in_flight.insert(number, reply);
-                if link.sender.try_send(NumberedAppend { request_number: number, request }).is_err() {
+                last_number += 1;
+                in_flight.insert(last_number, reply);
+                if link.sender.try_send(NumberedAppend { request_number: last_number, request }).is_err() {
                     return;
                 }
             }
             outcome = link.receiver.recv() => {
-                let Some(AppendOutcome { request_number: number, result }) = outcome else { return };
-                if let Some(reply) = in_flight.remove(&number) {
+                let Some(AppendOutcome { request_number, result }) = outcome else { return };
+                if let Some(reply) = in_flight.remove(&request_number) {
                     let _ = reply.send(result.map_err(Into::into));
                 }
             }
@@ -111,7 +118,7 @@ pub(super) async fn serve(link: Link<AppendOutcome, NumberedAppend>, acceptor: A
 }
 
 /// Passes a link's requests to the replicas concurrently, so that a busy group does not delay the other groups'
-/// leaders.
+/// leaders. Keeps the sender of the latest request in `leader`.
 async fn dispatch_requests(
     mut link: Link<AppendOutcome, NumberedAppend>,
     acceptor: &Arc<dyn RaftAcceptor>,
@@ -121,9 +128,12 @@ async fn dispatch_requests(
     loop {
         tokio::select! {
             append = link.receiver.recv(), if in_flight.len() < QUEUED_FRAMES_MAX => {
-                let Some(NumberedAppend { request_number: number, request }) = append else { return };
+                let Some(NumberedAppend { request_number, request }) = append else { return };
                 *leader = Some(request.vote.node);
-                in_flight.push(async move { AppendOutcome { request_number: number, result: acceptor.append(request).await } });
+                in_flight.push(async move {
+                    let result = acceptor.append(request).await;
+                    AppendOutcome { request_number, result }
+                });
             }
             Some(outcome) = in_flight.next() => {
                 if link.sender.send(outcome).await.is_err() {

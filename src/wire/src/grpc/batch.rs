@@ -2,6 +2,9 @@
 //!
 //! A connection manager gets a fan-out stanza in one frame per shard. Consecutive frames of a batch that have the same
 //! stanza carry it only once, in the first frame.
+//!
+//! If the peer understands [runs](super::runs), consecutive frames with a common stanza or recipient are also nested in
+//! the first of them. Those nested frames are its *run*.
 
 use std::collections::VecDeque;
 
@@ -34,7 +37,8 @@ pub(super) trait Batch: Send + 'static {
         false
     }
 
-    /// Moves `next` into the run of `frame` if it continues that, and returns the bytes that it takes there.
+    /// Moves `next` into the run of `frame` if both share a stanza or a recipient. Returns the packed frame's size in
+    /// bytes, or `None` if `next` must be sent as a frame of its own.
     fn pack(_frame: &mut Self::Frame, _next: &mut Self::Frame) -> Option<usize> {
         None
     }
@@ -44,67 +48,150 @@ pub(super) trait Batch: Send + 'static {
         frames.push(frame)
     }
 
+    /// How soon the frame must be sent.
     fn urgency(_: &Self::Frame) -> Urgency {
         Urgency::Immediate
     }
 }
 
-/// Implements `Batch` for generated types. Each entry is `BATCH of FRAME`, with these optional clauses:
-///
-/// - `with MODULE::VARIANT`: the variant of the frame that carries a stanza and can form runs
-/// - `paced by FUNCTION`: the function that gives a frame's urgency
-/// - `setting FIELD`: the field that tells the peer that this side understands runs. It is set along with credits.
-macro_rules! batches {
-    ($($batch:ident of $frame:ident $(with $module:ident::$variant:ident)? $(paced by $urgency:ident)? $(setting $flag:ident)?,)*) => {
-        $(impl Batch for proto::$batch {
-            type Frame = proto::$frame;
+impl Batch for proto::ToRouterBatch {
+    type Frame = proto::ToRouter;
 
-            fn new(frames: Vec<Self::Frame>, credits: u32) -> Self {
-                Self { frames, credits $(, $flag: credits > 0)? }
-            }
+    fn new(frames: Vec<Self::Frame>, credits: u32) -> Self {
+        // Each grant of credits also tells the peer that this side understands runs.
+        Self { frames, credits, takes_runs: credits > 0 }
+    }
 
-            fn into_parts(self) -> (Vec<Self::Frame>, u32) {
-                (self.frames, self.credits)
-            }
+    fn into_parts(self) -> (Vec<Self::Frame>, u32) {
+        (self.frames, self.credits)
+    }
 
-            $(fn stanza(frame: &mut Self::Frame) -> Option<&mut Option<WireEnvelope>> {
-                match &mut frame.frame {
-                    Some(proto::$module::Frame::$variant(frame)) => Some(&mut frame.stanza),
-                    _ => None,
-                }
-            }
+    fn takes_runs(&self) -> bool {
+        self.takes_runs
+    }
 
-            fn pack(frame: &mut Self::Frame, next: &mut Self::Frame) -> Option<usize> {
-                use $module::Frame::$variant;
-                let (Some($variant(frame)), Some($variant(next))) = (&mut frame.frame, &mut next.frame) else { return None };
-                frame.pack(next).map(Message::encoded_len)
-            }
-
-            fn unpack_into(mut frame: Self::Frame, frames: &mut Vec<Self::Frame>) {
-                use $module::Frame::$variant;
-                let run = if let Some($variant(first)) = &mut frame.frame { first.unpack() } else { Vec::new() };
-                frames.push(frame);
-                frames.extend(run.into_iter().map(|it| proto::$frame { frame: Some($variant(it)) }));
-            })?
-
-            $(fn takes_runs(&self) -> bool {
-                self.$flag
-            })?
-
-            $(fn urgency(frame: &Self::Frame) -> Urgency {
-                frame.frame.as_ref().map_or(Urgency::Immediate, $urgency)
-            })?
-        })*
-    };
+    fn urgency(frame: &Self::Frame) -> Urgency {
+        frame.frame.as_ref().map_or(Urgency::Immediate, to_router_urgency)
+    }
 }
 
-batches! {
-    ToRouterBatch of ToRouter paced by to_router_urgency setting takes_runs,
-    ToManagerBatch of ToManager with to_manager::Deliver paced by to_manager_urgency,
-    ToOwnerBatch of ToOwner with to_owner::Stanza paced by to_owner_urgency,
-    FromOwnerBatch of FromOwner setting takes_runs,
-    AppendBatch of NumberedAppend,
-    AppendOutcomeBatch of AppendOutcome,
+impl Batch for proto::ToManagerBatch {
+    type Frame = proto::ToManager;
+
+    fn new(frames: Vec<Self::Frame>, credits: u32) -> Self {
+        Self { frames, credits }
+    }
+
+    fn into_parts(self) -> (Vec<Self::Frame>, u32) {
+        (self.frames, self.credits)
+    }
+
+    fn stanza(frame: &mut Self::Frame) -> Option<&mut Option<WireEnvelope>> {
+        match &mut frame.frame {
+            Some(to_manager::Frame::Deliver(deliver)) => Some(&mut deliver.stanza),
+            _ => None,
+        }
+    }
+
+    fn pack(frame: &mut Self::Frame, next: &mut Self::Frame) -> Option<usize> {
+        let Some(to_manager::Frame::Deliver(first)) = &mut frame.frame else { return None };
+        let Some(to_manager::Frame::Deliver(next)) = &mut next.frame else { return None };
+        first.pack(next).map(Message::encoded_len)
+    }
+
+    fn unpack_into(mut frame: Self::Frame, frames: &mut Vec<Self::Frame>) {
+        let run = match &mut frame.frame {
+            Some(to_manager::Frame::Deliver(first)) => first.unpack(),
+            _ => Vec::new(),
+        };
+        frames.push(frame);
+        frames.extend(
+            run.into_iter().map(|deliver| proto::ToManager { frame: Some(to_manager::Frame::Deliver(deliver)) }),
+        );
+    }
+
+    fn urgency(frame: &Self::Frame) -> Urgency {
+        frame.frame.as_ref().map_or(Urgency::Immediate, to_manager_urgency)
+    }
+}
+
+impl Batch for proto::ToOwnerBatch {
+    type Frame = proto::ToOwner;
+
+    fn new(frames: Vec<Self::Frame>, credits: u32) -> Self {
+        Self { frames, credits }
+    }
+
+    fn into_parts(self) -> (Vec<Self::Frame>, u32) {
+        (self.frames, self.credits)
+    }
+
+    fn stanza(frame: &mut Self::Frame) -> Option<&mut Option<WireEnvelope>> {
+        match &mut frame.frame {
+            Some(to_owner::Frame::Stanza(request)) => Some(&mut request.stanza),
+            _ => None,
+        }
+    }
+
+    fn pack(frame: &mut Self::Frame, next: &mut Self::Frame) -> Option<usize> {
+        let Some(to_owner::Frame::Stanza(first)) = &mut frame.frame else { return None };
+        let Some(to_owner::Frame::Stanza(next)) = &mut next.frame else { return None };
+        first.pack(next).map(Message::encoded_len)
+    }
+
+    fn unpack_into(mut frame: Self::Frame, frames: &mut Vec<Self::Frame>) {
+        let run = match &mut frame.frame {
+            Some(to_owner::Frame::Stanza(first)) => first.unpack(),
+            _ => Vec::new(),
+        };
+        frames.push(frame);
+        frames.extend(run.into_iter().map(|request| proto::ToOwner { frame: Some(to_owner::Frame::Stanza(request)) }));
+    }
+
+    fn urgency(frame: &Self::Frame) -> Urgency {
+        frame.frame.as_ref().map_or(Urgency::Immediate, to_owner_urgency)
+    }
+}
+
+impl Batch for proto::FromOwnerBatch {
+    type Frame = proto::FromOwner;
+
+    fn new(frames: Vec<Self::Frame>, credits: u32) -> Self {
+        // Each grant of credits also tells the peer that this side understands runs.
+        Self { frames, credits, takes_runs: credits > 0 }
+    }
+
+    fn into_parts(self) -> (Vec<Self::Frame>, u32) {
+        (self.frames, self.credits)
+    }
+
+    fn takes_runs(&self) -> bool {
+        self.takes_runs
+    }
+}
+
+impl Batch for proto::AppendBatch {
+    type Frame = proto::NumberedAppend;
+
+    fn new(frames: Vec<Self::Frame>, credits: u32) -> Self {
+        Self { frames, credits }
+    }
+
+    fn into_parts(self) -> (Vec<Self::Frame>, u32) {
+        (self.frames, self.credits)
+    }
+}
+
+impl Batch for proto::AppendOutcomeBatch {
+    type Frame = proto::AppendOutcome;
+
+    fn new(frames: Vec<Self::Frame>, credits: u32) -> Self {
+        Self { frames, credits }
+    }
+
+    fn into_parts(self) -> (Vec<Self::Frame>, u32) {
+        (self.frames, self.credits)
+    }
 }
 
 fn to_router_urgency(frame: &to_router::Frame) -> Urgency {
@@ -143,25 +230,36 @@ pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32
     let mut last_fan_out = None;
     while bytes < BATCH_BYTES_TARGET {
         let Some(mut frame) = outbox.pop_front() else { break };
-        if packs_runs && let Some(packed_bytes) = frames.last_mut().and_then(|last| B::pack(last, &mut frame)) {
+        if packs_runs
+            && let Some(previous) = frames.last_mut()
+            && let Some(packed_bytes) = B::pack(previous, &mut frame)
+        {
             bytes += packed_bytes;
             continue;
         }
-        if let Some(field) = B::stanza(&mut frame)
-            && let Some(stanza) = field.as_ref().filter(|stanza| stanza.is_fan_out())
-        {
-            if last_fan_out.as_ref().is_some_and(|last| stanza.is_same_allocation(last)) {
-                // `unpack` restores the omitted stanza.
-                *field = None;
-            } else {
-                last_fan_out = Some(stanza.clone());
-            }
+        if let Some(field) = B::stanza(&mut frame) {
+            omit_repeated_fan_out(field, &mut last_fan_out);
         }
         bytes += frame.encoded_len();
         frames.push(frame);
     }
     crate::metrics::record_sent_batch(frames.len(), bytes);
     B::new(frames, credits)
+}
+
+/// Empties a frame's stanza field if it repeats the batch's previous fan-out stanza, which [`unpack`] puts back. Any
+/// other fan-out stanza becomes `last_fan_out`.
+fn omit_repeated_fan_out(field: &mut Option<WireEnvelope>, last_fan_out: &mut Option<WireEnvelope>) {
+    let Some(stanza) = field.as_ref() else { return };
+    if !stanza.is_fan_out() {
+        return;
+    }
+    let is_repeated = last_fan_out.as_ref().is_some_and(|last| stanza.is_same_allocation(last));
+    if is_repeated {
+        *field = None;
+    } else {
+        *last_fan_out = Some(stanza.clone());
+    }
 }
 
 /// Splits a batch into frames and credits. A stanza that consecutive frames share was sent only once, and is put back

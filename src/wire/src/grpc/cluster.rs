@@ -38,25 +38,28 @@ impl Cluster for ClusterService {
         let peer = peer_name(&request);
         let request = AdmitRequest::from(request.into_inner());
         // A node may only use the name in its certificate.
-        let admission = match peer.filter(|peer| *peer != request.name) {
-            Some(peer) => {
+        let admission = match peer {
+            Some(peer) if peer != request.name => {
                 Admission::Refused(format!("it identifies as {:?}, but its certificate names {peer:?}", request.name))
             }
-            None => self.acceptor.admit(request).await,
+            _ => self.acceptor.admit(request).await,
         };
         Ok(Response::new(admission.into()))
     }
 
     async fn tell(&self, request: Request<proto::Leaderships>) -> Result<Response<proto::Leaderships>, Status> {
-        Ok(Response::new(self.acceptor.exchange_leaders(request.into_inner().into()).await.into()))
+        let own_leaders = self.acceptor.exchange_leaders(request.into_inner().into()).await;
+        Ok(Response::new(own_leaders.into()))
     }
 
     async fn change_shard(&self, request: Request<proto::ShardChange>) -> Result<Response<proto::Outcome>, Status> {
-        Ok(Response::new(self.acceptor.change_shard(request.into_inner().into()).await?.into()))
+        let outcome = self.acceptor.change_shard(request.into_inner().into()).await?;
+        Ok(Response::new(outcome.into()))
     }
 
     async fn hand_over(&self, request: Request<proto::SessionHandOver>) -> Result<Response<proto::Outcome>, Status> {
-        Ok(Response::new(self.acceptor.hand_over_sessions(request.into_inner().into()).await?.into()))
+        let outcome = self.acceptor.hand_over_sessions(request.into_inner().into()).await?;
+        Ok(Response::new(outcome.into()))
     }
 
     async fn drain(&self, request: Request<proto::DrainRequest>) -> Result<Response<proto::DrainReply>, Status> {
@@ -66,11 +69,13 @@ impl Cluster for ClusterService {
     }
 
     async fn call(&self, request: Request<proto::Json>) -> Result<Response<proto::Json>, Status> {
-        Ok(Response::new(proto::Json { text: self.acceptor.handle_peer_call(request.into_inner().text).await? }))
+        let text = self.acceptor.handle_peer_call(request.into_inner().text).await?;
+        Ok(Response::new(proto::Json { text }))
     }
 
     async fn order(&self, request: Request<proto::ClusterCommand>) -> Result<Response<proto::Outcome>, Status> {
-        Ok(Response::new(self.acceptor.run_cluster_command(request.into_inner().try_into()?).await?.into()))
+        let outcome = self.acceptor.run_cluster_command(request.into_inner().try_into()?).await?;
+        Ok(Response::new(outcome.into()))
     }
 
     async fn administer(&self, request: Request<proto::AccountCommand>) -> Result<Response<proto::Outcome>, Status> {
@@ -92,9 +97,11 @@ impl Cluster for ClusterService {
 impl ClusterDialer for GrpcDialer {
     async fn resolve(&self, name: &str) -> Result<Vec<String>, LinkError> {
         let unreachable_error = |reason: String| LinkError::Unreachable { address: name.to_owned(), reason };
-        let resolved = tokio::time::timeout(CALL_TIMEOUT, tokio::net::lookup_host(name)).await;
-        let resolved = resolved.map_err(|_| unreachable_error("the DNS lookup timed out".into()))?;
-        Ok(resolved.map_err(|error| unreachable_error(error.to_string()))?.map(|address| address.to_string()).collect())
+        let Ok(lookup) = tokio::time::timeout(CALL_TIMEOUT, tokio::net::lookup_host(name)).await else {
+            return Err(unreachable_error("the DNS lookup timed out".into()));
+        };
+        let addresses = lookup.map_err(|error| unreachable_error(error.to_string()))?;
+        Ok(addresses.map(|address| address.to_string()).collect())
     }
 
     async fn identify(&self, address: &str) -> Result<RouterIdentity, LinkError> {
@@ -105,7 +112,7 @@ impl ClusterDialer for GrpcDialer {
     async fn admit(&self, address: &str, request: AdmitRequest) -> Result<Admission, LinkError> {
         let mut client = cluster_client(self, address)?;
         let reply = self.call(address, client.admit(proto::AdmitRequest::from(request))).await?;
-        reply.try_into().map_err(|malformed: crate::convert::MalformedMessage| malformed.into_link_error(address))
+        Admission::try_from(reply).map_err(|malformed| malformed.into_link_error(address))
     }
 
     async fn exchange_leaders(&self, address: &str, leaders: Vec<Leader>) -> Result<Vec<Leader>, LinkError> {
@@ -119,10 +126,8 @@ impl ClusterDialer for GrpcDialer {
         change: ShardChange,
     ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
-        command_result(
-            address,
-            with_timeout(SHARD_CHANGE_TIMEOUT, client.change_shard(proto::ShardChange::from(change))).await,
-        )
+        let reply = with_timeout(SHARD_CHANGE_TIMEOUT, client.change_shard(proto::ShardChange::from(change))).await;
+        command_result(address, reply)
     }
 
     async fn run_cluster_command(
@@ -131,10 +136,8 @@ impl ClusterDialer for GrpcDialer {
         command: ClusterCommand,
     ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
-        command_result(
-            address,
-            with_timeout(ADMINISTRATION_TIMEOUT, client.order(proto::ClusterCommand::from(command))).await,
-        )
+        let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.order(proto::ClusterCommand::from(command))).await;
+        command_result(address, reply)
     }
 
     async fn run_account_command(
@@ -143,10 +146,8 @@ impl ClusterDialer for GrpcDialer {
         command: AccountCommand,
     ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
-        command_result(
-            address,
-            with_timeout(ADMINISTRATION_TIMEOUT, client.administer(proto::AccountCommand::from(command))).await,
-        )
+        let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.administer(proto::AccountCommand::from(command))).await;
+        command_result(address, reply)
     }
 
     async fn hand_over_sessions(
@@ -155,10 +156,8 @@ impl ClusterDialer for GrpcDialer {
         sessions: SessionHandOver,
     ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
-        command_result(
-            address,
-            with_timeout(CALL_TIMEOUT, client.hand_over(proto::SessionHandOver::from(sessions))).await,
-        )
+        let reply = with_timeout(CALL_TIMEOUT, client.hand_over(proto::SessionHandOver::from(sessions))).await;
+        command_result(address, reply)
     }
 
     async fn drain_shard(&self, address: &str, request: DrainRequest) -> Result<DrainReply, LinkError> {

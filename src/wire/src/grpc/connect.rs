@@ -74,6 +74,7 @@ pub(super) async fn connect_socket(path: PathBuf) -> Result<Channel, LinkError> 
     connected.map_err(|error| link_error(&address, &error))
 }
 
+/// Builds the HTTP/2 settings of a connection to `address`.
 fn endpoint(address: &str) -> Result<Endpoint, LinkError> {
     // The scheme only fills `:scheme`. The connector decides whether to use TLS.
     let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(|_| LinkError::Unreachable {
@@ -123,20 +124,25 @@ async fn open_stream(target: Target) -> Result<Box<dyn Duplex>, ConnectError> {
     }
 }
 
+/// Performs the TLS handshake, and checks that the peer is a router, and the one called `name` if that is given.
 async fn tls_handshake(
     stream: TcpStream,
     keys: &NodeKeys,
     name: Option<&str>,
 ) -> Result<Box<dyn Duplex>, ConnectError> {
-    let stream = TlsConnector::from(keys.client.clone())
-        .connect(server_name(), BufReader::with_capacity(READ_BUFFER_BYTES, stream))
-        .await
-        .map_err(|error| if is_tls_error(&error) { ConnectError::Refused(error.to_string()) } else { error.into() })?;
+    let buffered = BufReader::with_capacity(READ_BUFFER_BYTES, stream);
+    let handshake = TlsConnector::from(keys.client.clone()).connect(server_name(), buffered);
+    let stream = match handshake.await {
+        Ok(stream) => stream,
+        Err(error) if is_tls_error(&error) => return Err(ConnectError::Refused(error.to_string())),
+        Err(error) => return Err(ConnectError::Unreachable(error)),
+    };
     let (_, tls_session) = stream.get_ref();
-    let certificate = tls_session.peer_certificates().and_then(<[_]>::first);
+    let certificate = tls_session.peer_certificates().and_then(|chain| chain.first());
     let certificate = certificate.ok_or_else(|| ConnectError::Refused("it presented no certificate".to_owned()))?;
     let peer = NodeIdentity::from_certificate(certificate).map_err(|error| ConnectError::Refused(error.to_string()))?;
-    if peer.role != Role::SessionRouter || name.is_some_and(|name| !peer.allows_name(name)) {
+    let is_expected_router = peer.role == Role::SessionRouter && name.is_none_or(|name| peer.allows_name(name));
+    if !is_expected_router {
         return Err(ConnectError::Refused(format!("it is {peer}, not the router {}", name.unwrap_or_default())));
     }
     Ok(Box::new(stream))
@@ -167,6 +173,7 @@ pub(super) fn call_error(address: &str, status: &tonic::Status) -> LinkError {
         | Code::Unimplemented
         | Code::InvalidArgument
         | Code::OutOfRange => LinkError::Refused { address: address.to_owned(), reason: status.message().to_owned() },
+        // A status with a source comes from the local transport, and one without from the peer or a timeout.
         _ => match std::error::Error::source(status) {
             Some(_) => link_error(address, status),
             None => LinkError::Unreachable { address: address.to_owned(), reason: status.message().to_owned() },

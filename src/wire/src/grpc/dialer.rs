@@ -38,6 +38,7 @@ struct DialerState {
     security: Security,
     tasks: TaskTracker,
     stop: CancellationToken,
+    /// The channels for calls. Links do not use them.
     channels: Mutex<HashMap<ChannelKey, Channel>>,
     append_links: AppendLinks,
 }
@@ -89,6 +90,9 @@ impl GrpcDialer {
     }
 
     /// Opens a link to `router`: `open` makes the service's call with the stream of outgoing batches.
+    ///
+    /// The link sends frames of type `S` in batches of type `Out`, and receives frames of type `R` in batches of type
+    /// `In`.
     pub(super) async fn open_link<S, R, Out, In, Open, Opening>(
         &self,
         router: &RouterInfo,
@@ -110,11 +114,11 @@ impl GrpcDialer {
             with_timeout(CALL_TIMEOUT, opening).await.map_err(|status| call_error(&router.address, &status))?;
         let (owner_end, transport_end) = link::pair();
         let stop = self.shared.stop.clone();
-        let name = router.address.clone();
+        let address = router.address.clone();
         self.shared.tasks.spawn(async move {
             match pump(transport_end, outgoing, incoming, stop).await {
-                Ok(()) => tracing::debug!(router = %name, "link closed"),
-                Err(error) => tracing::warn!(router = %name, %error, "link to a node failed; it will be reopened"),
+                Ok(()) => tracing::debug!(router = %address, "link closed"),
+                Err(error) => tracing::warn!(router = %address, %error, "link to a node failed; it will be reopened"),
             }
             // Keep the HTTP/2 connection open until the link has ended.
             drop(channel);
@@ -145,5 +149,5 @@ pub(super) async fn with_timeout<T>(
 
 /// The name required in the router's certificate. `None`, which accepts any router, if only its address is known.
 fn expected_name(router: &RouterInfo) -> Option<Arc<str>> {
-    Some(router.name.clone()).filter(|name| !name.is_empty())
+    if router.name.is_empty() { None } else { Some(router.name.clone()) }
 }

@@ -20,14 +20,14 @@
 //! The task yields before it sends a batch, so that every runnable task can add to the batch. This saves system calls.
 
 use std::collections::VecDeque;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt};
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::PermitIterator;
 use tokio::task::yield_now;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, Sleep, sleep};
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
@@ -55,7 +55,8 @@ pub(super) enum LinkBroken {
 }
 
 /// Moves frames in both directions until the link ends. `transport_end` yields the frames that the local code sends on
-/// the link. `outgoing` takes the batches to send, and `incoming` yields the received ones.
+/// the link. `outgoing` takes the batches to send, and `incoming` yields the received ones. Frames of type
+/// `S` are sent in batches of type `Out`, and frames of type `R` are received in batches of type `In`.
 ///
 /// # Errors
 /// The link ended without either side closing it.
@@ -73,11 +74,8 @@ where
 {
     let Link { sender: to_owner, receiver: mut from_owner } = transport_end;
     let mut slots = ReservedSlots::default();
-    // How many more frames the peer allows this side to send.
-    let mut credits = 0;
     let mut owner_frames = Vec::new();
     let mut outbox = Outbox::<Out>::default();
-    let mut pacing = Pacing::default();
     let mut flush_timer = pin!(sleep(Duration::ZERO));
     let mut is_owner_closed = false;
     let mut close_timer = pin!(sleep(CALL_TIMEOUT));
@@ -85,14 +83,15 @@ where
         if is_owner_closed && from_owner.is_empty() && outbox.frames.is_empty() {
             break;
         }
-        let capacity = outbox.free_capacity(credits);
+        let capacity = outbox.free_capacity();
         tokio::select! {
             () = stop.cancelled() => return Ok(()),
+            // Receive the peer's frames and credits.
             batch = incoming.next() => {
                 let Some(batch) = batch.transpose()? else { return Ok(()) };
                 outbox.packs_runs |= batch.takes_runs();
                 let (frames, granted) = unpack(batch);
-                credits += granted as usize;
+                outbox.credits += granted as usize;
                 slots.deliver(frames)?;
             }
             // Reserve room for more of the peer's frames. This fails once the owner has dropped its receiver.
@@ -104,39 +103,17 @@ where
                     close_timer.as_mut().reset(Instant::now() + CALL_TIMEOUT);
                 }
             },
+            // Move the owner's frames into the outbox. A count of 0 means that the owner has dropped its sender.
             count = from_owner.recv_many(&mut owner_frames, capacity), if capacity > 0 => {
-                let was_empty = outbox.frames.is_empty();
-                if count == 0 {
-                    if was_empty {
-                        break;
+                if count > 0 {
+                    outbox.add_all(&mut owner_frames, flush_timer.as_mut());
+                    if outbox.is_flush_due {
+                        outbox.fill_before_flush(&mut from_owner).await;
                     }
-                    // The local code has dropped the link, so no further frame can join the batch.
+                } else if outbox.frames.is_empty() {
+                    break;
+                } else {
                     outbox.is_flush_due = true;
-                    continue;
-                }
-                credits -= count;
-                let urgency_before = outbox.urgency;
-                for frame in owner_frames.drain(..) {
-                    outbox.add(Out::Frame::from(frame));
-                }
-                // The batch's deadline changes only if a new frame is more urgent than all that are already waiting.
-                if let Some(urgency) = outbox.urgency.filter(|it| Some(*it) > urgency_before) {
-                    match pacing.deadline(urgency, Instant::now()) {
-                        Some(deadline) => flush_timer.as_mut().reset(deadline),
-                        None => outbox.is_flush_due = true,
-                    }
-                }
-                if outbox.is_flush_due {
-                    // Let runnable tasks add to the batch first. Under load, larger batches are the main way to save
-                    // CPU.
-                    yield_now().await;
-                    while credits > 0
-                        && outbox.frames.len() < BATCH_FRAMES_MAX
-                        && let Ok(frame) = from_owner.try_recv()
-                    {
-                        credits -= 1;
-                        outbox.add(Out::Frame::from(frame));
-                    }
                 }
             }
             () = &mut flush_timer, if outbox.is_waiting() => outbox.is_flush_due = true,
@@ -144,8 +121,8 @@ where
             // Send a batch if frames are due, or if there are credits to grant.
             slot = outgoing.reserve(), if outbox.is_flush_due || slots.ungranted_credits > 0 => {
                 let Ok(slot) = slot else { return Ok(()) };
-                pacing.record_batch(Instant::now());
-                slot.send(outbox.take_batch(std::mem::take(&mut slots.ungranted_credits)));
+                let granted = std::mem::take(&mut slots.ungranted_credits);
+                slot.send(outbox.take_batch(granted));
             }
         }
     }
@@ -169,37 +146,83 @@ struct Outbox<B: Batch> {
     frames: VecDeque<B::Frame>,
     /// The highest urgency among the frames.
     urgency: Option<Urgency>,
+    /// Whether the frames must be sent as soon as the stream takes a batch.
     is_flush_due: bool,
-    /// Whether the peer has announced that it understands runs.
+    /// Whether the peer has announced that it understands [runs](super::runs).
     packs_runs: bool,
+    /// How many more frames the peer allows this side to send. A frame uses its credit when it enters the outbox.
+    credits: usize,
+    pacing: Pacing,
 }
 
 impl<B: Batch> Default for Outbox<B> {
     fn default() -> Self {
-        Self { frames: VecDeque::new(), urgency: None, packs_runs: false, is_flush_due: false }
+        Self {
+            frames: VecDeque::new(),
+            urgency: None,
+            packs_runs: false,
+            is_flush_due: false,
+            credits: 0,
+            pacing: Pacing::default(),
+        }
     }
 }
 
 impl<B: Batch> Outbox<B> {
     /// How many frames may be added. Zero once a flush is due, so that nothing delays the flush.
-    fn free_capacity(&self, credits: usize) -> usize {
-        if self.is_flush_due { 0 } else { credits.min(BATCH_FRAMES_MAX - self.frames.len()) }
+    fn free_capacity(&self) -> usize {
+        if self.is_flush_due { 0 } else { self.credits.min(BATCH_FRAMES_MAX - self.frames.len()) }
     }
 
     fn add(&mut self, frame: B::Frame) {
+        self.credits -= 1;
         self.urgency = self.urgency.max(Some(B::urgency(&frame)));
         self.frames.push_back(frame);
         self.is_flush_due |= self.frames.len() >= WAITING_FRAMES_MAX;
     }
 
+    /// Moves all of `frames` into the outbox, and schedules the flush: at once, or by setting `flush_timer`.
+    fn add_all<S>(&mut self, frames: &mut Vec<S>, flush_timer: Pin<&mut Sleep>)
+    where
+        B::Frame: From<S>,
+    {
+        let urgency_before = self.urgency;
+        for frame in frames.drain(..) {
+            self.add(B::Frame::from(frame));
+        }
+        // The batch's deadline changes only if a new frame is more urgent than all that are already waiting.
+        let has_become_more_urgent = self.urgency > urgency_before;
+        if has_become_more_urgent && let Some(urgency) = self.urgency {
+            match self.pacing.deadline(urgency, Instant::now()) {
+                Some(deadline) => flush_timer.reset(deadline),
+                None => self.is_flush_due = true,
+            }
+        }
+    }
+
+    /// Lets all runnable tasks send their frames, and adds as many as fit to the batch that is due. Under load, larger
+    /// batches are the main way to save CPU.
+    async fn fill_before_flush<S>(&mut self, from_owner: &mut mpsc::Receiver<S>)
+    where
+        B::Frame: From<S>,
+    {
+        yield_now().await;
+        while self.credits > 0 && self.frames.len() < BATCH_FRAMES_MAX {
+            let Ok(frame) = from_owner.try_recv() else { break };
+            self.add(B::Frame::from(frame));
+        }
+    }
+
+    /// Whether frames are waiting for the flush timer.
     fn is_waiting(&self) -> bool {
         !self.is_flush_due && !self.frames.is_empty()
     }
 
-    /// Removes one batch of frames from the outbox. Frames that do not fit must be sent without delay in the next
-    /// batch.
-    fn take_batch(&mut self, credits: u32) -> B {
-        let batch = next_batch(&mut self.frames, credits, self.packs_runs);
+    /// Removes one batch of frames from the outbox, which also grants `granted_credits` to the peer. Frames that do not
+    /// fit must be sent without delay in the next batch.
+    fn take_batch(&mut self, granted_credits: u32) -> B {
+        self.pacing.record_batch(Instant::now());
+        let batch = next_batch(&mut self.frames, granted_credits, self.packs_runs);
         self.is_flush_due = !self.frames.is_empty();
         self.urgency = None;
         batch
@@ -208,6 +231,7 @@ impl<B: Batch> Outbox<B> {
 
 /// Capacity in the link's local receive channel that is reserved for the peer's frames.
 struct ReservedSlots<'a, R> {
+    /// The reserved slots, in steps of [`CREDITS_PER_GRANT`]. The oldest step is used first.
     permits: VecDeque<PermitIterator<'a, R>>,
     /// How many reserved channel slots have not yet been granted to the peer as flow-control credits.
     ungranted_credits: u32,

@@ -60,9 +60,8 @@ impl Raft for RaftService {
         &self,
         request: Request<Streaming<proto::SnapshotPart>>,
     ) -> Result<Response<proto::SnapshotReply>, Status> {
-        let snapshot =
-            with_timeout(SNAPSHOT_TIMEOUT, async { collect_snapshot(request.into_inner()).await.map(Response::new) })
-                .await?;
+        let collecting = async { collect_snapshot(request.into_inner()).await.map(Response::new) };
+        let snapshot = with_timeout(SNAPSHOT_TIMEOUT, collecting).await?;
         let vote = self.acceptor.install_snapshot(snapshot).await?;
         Ok(Response::new(proto::SnapshotReply { vote: Some(vote.into()) }))
     }
@@ -115,8 +114,8 @@ impl RaftDialer for GrpcDialer {
     async fn install_snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
         let group = request.receiver.group;
         let mut client = raft_client(self, to)?;
-        let reply =
-            with_timeout(SNAPSHOT_TIMEOUT, client.install_snapshot(tokio_stream::iter(snapshot_parts(request)))).await;
+        let parts = tokio_stream::iter(snapshot_parts(request));
+        let reply = with_timeout(SNAPSHOT_TIMEOUT, client.install_snapshot(parts)).await;
         convert_reply(to, reply.map_err(|status| raft_error(to, group, &status))?)
     }
 
@@ -147,11 +146,12 @@ fn snapshot_parts(snapshot: SnapshotRequest) -> impl Iterator<Item = proto::Snap
     let (header, mut state) = split_snapshot(snapshot);
     let pieces = std::iter::from_fn(move || {
         let piece: Bytes = state.split_to(state.len().min(SNAPSHOT_CHUNK_BYTES));
-        (!piece.is_empty()).then_some(Part::State(piece))
+        if piece.is_empty() { None } else { Some(Part::State(piece)) }
     });
     std::iter::once(Part::Header(header)).chain(pieces).map(|part| proto::SnapshotPart { part: Some(part) })
 }
 
+/// Decodes a reply from `to`. A malformed reply counts as a failure of the link.
 fn convert_reply<T, P: TryInto<T, Error = MalformedMessage>>(to: &RouterInfo, reply: P) -> Result<T, RaftCallError> {
     let reply = reply.try_into().map_err(|malformed| malformed.into_link_error(&to.address));
     reply.map_err(RaftCallError::Link)
@@ -167,6 +167,7 @@ impl From<RaftRefusal> for Status {
     }
 }
 
+/// Recovers the receiver's [`RaftRefusal`] from a status. Any other status counts as a failure of the link.
 fn raft_error(to: &RouterInfo, group: GroupId, status: &Status) -> RaftCallError {
     match status.code() {
         Code::NotFound => RaftRefusal::NoReplica(group).into(),

@@ -78,7 +78,8 @@ pub fn serve(
     }
     let state = ListenerState::new(shutdown.child_token());
     let (accepted, connections) = mpsc::channel(1);
-    // Unboxed, HTTP/2 and TLS would be compiled again with each build of the calling crate.
+    // The future is boxed so that its HTTP/2 and TLS code is compiled in this crate, and not with each build of the
+    // calling crate.
     Box::pin(async move {
         state.tasks.spawn(accept(listener, security, accepted, state.clone()));
         state.serve(services, ReceiverStream::new(connections)).await
@@ -90,6 +91,7 @@ pub fn serve(
 pub(super) struct ListenerState {
     pub(super) tasks: TaskTracker,
     pub(super) stop: CancellationToken,
+    /// One permit for each further connection that the listener may hold.
     permits: Arc<Semaphore>,
 }
 
@@ -103,6 +105,8 @@ impl ListenerState {
         self.permits.clone().acquire_owned().await.expect("the semaphore is never closed")
     }
 
+    /// Serves `connections` until the listener stops. Calls in flight then get [`CALL_TIMEOUT`] to finish. Returns once
+    /// all tasks of the listener have ended.
     pub(super) async fn serve(
         self,
         services: Services,
@@ -181,6 +185,9 @@ pub(super) struct LinkTasks {
 
 impl LinkTasks {
     /// Turns an incoming stream into a link. Returns the router's end and the stream of outgoing batches.
+    ///
+    /// The link sends frames of type `S` in batches of type `Out`, and receives frames of type `R` in batches of type
+    /// `In`.
     pub(super) fn accept<S, R, Out, In>(
         &self,
         incoming: Streaming<In>,

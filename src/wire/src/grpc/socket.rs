@@ -25,15 +25,7 @@ const LISTEN_BACKLOG: i32 = 16;
 /// # Errors
 /// `AddrInUse` if another process listens there, `AlreadyExists` if the file is not a socket, and file system errors.
 pub fn bind_socket(path: &Path) -> io::Result<UnixListener> {
-    if let Ok(metadata) = fs::symlink_metadata(path) {
-        if !metadata.file_type().is_socket() {
-            return Err(io::Error::new(io::ErrorKind::AlreadyExists, "the path exists and is not a socket"));
-        }
-        if BlockingStream::connect(path).is_ok() {
-            return Err(io::ErrorKind::AddrInUse.into());
-        }
-        fs::remove_file(path)?;
-    }
+    remove_stale_socket(path)?;
     let socket = Socket::new(Domain::UNIX, Type::STREAM, None)?;
     socket.bind(&SockAddr::unix(path)?)?;
     // No client can connect before `listen`, so the socket is never open to other users.
@@ -41,6 +33,18 @@ pub fn bind_socket(path: &Path) -> io::Result<UnixListener> {
     socket.listen(LISTEN_BACKLOG)?;
     socket.set_nonblocking(true)?;
     UnixListener::from_std(std::os::unix::net::UnixListener::from(socket))
+}
+
+/// Removes the socket file at `path`, if there is one and no process listens on it.
+fn remove_stale_socket(path: &Path) -> io::Result<()> {
+    let Ok(metadata) = fs::symlink_metadata(path) else { return Ok(()) };
+    if !metadata.file_type().is_socket() {
+        return Err(io::Error::new(io::ErrorKind::AlreadyExists, "the path exists and is not a socket"));
+    }
+    if BlockingStream::connect(path).is_ok() {
+        return Err(io::ErrorKind::AddrInUse.into());
+    }
+    fs::remove_file(path)
 }
 
 /// Serves administration on a socket made by [`bind_socket`], until `shutdown`.
@@ -53,14 +57,17 @@ pub fn serve_socket(
     shutdown: CancellationToken,
 ) -> BoxFuture<'static, Result<(), ServeError>> {
     let state = ListenerState::new(shutdown.child_token());
+    // An endless stream of connections. Each step hands the listener and its state on to the next.
     let connections = futures_util::stream::unfold((listener, state.clone()), |(listener, state)| async {
         let permit = state.acquire_permit().await;
         let stream = next_connection(&listener).await;
         Some((Connection::new(stream, Peer::LocalUser, permit), (listener, state)))
     });
-    Box::pin(state.serve(Services { administration: Some(administration), ..Services::default() }, connections))
+    let services = Services { administration: Some(administration), ..Services::default() };
+    Box::pin(state.serve(services, connections))
 }
 
+/// Accepts one connection, and retries after each failure.
 async fn next_connection(listener: &UnixListener) -> UnixStream {
     loop {
         match listener.accept().await {

@@ -15,10 +15,12 @@ use tokio_util::task::TaskTracker;
 use tonic::Status;
 
 use super::appends::{self, QueuedAppend};
+use super::batch::Batch;
 use super::pump::pump;
 use crate::attach::{ToManager, ToRouter};
+use crate::convert::MalformedMessage;
 use crate::forward::{FromOwner, ToOwner};
-use crate::link::{self, ForwardLink, ManagerLink, OwnerLink, QUEUED_FRAMES_MAX, RouterLink};
+use crate::link::{self, ForwardLink, Link, ManagerLink, OwnerLink, QUEUED_FRAMES_MAX, RouterLink};
 use crate::proto;
 use crate::raft::{AppendOutcome, AppendReply, AppendRequest, NumberedAppend, RaftAcceptor, RaftCallError};
 
@@ -43,7 +45,10 @@ impl Traffic {
     pub fn frames_by_kind(&self) -> BTreeMap<String, usize> {
         let mut kinds = BTreeMap::new();
         for (&(message, field), &count) in &self.frames {
-            let kind = variant_name(message, field).map_or_else(|| message.to_owned(), |it| format!("{message}.{it}"));
+            let kind = match variant_name(message, field) {
+                Some(variant) => format!("{message}.{variant}"),
+                None => message.to_owned(),
+            };
             *kinds.entry(kind).or_default() += count;
         }
         kinds
@@ -55,14 +60,19 @@ impl Traffic {
             *self.frames_by_node.entry(node.clone()).or_default() += frames.len();
         }
         for frame in frames {
-            let field =
-                prost::encoding::decode_key(&mut frame.encode_to_vec().as_slice()).map_or(0, |(number, _)| number);
-            *self.frames.entry((message, field)).or_default() += 1;
+            *self.frames.entry((message, first_field_number(frame))).or_default() += 1;
         }
     }
 }
 
-/// The name of a field in a message's `oneof frame`.
+/// The number of the first field in a frame's encoding, which identifies its variant. 0 if the encoding is empty.
+fn first_field_number(frame: &impl Message) -> u32 {
+    let encoded = frame.encode_to_vec();
+    let key = prost::encoding::decode_key(&mut encoded.as_slice());
+    key.map_or(0, |(number, _)| number)
+}
+
+/// The name of a field in a message's `oneof frame`, looked up in the text of the `.proto` files.
 fn variant_name(message: &str, field: u32) -> Option<&'static str> {
     let (_, definition) = CONTRACTS.split_once(&format!("\nmessage {message} {{"))?;
     let (_, variants) = definition.split_once("oneof frame {")?;
@@ -70,19 +80,10 @@ fn variant_name(message: &str, field: u32) -> Option<&'static str> {
     before_number.rsplit(' ').next()
 }
 
-/// Opens a link with a pump at each end, and returns the ends of `$from` and `$to`.
-macro_rules! pumped_link {
-    ($transport:ident, $from:ident: $request:ident in $requests:ident, $to:ident: $reply:ident in $replies:ident) => {{
-        let (near, near_transport) = link::pair::<$request, $reply>();
-        let (far, far_transport) = link::pair::<$reply, $request>();
-        let (to_far, from_near) =
-            $transport.stream::<proto::$requests, _>([$from, $to], stringify!($request), |it| it.frames.as_slice());
-        let (to_near, from_far) =
-            $transport.stream::<proto::$replies, _>([$to, $from], stringify!($reply), |it| it.frames.as_slice());
-        $transport.tasks.spawn(pump(near_transport, to_far, from_far, $transport.stop.clone()));
-        $transport.tasks.spawn(pump(far_transport, to_near, from_near, $transport.stop.clone()));
-        (near, far)
-    }};
+/// One direction of a link: batches that go into `sender` come out of `receiver`.
+struct BatchStream<B> {
+    sender: mpsc::Sender<B>,
+    receiver: ReceiverStream<Result<B, Status>>,
 }
 
 /// The links of one cluster, between nodes that are known by name. Dropping the transport ends them.
@@ -102,12 +103,18 @@ impl MeteredTransport {
 
     /// Opens a link from a connection manager to a router.
     pub fn attach(&self, manager: &str, router: &str) -> (ManagerLink, RouterLink) {
-        pumped_link!(self, manager: ToRouter in ToRouterBatch, router: ToManager in ToManagerBatch)
+        let requests =
+            self.stream([manager, router], "ToRouter", |batch: &proto::ToRouterBatch| batch.frames.as_slice());
+        let replies =
+            self.stream([router, manager], "ToManager", |batch: &proto::ToManagerBatch| batch.frames.as_slice());
+        self.spawn_pumps::<ToRouter, ToManager, _, _>(requests, replies)
     }
 
     /// Opens a forwarding link between two routers.
     pub fn forward(&self, from: &str, to: &str) -> (ForwardLink, OwnerLink) {
-        pumped_link!(self, from: ToOwner in ToOwnerBatch, to: FromOwner in FromOwnerBatch)
+        let requests = self.stream([from, to], "ToOwner", |batch: &proto::ToOwnerBatch| batch.frames.as_slice());
+        let replies = self.stream([to, from], "FromOwner", |batch: &proto::FromOwnerBatch| batch.frames.as_slice());
+        self.spawn_pumps::<ToOwner, FromOwner, _, _>(requests, replies)
     }
 
     /// Sends a request over the append link between two routers. The first request's `acceptor` serves the link.
@@ -127,16 +134,43 @@ impl MeteredTransport {
         outcome.await.expect("a metered link never breaks")
     }
 
+    /// Returns the queue of the append link between two routers, and opens that link on first use.
     fn append_link(&self, from: &str, to: &str, acceptor: Arc<dyn RaftAcceptor>) -> mpsc::Sender<QueuedAppend> {
-        let open = || {
-            let (near, far) =
-                pumped_link!(self, from: NumberedAppend in AppendBatch, to: AppendOutcome in AppendOutcomeBatch);
-            let (requests, queue) = mpsc::channel(QUEUED_FRAMES_MAX);
-            self.tasks.spawn(appends::send_requests(near, queue));
-            self.tasks.spawn(appends::serve(far, acceptor));
-            requests
-        };
-        self.append_links.lock().entry([from, to].map(str::to_owned)).or_insert_with(open).clone()
+        let mut links = self.append_links.lock();
+        let ends = [from, to].map(str::to_owned);
+        links.entry(ends).or_insert_with(|| self.open_append_link(from, to, acceptor)).clone()
+    }
+
+    fn open_append_link(&self, from: &str, to: &str, acceptor: Arc<dyn RaftAcceptor>) -> mpsc::Sender<QueuedAppend> {
+        let requests = self.stream([from, to], "NumberedAppend", |batch: &proto::AppendBatch| batch.frames.as_slice());
+        let replies =
+            self.stream([to, from], "AppendOutcome", |batch: &proto::AppendOutcomeBatch| batch.frames.as_slice());
+        let (near, far) = self.spawn_pumps::<NumberedAppend, AppendOutcome, _, _>(requests, replies);
+        let (queue_sender, queue) = mpsc::channel(QUEUED_FRAMES_MAX);
+        self.tasks.spawn(appends::send_requests(near, queue));
+        self.tasks.spawn(appends::serve(far, acceptor));
+        queue_sender
+    }
+
+    /// Joins two directions into a link with a pump at each end. Returns the requester's end and the replier's end.
+    fn spawn_pumps<Request, Reply, RequestBatch, ReplyBatch>(
+        &self,
+        requests: BatchStream<RequestBatch>,
+        replies: BatchStream<ReplyBatch>,
+    ) -> (Link<Request, Reply>, Link<Reply, Request>)
+    where
+        Request: TryFrom<RequestBatch::Frame, Error = MalformedMessage> + Send + 'static,
+        Reply: TryFrom<ReplyBatch::Frame, Error = MalformedMessage> + Send + 'static,
+        RequestBatch: Batch,
+        RequestBatch::Frame: From<Request>,
+        ReplyBatch: Batch,
+        ReplyBatch::Frame: From<Reply>,
+    {
+        let (near, near_transport) = link::pair::<Request, Reply>();
+        let (far, far_transport) = link::pair::<Reply, Request>();
+        self.tasks.spawn(pump(near_transport, requests.sender, replies.receiver, self.stop.clone()));
+        self.tasks.spawn(pump(far_transport, replies.sender, requests.receiver, self.stop.clone()));
+        (near, far)
     }
 
     /// One direction of a link, which counts, encodes, delays and decodes each batch.
@@ -145,20 +179,23 @@ impl MeteredTransport {
         ends: [&str; 2],
         message: &'static str,
         frames_of: fn(&B) -> &[F],
-    ) -> (mpsc::Sender<B>, ReceiverStream<Result<B, Status>>) {
+    ) -> BatchStream<B> {
         let (outgoing, mut sent) = mpsc::channel::<B>(1);
         let (departures, mut in_flight) = mpsc::channel::<(Instant, Bytes)>(QUEUED_FRAMES_MAX);
         let (arrivals, incoming) = mpsc::channel::<Result<B, Status>>(1);
         let traffic = self.traffic.clone();
         let ends = ends.map(str::to_owned);
+        // The sending side counts and encodes each batch, and stamps it with its arrival time.
         self.tasks.spawn(async move {
             while let Some(batch) = sent.recv().await {
                 traffic.lock().add_batch(&ends, message, frames_of(&batch));
-                if departures.send((Instant::now() + LATENCY, batch.encode_to_vec().into())).await.is_err() {
+                let due = Instant::now() + LATENCY;
+                if departures.send((due, batch.encode_to_vec().into())).await.is_err() {
                     return;
                 }
             }
         });
+        // The receiving side decodes each batch at its arrival time.
         self.tasks.spawn(async move {
             while let Some((due, bytes)) = in_flight.recv().await {
                 sleep_until(due).await;
@@ -168,7 +205,7 @@ impl MeteredTransport {
                 }
             }
         });
-        (outgoing, ReceiverStream::new(incoming))
+        BatchStream { sender: outgoing, receiver: ReceiverStream::new(incoming) }
     }
 }
 
