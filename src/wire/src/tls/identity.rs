@@ -91,28 +91,21 @@ impl NodeIdentity {
     /// The certificate is unreadable or does not state exactly one valid identity. Its issuer must correct it.
     pub fn from_certificate(certificate: &CertificateDer<'_>) -> Result<Self, IdentityError> {
         let (_, certificate) = X509Certificate::from_der(certificate).map_err(|_| IdentityError::Unreadable)?;
-        let names = certificate.subject_alternative_name().map_err(|_| IdentityError::Unreadable)?;
-        let names = || names.iter().flat_map(|names| &names.value.general_names);
-        let mut uris = names().filter_map(|name| match name {
-            GeneralName::URI(uri) if uri.starts_with(IDENTITY_URI_PREFIX) => Some(*uri),
-            _ => None,
-        });
-        let mut roles = Role::ALL.into_iter().filter(|role| {
-            names()
-                .any(|name| matches!(name, GeneralName::DNSName(name) if name.eq_ignore_ascii_case(&role.dns_name())))
-        });
+        let extension = certificate.subject_alternative_name().map_err(|_| IdentityError::Unreadable)?;
+        let Some(extension) = extension else { return Err(IdentityError::Missing) };
+        let names = &extension.value.general_names;
         // A node's URI takes precedence over the DNS names of roles.
-        if let Some(uri) = uris.next() {
-            if uris.next().is_some() {
-                return Err(IdentityError::Ambiguous);
-            }
-            return uri.parse();
+        match identity_uris(names).as_slice() {
+            [] => {}
+            [uri] => return uri.parse(),
+            _ => return Err(IdentityError::Ambiguous),
         }
-        let role = roles.next().ok_or(IdentityError::Missing)?;
-        if roles.next().is_some() {
-            return Err(IdentityError::Ambiguous);
+        let roles: Vec<Role> = Role::ALL.into_iter().filter(|role| has_dns_name(names, &role.dns_name())).collect();
+        match roles.as_slice() {
+            [] => Err(IdentityError::Missing),
+            [role] => Ok(Self { role: *role, name: None }),
+            _ => Err(IdentityError::Ambiguous),
         }
-        Ok(Self { role, name: None })
     }
 
     /// Whether a node with this certificate may call itself `name`.
@@ -134,18 +127,41 @@ impl FromStr for NodeIdentity {
     type Err = IdentityError;
 
     fn from_str(text: &str) -> Result<Self, IdentityError> {
-        let parts = text.strip_prefix(IDENTITY_URI_PREFIX).and_then(|rest| rest.split_once('/'));
-        let identity = parts.and_then(|(role, name)| {
-            let role = Role::ALL.into_iter().find(|known| known.name() == role)?;
-            is_valid_name(name).then(|| NodeIdentity { role, name: Some(name.to_owned()) })
-        });
-        identity.ok_or_else(|| IdentityError::Malformed(text.to_owned()))
+        parse_identity_uri(text).ok_or_else(|| IdentityError::Malformed(text.to_owned()))
     }
 }
 
+/// The `vesta://` URIs among a certificate's subject alternative names.
+fn identity_uris<'a>(names: &[GeneralName<'a>]) -> Vec<&'a str> {
+    let mut uris = Vec::new();
+    for name in names {
+        if let GeneralName::URI(uri) = name
+            && uri.starts_with(IDENTITY_URI_PREFIX)
+        {
+            uris.push(*uri);
+        }
+    }
+    uris
+}
+
+/// Whether a certificate's subject alternative names include the DNS name `expected`.
+fn has_dns_name(names: &[GeneralName<'_>], expected: &str) -> bool {
+    names.iter().any(|name| matches!(name, GeneralName::DNSName(dns_name) if dns_name.eq_ignore_ascii_case(expected)))
+}
+
+/// Parses `vesta://ROLE/NAME`.
+fn parse_identity_uri(text: &str) -> Option<NodeIdentity> {
+    let (role_name, name) = text.strip_prefix(IDENTITY_URI_PREFIX)?.split_once('/')?;
+    let role = Role::ALL.into_iter().find(|role| role.name() == role_name)?;
+    if !is_valid_name(name) {
+        return None;
+    }
+    Some(NodeIdentity { role, name: Some(name.to_owned()) })
+}
+
 fn is_valid_name(name: &str) -> bool {
-    (1..=NAME_BYTES_MAX).contains(&name.len())
-        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-'))
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
+    (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed)
 }
 
 #[cfg(test)]
