@@ -188,14 +188,7 @@ impl Receiving {
     /// [`Self::step`] for a driver that supports only the default login policy, and answers [`Action::Ask`].
     #[deprecated(note = "use `step`")]
     pub fn handle(&mut self, event: Event, random: &mut dyn FnMut(&mut [u8])) -> Vec<Action> {
-        let action = |output| match output {
-            Output::Action(action) => action,
-            Output::Verify(attempt) if let Credential::Question(question) = attempt.credential.clone() => {
-                Action::Ask(question)
-            }
-            _ => Action::Fail(StreamCondition::InternalServerError.into()),
-        };
-        self.step(Input::Event(event), random).into_iter().map(action).collect()
+        self.step(Input::Event(event), random).into_iter().map(output_to_action).collect()
     }
 
     /// The former name of [`Self::set_tls_properties`].
@@ -208,6 +201,18 @@ impl Receiving {
     #[deprecated(note = "renamed to `exclude_scram_hashes`")]
     pub fn limit_scram(&mut self, unusable: Vec<Hash>) {
         self.exclude_scram_hashes(unusable);
+    }
+}
+
+/// Converts an output for [`Receiving::handle`]. An output that such a driver cannot serve fails the stream.
+#[cfg(feature = "sasl")]
+fn output_to_action(output: Output) -> Action {
+    match output {
+        Output::Action(action) => action,
+        Output::Verify(attempt) if let Credential::Question(question) = attempt.credential.clone() => {
+            Action::Ask(question)
+        }
+        _ => Action::Fail(StreamCondition::InternalServerError.into()),
     }
 }
 

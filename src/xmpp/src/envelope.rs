@@ -10,9 +10,10 @@
 use bytes::Bytes;
 
 use crate::element::{Element, ElementError};
+use crate::framing::write_attribute;
 use crate::names::named_enum;
 use crate::stanza_error::StanzaError;
-use crate::{BareJid, Jid, escape_into, ns};
+use crate::{BareJid, Jid, ns};
 
 /// Kind and `type` of a stanza.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -278,8 +279,9 @@ pub struct DedupKey {
 impl DedupKey {
     /// Whether both keys identify the same message.
     pub fn matches(self, other: Self) -> bool {
-        (self.sender, self.sequence) == (other.sender, other.sequence)
-            || (self.origin != 0 && self.origin == other.origin)
+        let has_same_position = self.sender == other.sender && self.sequence == other.sequence;
+        let has_same_origin_id = self.origin != 0 && self.origin == other.origin;
+        has_same_position || has_same_origin_id
     }
 }
 
@@ -438,9 +440,9 @@ impl Envelope {
             content.extend_from_slice(&self.content);
             answer.attributes = self.attributes.clone();
             answer.payload = self.payload.clone();
-            answer.flags = self
-                .flags
-                .without(Flags::MAYBE_DELIVERED | Flags::SESSION_COPY | Flags::JOIN_RESPONSE | Flags::REORDERED);
+            // These flags describe the delivery of the original stanza, and do not apply to its error.
+            let delivery_flags = Flags::MAYBE_DELIVERED | Flags::SESSION_COPY | Flags::JOIN_RESPONSE | Flags::REORDERED;
+            answer.flags = self.flags.without(delivery_flags);
         }
         error.write(&mut content);
         answer.content = content.into();
@@ -454,9 +456,10 @@ impl Envelope {
     pub fn error_with(&self, error: &StanzaError, condition: &Element) -> Option<Self> {
         const ERROR_END_TAG: &[u8] = b"</error>";
         let mut answer = self.error(error)?;
-        answer.content = [answer.content.strip_suffix(ERROR_END_TAG)?, &condition.to_bytes(ns::CLIENT), ERROR_END_TAG]
-            .concat()
-            .into();
+        // The condition goes inside `<error/>`, which ends the content.
+        let before_end_tag = answer.content.strip_suffix(ERROR_END_TAG)?;
+        let content = [before_end_tag, &condition.to_bytes(ns::CLIENT), ERROR_END_TAG].concat();
+        answer.content = content.into();
         Some(answer)
     }
 
@@ -472,40 +475,17 @@ impl Envelope {
         self.write_xml(out, None, Some(ns::CLIENT));
     }
 
+    /// Appends the stanza as XML, and declares `namespace` as its default namespace if that is given.
     fn write_xml(&self, out: &mut Vec<u8>, to: Option<&str>, namespace: Option<&str>) {
         // Allocate once instead of growing repeatedly.
         out.reserve(self.estimated_size());
         let element = self.kind.element_name().as_bytes();
         out.push(b'<');
         out.extend_from_slice(element);
-        let mut attribute = |name: &str, value: &str| {
-            out.push(b' ');
-            out.extend_from_slice(name.as_bytes());
-            out.extend_from_slice(b"='");
-            escape_into(out, value);
-            out.push(b'\'');
-        };
         if let Some(namespace) = namespace {
-            attribute("xmlns", namespace);
+            write_attribute("xmlns", namespace, out);
         }
-        if let Some(from) = &self.from {
-            attribute("from", if self.flags.has(Flags::FEED) { from.bare_str() } else { from.as_str() });
-        }
-        if let Some(to) = to.or(self.to.as_ref().map(Jid::as_str)) {
-            let bare = || to.split_once('/').map_or(to, |(bare, _)| bare);
-            attribute("to", if self.flags.has(Flags::TO_BARE) { bare() } else { to });
-        }
-        if let Some(kind) = self.kind.attribute()
-            && !self.flags.has(Flags::FEED)
-        {
-            attribute("type", kind);
-        }
-        if let Some(id) = &self.id {
-            attribute("id", id);
-        }
-        if let Some(lang) = &self.lang {
-            attribute("xml:lang", lang);
-        }
+        self.write_routing_attributes(out, to);
         out.extend_from_slice(&self.attributes);
         if self.content.is_empty() {
             out.extend_from_slice(b"/>");
@@ -516,6 +496,28 @@ impl Envelope {
         out.extend_from_slice(b"</");
         out.extend_from_slice(element);
         out.push(b'>');
+    }
+
+    /// Appends the attributes that the envelope holds as fields. `to` replaces [`Envelope::to`] if it is given.
+    fn write_routing_attributes(&self, out: &mut Vec<u8>, to: Option<&str>) {
+        let is_feed = self.flags.has(Flags::FEED);
+        if let Some(from) = &self.from {
+            let address = if is_feed { from.bare_str() } else { from.as_str() };
+            write_attribute("from", address, out);
+        }
+        if let Some(to) = to.or(self.to.as_ref().map(Jid::as_str)) {
+            let address = if self.flags.has(Flags::TO_BARE) { without_resource(to) } else { to };
+            write_attribute("to", address, out);
+        }
+        if !is_feed && let Some(kind) = self.kind.attribute() {
+            write_attribute("type", kind, out);
+        }
+        if let Some(id) = &self.id {
+            write_attribute("id", id, out);
+        }
+        if let Some(lang) = &self.lang {
+            write_attribute("xml:lang", lang, out);
+        }
     }
 
     /// Parses the stanza into a tree, for modules that need more than the fields.
@@ -580,15 +582,24 @@ impl Envelope {
     }
 }
 
+/// The bare JID in a JID's text.
+fn without_resource(jid: &str) -> &str {
+    jid.split_once('/').map_or(jid, |(bare, _resource)| bare)
+}
+
 /// An attribute value's size after escaping, where each escaped character takes up to 6 bytes. Short values are counted
 /// unescaped.
 fn escaped_size(value: Option<&str>) -> usize {
     const ESCAPE_SCAN_BYTES_MIN: usize = 128;
-    let is_escaped = |byte: &u8| *byte < b' ' || b"&<>'\"".contains(byte);
-    match value.unwrap_or_default() {
-        short if short.len() < ESCAPE_SCAN_BYTES_MIN => short.len(),
-        long => long.len() + 5 * long.bytes().filter(is_escaped).count(),
+    /// The longest escape, such as `&quot;`, is this much longer than the character that it replaces.
+    const ESCAPE_EXTRA_BYTES_MAX: usize = 5;
+    let value = value.unwrap_or_default();
+    if value.len() < ESCAPE_SCAN_BYTES_MIN {
+        return value.len();
     }
+    let is_escaped = |byte: &u8| *byte < b' ' || b"&<>'\"".contains(byte);
+    let escaped_count = value.bytes().filter(is_escaped).count();
+    value.len() + ESCAPE_EXTRA_BYTES_MAX * escaped_count
 }
 
 /// The former name of [`DedupKey`].

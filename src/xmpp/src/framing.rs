@@ -18,6 +18,7 @@ pub const STREAM_END: &[u8] = b"</stream:stream>";
 pub const CLOSE: &[u8] = b"<close xmlns=\"urn:ietf:params:xml:ns:xmpp-framing\" />";
 
 const STREAM_START: &[u8] = b"<stream:stream";
+const CDATA_END: &[u8] = b"]]>";
 
 /// A top-level part of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,22 +58,24 @@ impl Part<'_> {
     /// Appends the part as a document that declares all its namespaces. Whitespace appends nothing.
     pub fn write_document(&self, out: &mut Vec<u8>) {
         match *self {
-            Part::Open(_) => {
-                let mut open = Element::new(ns::FRAMING, "open");
-                if let Some(header) = self.header() {
-                    for (name, value) in header_attributes(&header) {
-                        match name {
-                            "xml:lang" => open.set_namespaced(ns::XML, "lang", value),
-                            _ => open.set(name, value),
-                        }
-                    }
-                }
-                open.write(out, "");
-            }
+            Part::Open(_) => self.open_element().write(out, ""),
             Part::Element(element) => write_with_namespaces(element, out),
             Part::Whitespace => {}
             Part::Close => out.extend_from_slice(CLOSE),
         }
+    }
+
+    /// The `<open/>` element that replaces a [`Part::Open`], with the attributes of the stream header.
+    fn open_element(&self) -> Element {
+        let mut open = Element::new(ns::FRAMING, "open");
+        let Some(header) = self.header() else { return open };
+        for (name, value) in header_attributes(&header) {
+            match name {
+                "xml:lang" => open.set_namespaced(ns::XML, "lang", value),
+                _ => open.set(name, value),
+            }
+        }
+        open
     }
 
     /// The attributes of a [`Part::Open`], as an element.
@@ -93,27 +96,19 @@ pub fn read_message(message: &[u8], stream: &mut Vec<u8>) -> Result<(), StreamEr
         stream.push(b' ');
         return Ok(());
     }
-    let invalid_namespace = || {
-        StreamError::new(StreamCondition::InvalidNamespace)
-            .with_text(format!("a stream over WebSocket begins with <open xmlns='{}'/>", ns::FRAMING))
-    };
-    let not_one_element = || {
-        StreamError::new(StreamCondition::NotWellFormed)
-            .with_text("Each WebSocket message must be exactly one XML element.")
-    };
     if message.starts_with(STREAM_START) {
-        return Err(invalid_namespace());
+        return Err(invalid_namespace_error());
     }
     if element_length(message) != Some(message.len()) {
-        return Err(not_one_element());
+        return Err(not_one_element_error());
     }
     match tag_name(message) {
         b"open" | b"close" => {
-            let element = Element::parse(message).map_err(|_| not_one_element())?;
+            let element = Element::parse(message).map_err(|_| not_one_element_error())?;
             match (element.namespace(), element.name()) {
                 (ns::FRAMING, "open") => write_stream_start(header_attributes(&element), stream),
                 (ns::FRAMING, _) => stream.extend_from_slice(STREAM_END),
-                _ => return Err(invalid_namespace()),
+                _ => return Err(invalid_namespace_error()),
             }
         }
         _ => stream.extend_from_slice(message),
@@ -121,10 +116,21 @@ pub fn read_message(message: &[u8], stream: &mut Vec<u8>) -> Result<(), StreamEr
     Ok(())
 }
 
+fn invalid_namespace_error() -> StreamError {
+    StreamError::new(StreamCondition::InvalidNamespace)
+        .with_text(format!("a stream over WebSocket begins with <open xmlns='{}'/>", ns::FRAMING))
+}
+
+fn not_one_element_error() -> StreamError {
+    StreamError::new(StreamCondition::NotWellFormed)
+        .with_text("Each WebSocket message must be exactly one XML element.")
+}
+
 /// The attributes of `element` that belong on a stream header (RFC 6120 §4.7).
 pub fn header_attributes(element: &Element) -> impl Iterator<Item = (&'static str, &str)> {
     let plain = ["from", "to", "id", "version"].into_iter().filter_map(|name| Some((name, element.attribute(name)?)));
-    plain.chain(element.attribute_namespaced(ns::XML, "lang").map(|lang| ("xml:lang", lang)))
+    let language = element.attribute_namespaced(ns::XML, "lang").map(|lang| ("xml:lang", lang));
+    plain.chain(language)
 }
 
 /// Appends the start tag of a stream between a client and a server.
@@ -141,7 +147,7 @@ pub fn without_declaration(bytes: &[u8]) -> &[u8] {
     if bytes.starts_with(b"<?xml")
         && let Some(end) = memmem::find(bytes, b"?>")
     {
-        return bytes[end + 2..].trim_ascii_start();
+        return bytes[end + b"?>".len()..].trim_ascii_start();
     }
     bytes
 }
@@ -153,17 +159,22 @@ pub fn element_length(bytes: &[u8]) -> Option<usize> {
     loop {
         let rest = &bytes[at..];
         match rest {
-            [b'<', b'!', b'[', ..] if depth > 0 => at += memmem::find(rest, b"]]>")? + 3,
+            // A CDATA section, which may contain `<` and `>`.
+            [b'<', b'!', b'[', ..] if depth > 0 => at += memmem::find(rest, CDATA_END)? + CDATA_END.len(),
             // Skip comments and processing instructions here, because the scanner rejects them later.
             [b'<', b'!' | b'?', ..] if depth > 0 => at += memchr(b'>', rest)? + 1,
+            // An end tag.
             [b'<', b'/', ..] => {
                 depth = depth.checked_sub(1)?;
                 at += memchr(b'>', rest)? + 1;
             }
+            // A start tag.
             [b'<', ..] => {
                 let length = tag_length(rest)?;
                 let is_self_closing = rest[length - 2] == b'/';
-                depth += usize::from(!is_self_closing);
+                if !is_self_closing {
+                    depth += 1;
+                }
                 at += length;
             }
             _ => return None,
@@ -171,6 +182,7 @@ pub fn element_length(bytes: &[u8]) -> Option<usize> {
         if depth == 0 {
             return Some(at);
         }
+        // Skip the text before the next tag.
         at += memchr(b'<', &bytes[at..])?;
     }
 }
@@ -188,6 +200,7 @@ pub fn tag_length(bytes: &[u8]) -> Option<usize> {
     }
 }
 
+/// The name in the start tag of `element`, including any prefix.
 fn tag_name(element: &[u8]) -> &[u8] {
     let is_end = |byte: &u8| byte.is_ascii_whitespace() || matches!(byte, b'/' | b'>');
     element[1..].split(is_end).next().unwrap_or_default()
@@ -209,12 +222,18 @@ fn write_with_namespaces(element: &[u8], out: &mut Vec<u8>) {
 /// Whether a start tag has the attribute `xmlns`. `attributes` begins after the name of the element.
 fn declares_default_namespace(mut attributes: &[u8]) -> bool {
     // Go from one attribute value's opening quote to the next, until the tag ends.
-    while let Some(at) = memchr::memchr3(b'>', b'\'', b'"', attributes).filter(|at| attributes[*at] != b'>') {
-        if attributes[..at].trim_ascii().strip_suffix(b"=").is_some_and(|name| name.trim_ascii() == b"xmlns") {
+    while let Some(at) = memchr::memchr3(b'>', b'\'', b'"', attributes) {
+        let delimiter = attributes[at];
+        if delimiter == b'>' {
+            break;
+        }
+        let name = attributes[..at].trim_ascii().strip_suffix(b"=");
+        if name.is_some_and(|name| name.trim_ascii() == b"xmlns") {
             return true;
         }
-        let Some(length) = memchr(attributes[at], &attributes[at + 1..]) else { break };
-        attributes = &attributes[at + length + 2..];
+        let after_opening_quote = &attributes[at + 1..];
+        let Some(closing_quote) = memchr(delimiter, after_opening_quote) else { break };
+        attributes = &after_opening_quote[closing_quote + 1..];
     }
     false
 }

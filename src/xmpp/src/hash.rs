@@ -34,6 +34,7 @@ impl BuildHasher for RandomState {
     }
 }
 
+/// A random number, derived from the keys that the standard library takes from the system's generator.
 fn random() -> u64 {
     std::hash::RandomState::new().hash_one(())
 }
@@ -53,7 +54,9 @@ pub fn digest128(parts: &[&[u8]]) -> u128 {
         context.update(part);
     }
     let digest = context.finish();
-    digest.as_ref().iter().take(16).fold(0, |number, byte| number << 8 | u128::from(*byte))
+    let mut first_bytes = [0; 16];
+    first_bytes.copy_from_slice(&digest.as_ref()[..16]);
+    u128::from_be_bytes(first_bytes)
 }
 
 #[cfg(test)]

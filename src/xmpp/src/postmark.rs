@@ -46,11 +46,13 @@ impl Postmark {
         // The three numbers carry no tag, so the class of the stanza and the numbers that are set determine the kind.
         // `attach_to` shows the layout of each kind.
         let DedupKey { sender, sequence, origin } = stanza.postmark;
+        if stanza.flags.has(Flags::FEED) {
+            return Self::ForSubscribers { mark_key: sender, previous_id: sequence, author_hash: origin };
+        }
+        if sequence > 0 {
+            return Self::Key(stanza.postmark);
+        }
         match stanza.kind {
-            _ if stanza.flags.has(Flags::FEED) => {
-                Self::ForSubscribers { mark_key: sender, previous_id: sequence, author_hash: origin }
-            }
-            _ if sequence > 0 => Self::Key(stanza.postmark),
             // The previous id is at least 1, and below the id of the message itself.
             StanzaType::Message(MessageType::Groupchat) if (1..stanza.stored_id()).contains(&sender) => {
                 Self::ForOccupants { previous_id: sender }
@@ -60,23 +62,26 @@ impl Postmark {
                 Self::Omitted { source_hash: sender, stored_id: origin }
             }
             StanzaType::Message(MessageType::Headline) if stanza.from.is_none() && sender > 0 => Self::OmittedOther,
-            StanzaType::Presence(_) if (sender, origin) != (0, 0) => Self::SenderAccount([sender, origin]),
+            StanzaType::Presence(_) if sender != 0 || origin != 0 => Self::SenderAccount([sender, origin]),
             _ => Self::None,
         }
     }
 
     /// Replaces the metadata of `stanza`, which must be of the matching class.
     pub fn attach_to(self, stanza: &mut Envelope) {
-        let (sender, sequence, origin) = match self {
-            Self::None => (0, 0, 0),
-            Self::Key(DedupKey { sender, sequence, origin }) => (sender, sequence, origin),
-            Self::ForOccupants { previous_id } => (previous_id, 0, 0),
-            Self::ForSubscribers { mark_key, previous_id, author_hash } => (mark_key, previous_id, author_hash),
-            Self::SenderAccount([high, low]) => (high, 0, low),
-            Self::Omitted { source_hash, stored_id } => (source_hash, 0, stored_id),
-            Self::OmittedOther => (1, 0, 0),
+        stanza.postmark = match self {
+            Self::None => DedupKey { sender: 0, sequence: 0, origin: 0 },
+            Self::Key(key) => key,
+            Self::ForOccupants { previous_id } => DedupKey { sender: previous_id, sequence: 0, origin: 0 },
+            Self::ForSubscribers { mark_key, previous_id, author_hash } => {
+                DedupKey { sender: mark_key, sequence: previous_id, origin: author_hash }
+            }
+            Self::SenderAccount([high, low]) => DedupKey { sender: high, sequence: 0, origin: low },
+            Self::Omitted { source_hash, stored_id } => {
+                DedupKey { sender: source_hash, sequence: 0, origin: stored_id }
+            }
+            Self::OmittedOther => DedupKey { sender: 1, sequence: 0, origin: 0 },
         };
-        stanza.postmark = DedupKey { sender, sequence, origin };
     }
 }
 

@@ -210,21 +210,21 @@ impl Counters {
     /// # Errors
     /// The count exceeds the number of stanzas sent.
     pub fn acknowledge(&mut self, handled: u32, sent: u64) -> Result<bool, HandledCountTooHigh> {
-        let acked_count = to_wire_count(self.last_acknowledged - self.sent_before_enable);
-        let newly_acked = u64::from(handled.wrapping_sub(acked_count));
-        if newly_acked <= sent.saturating_sub(self.last_acknowledged) {
+        let acked_since_enable = self.last_acknowledged - self.sent_before_enable;
+        let previous_count = to_wire_count(acked_since_enable);
+        let newly_acked = u64::from(handled.wrapping_sub(previous_count));
+        let unacked = sent.saturating_sub(self.last_acknowledged);
+        if newly_acked <= unacked {
             self.last_acknowledged += newly_acked;
             return Ok(newly_acked > 0);
         }
         // Counts wrap around, so a count is older if it lies less than half the range back, and not before the start.
-        let distance_back = acked_count.wrapping_sub(handled);
-        let is_older = distance_back <= u32::MAX / 2
-            && u64::from(distance_back) <= self.last_acknowledged - self.sent_before_enable;
+        let distance_back = previous_count.wrapping_sub(handled);
+        let is_older = distance_back <= u32::MAX / 2 && u64::from(distance_back) <= acked_since_enable;
         if is_older {
-            Ok(false)
-        } else {
-            Err(HandledCountTooHigh { handled, sent: to_wire_count(sent - self.sent_before_enable) })
+            return Ok(false);
         }
+        Err(HandledCountTooHigh { handled, sent: to_wire_count(sent - self.sent_before_enable) })
     }
 }
 

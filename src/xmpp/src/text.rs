@@ -9,6 +9,7 @@ pub fn escape_into(out: &mut Vec<u8>, text: &str) {
     if needs_no_escaping(bytes) {
         return out.extend_from_slice(bytes);
     }
+    // The offset of the first byte that has not been written yet.
     let mut plain_from = 0;
     for (at, &byte) in bytes.iter().enumerate() {
         let replacement: &[u8] = match byte {
@@ -41,21 +42,24 @@ pub fn escape_into(out: &mut Vec<u8>, text: &str) {
 /// addresses pass through it. It has no early exit within a chunk, so that the compiler can check sixteen bytes at a
 /// time.
 fn needs_no_escaping(bytes: &[u8]) -> bool {
-    let is_special = |byte: u8| {
-        (byte < 0x20)
-            | (byte == b'&')
-            | (byte == b'<')
-            | (byte == b'>')
-            | (byte == b'\'')
-            | (byte == b'"')
-            | (byte == 0xEF)
-    };
-    let is_plain = |bytes: &[u8]| !bytes.iter().fold(false, |special, &byte| special | is_special(byte));
-    match bytes.last_chunk::<16>() {
-        // The last chunk overlaps the others, so that no remainder is checked byte by byte.
-        Some(last) => is_plain(last) && bytes.as_chunks::<16>().0.iter().all(|chunk| is_plain(chunk)),
-        None => is_plain(bytes),
+    let Some(last_chunk) = bytes.last_chunk::<16>() else { return is_plain(bytes) };
+    // The last chunk overlaps the others, so that the remainder need not be checked byte by byte.
+    let (chunks, _remainder) = bytes.as_chunks::<16>();
+    is_plain(last_chunk) && chunks.iter().all(|chunk| is_plain(chunk))
+}
+
+/// Whether no byte of `chunk` may need escaping. The check has no branches, so that the compiler vectorizes it.
+#[inline]
+fn is_plain(chunk: &[u8]) -> bool {
+    let mut has_special = false;
+    for &byte in chunk {
+        let is_control = byte < 0x20;
+        let is_markup = (byte == b'&') | (byte == b'<') | (byte == b'>');
+        let is_quote = (byte == b'\'') | (byte == b'"');
+        let may_start_noncharacter = byte == 0xEF;
+        has_special |= is_control | is_markup | is_quote | may_start_noncharacter;
     }
+    !has_special
 }
 
 #[cfg(test)]
