@@ -31,13 +31,15 @@ impl Namespace {
 
     /// Whether the URI equals `other`. Compares pointers first, so a shared string is not read.
     pub(super) fn equals(&self, other: &str) -> bool {
-        std::ptr::eq(&**self, other) || **self == *other
+        let own: &str = self;
+        std::ptr::eq(own, other) || own == other
     }
 }
 
 impl From<&str> for Namespace {
     fn from(text: &str) -> Self {
-        Self { text: (!text.is_empty()).then(|| text.into()), is_inherited: false }
+        let shared_text = if text.is_empty() { None } else { Some(Arc::from(text)) };
+        Self { text: shared_text, is_inherited: false }
     }
 }
 

@@ -21,6 +21,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Element, ElementError> {
     let text = std::str::from_utf8(bytes).map_err(malformed_error)?;
     let mut reader = Reader::from_str(text);
     reader.config_mut().expand_empty_elements = true;
+    // The elements whose end tags are still to come, outermost first.
     let mut open: Vec<Element> = Vec::new();
     let mut root = None;
     let mut scope = Scope::default();
@@ -64,11 +65,14 @@ struct Binding {
 #[derive(Default)]
 struct Scope {
     bindings: SmallVec<[Binding; 4]>,
+    /// The long namespaces seen so far. Declarations of the same long namespace share one string.
     interned_namespaces: BTreeMap<String, Namespace>,
 }
 
 impl Scope {
+    /// Adds the declarations of a start tag to the scope, and returns the element without its children.
     fn enter_element(&mut self, start: &BytesStart<'_>, depth: usize) -> Result<Element, ElementError> {
+        // Read all declarations first, because a prefix may be declared after the attribute that uses it.
         let mut raw_attributes = SmallVec::<[_; 8]>::new();
         for attribute in start.attributes() {
             let attribute = attribute.map_err(malformed_error)?;
@@ -94,6 +98,7 @@ impl Scope {
         })
     }
 
+    /// Removes the declarations of the element at `depth` from the scope.
     fn leave_element(&mut self, depth: usize) {
         while self.bindings.last().is_some_and(|binding| binding.depth >= depth) {
             self.bindings.pop();
@@ -103,7 +108,8 @@ impl Scope {
     /// Binds a prefix to a namespace. Rejects the reserved prefixes and namespaces (Namespaces in XML 1.0 §3).
     fn declare(&mut self, prefix: &str, text: &str, depth: usize) -> Result<(), ElementError> {
         // The prefix `xml` and the XML namespace may be bound only to each other.
-        let is_reserved_binding = !prefix.is_empty() && (text == ns::XMLNS || (prefix == "xml") != (text == ns::XML));
+        let misuses_xml = (prefix == "xml") != (text == ns::XML);
+        let is_reserved_binding = !prefix.is_empty() && (text == ns::XMLNS || misuses_xml);
         if prefix == "xmlns" || is_reserved_binding {
             return Err(malformed_error("a reserved prefix or namespace is declared"));
         }
@@ -119,14 +125,18 @@ impl Scope {
     /// The namespace of a prefix, or the default namespace for the empty prefix. It is marked as inherited unless the
     /// element at `depth` declares it as its default, or it is the implicit namespace of `xml`.
     fn resolve_prefix(&self, prefix: &str, depth: usize) -> Result<Namespace, ElementError> {
-        match (prefix, self.bindings.iter().rfind(|binding| *binding.prefix == *prefix)) {
-            ("", Some(own_binding)) if own_binding.depth == depth => Ok(own_binding.namespace.clone()),
+        let binding = self.bindings.iter().rfind(|binding| *binding.prefix == *prefix);
+        if prefix.is_empty() {
+            return Ok(match binding {
+                Some(binding) if binding.depth == depth => binding.namespace.clone(),
+                Some(binding) => binding.namespace.inherited(),
+                None => Namespace::default().inherited(),
+            });
+        }
+        match binding {
             // Only the default namespace may be empty. A prefix that is bound to the empty string counts as undeclared.
-            (_, Some(binding)) if prefix.is_empty() || !binding.namespace.is_empty() => {
-                Ok(binding.namespace.inherited())
-            }
-            ("", None) => Ok(Namespace::default().inherited()),
-            ("xml", _) => Ok(ns::XML.into()),
+            Some(binding) if !binding.namespace.is_empty() => Ok(binding.namespace.inherited()),
+            _ if prefix == "xml" => Ok(ns::XML.into()),
             _ => Err(malformed_error("a prefix is not declared")),
         }
     }
@@ -137,6 +147,7 @@ fn split_qname(name: QName<'_>) -> (&str, &str) {
     name.into_inner().split_once(':').unwrap_or(("", name.into_inner()))
 }
 
+/// The text of a character reference such as `&#38;`, or of a predefined entity such as `&amp;`.
 fn resolve_reference(reference: &BytesRef<'_>) -> Result<String, ElementError> {
     if let Some(character) = reference.resolve_char_ref().map_err(malformed_error)? {
         return Ok(character.into());
@@ -152,8 +163,10 @@ fn add_text(open: &mut [Element], text: &str) -> Result<(), ElementError> {
         let blank = text.bytes().all(|byte| byte.is_ascii_whitespace());
         return if blank { Ok(()) } else { Err(ElementError::Malformed("text outside of the root".into())) };
     };
+    if text.is_empty() {
+        return Ok(());
+    }
     match parent.children.last_mut() {
-        _ if text.is_empty() => {}
         Some(Node::Text(before)) => before.push_str(text),
         _ => parent.children.push(Node::Text(text.to_owned())),
     }

@@ -13,19 +13,20 @@ use crate::{escape_into, ns};
 /// The writer switches to prefixes once repeated declarations exceed the rest of the output by this many bytes.
 const REPEATED_NAMESPACE_BYTES_MAX: usize = 1024;
 
+/// Appends `element` to `out`. `outer` is the default namespace at that place in the output.
 pub(super) fn write(element: &Element, out: &mut Vec<u8>, outer: &str) {
     let start_offset = out.len();
-    let mut writer = Writer { out, start_offset, repeated_namespace_bytes: 0, prefixes: None, next_element_index: 0 };
-    let needs_prefixes = writer.write_element(element, outer).is_none();
+    let needs_prefixes = Writer::new(out, None).write_element(element, outer).is_err();
     if needs_prefixes {
         out.truncate(start_offset);
         let prefixes = Prefixes::for_tree(element, outer);
-        let mut writer =
-            Writer { out, start_offset, repeated_namespace_bytes: 0, prefixes: Some(&prefixes), next_element_index: 0 };
         // With prefixes, no declaration counts as repeated, so this pass cannot fail.
-        writer.write_element(element, outer);
+        let _ = Writer::new(out, Some(&prefixes)).write_element(element, outer);
     }
 }
+
+/// Repeated declarations exceed [`REPEATED_NAMESPACE_BYTES_MAX`], so the tree must be written with prefixes.
+struct NeedsPrefixes;
 
 /// How an element's name gets its namespace.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -36,6 +37,7 @@ enum NamespaceForm {
     Xml,
     /// The element declares its namespace as the new default.
     Declared,
+    /// The name has a prefix that the element or one of its ancestors declares.
     Prefixed,
 }
 
@@ -55,18 +57,28 @@ fn namespace_form(element: &Element, default: &str, may_have_prefix: bool) -> Na
 struct Prefixes<'a> {
     /// Each prefix's number, by the [identity](Namespace::allocation_id) of its namespace.
     prefix_number_by_namespace: BTreeMap<usize, usize>,
-    /// Each prefix's namespace, and the innermost element around all its uses.
-    scopes: Vec<(&'a str, usize)>,
+    /// Each prefix's scope, indexed by the prefix's number.
+    scopes: Vec<PrefixScope<'a>>,
     /// The prefixes that each element declares.
     prefix_numbers_by_element: BTreeMap<usize, Vec<usize>>,
 }
 
+/// A prefix's namespace, and where the prefix is declared.
+struct PrefixScope<'a> {
+    namespace: &'a str,
+    /// The number of the innermost element that contains all uses of the prefix.
+    declaring_element: usize,
+}
+
 impl<'a> Prefixes<'a> {
+    /// Assigns a prefix to each namespace that needs one, and chooses the element that declares it.
     fn for_tree(root: &'a Element, outer: &str) -> Self {
         let mut prefixes = Self::default();
-        prefixes.visit(root, outer, &mut Vec::new(), &mut 0);
-        for (number, (_, element)) in prefixes.scopes.iter().enumerate() {
-            prefixes.prefix_numbers_by_element.entry(*element).or_default().push(number);
+        let mut ancestors = Vec::new();
+        let mut position = 0;
+        prefixes.visit(root, outer, &mut ancestors, &mut position);
+        for (number, scope) in prefixes.scopes.iter().enumerate() {
+            prefixes.prefix_numbers_by_element.entry(scope.declaring_element).or_default().push(number);
         }
         prefixes
     }
@@ -74,20 +86,18 @@ impl<'a> Prefixes<'a> {
     /// Records the prefixes that `element` and its descendants need. `position` is the element's number, and
     /// `ancestors` holds the numbers of the elements around it.
     fn visit(&mut self, element: &'a Element, default: &str, ancestors: &mut Vec<usize>, position: &mut usize) {
-        let form = namespace_form(element, default, *position > 0);
+        let may_have_prefix = *position > 0;
+        let form = namespace_form(element, default, may_have_prefix);
         ancestors.push(*position);
         *position += 1;
-        let attribute_namespaces =
-            element.attributes.iter().map(|it| &it.namespace).filter(|it| !it.is_empty() && !it.equals(ns::XML));
-        for namespace in attribute_namespaces.chain((form == NamespaceForm::Prefixed).then_some(&element.namespace)) {
-            let number = *self.prefix_number_by_namespace.entry(namespace.allocation_id()).or_insert(self.scopes.len());
-            if number == self.scopes.len() {
-                self.scopes.push((namespace, usize::MAX));
+        for attribute in &element.attributes {
+            let needs_prefix = !attribute.namespace.is_empty() && !attribute.namespace.equals(ns::XML);
+            if needs_prefix {
+                self.record_use(&attribute.namespace, ancestors);
             }
-            // Find the innermost common ancestor of all uses. An ancestor that starts at or before the previous scope
-            // contains the earlier uses too.
-            let (_, scope) = &mut self.scopes[number];
-            *scope = ancestors.iter().rev().copied().find(|ancestor| ancestor <= scope).unwrap_or(0);
+        }
+        if form == NamespaceForm::Prefixed {
+            self.record_use(&element.namespace, ancestors);
         }
         let default = if form == NamespaceForm::Declared { &element.namespace } else { default };
         for child in element.children() {
@@ -96,33 +106,63 @@ impl<'a> Prefixes<'a> {
         ancestors.pop();
     }
 
+    /// Records that an element uses the prefix of `namespace`, and widens the prefix's scope to include that element.
+    /// `path` holds the numbers of the elements from the root down to that element.
+    fn record_use(&mut self, namespace: &'a Namespace, path: &[usize]) {
+        let unused_number = self.scopes.len();
+        let number = *self.prefix_number_by_namespace.entry(namespace.allocation_id()).or_insert(unused_number);
+        if number == unused_number {
+            // Every element starts before `usize::MAX`, so the search below finds the using element itself.
+            self.scopes.push(PrefixScope { namespace, declaring_element: usize::MAX });
+        }
+        // Find the innermost common ancestor of all uses. An ancestor that starts at or before the previous scope
+        // contains the earlier uses too.
+        let previous = self.scopes[number].declaring_element;
+        let common_ancestor = path.iter().copied().rfind(|ancestor| *ancestor <= previous);
+        self.scopes[number].declaring_element = common_ancestor.unwrap_or(0);
+    }
+
+    /// The name `local` with the prefix of `namespace`, such as `n0:item`.
     fn prefixed_name(&self, namespace: &Namespace, local: &str) -> String {
         format!("n{}:{local}", self.prefix_number_by_namespace[&namespace.allocation_id()])
     }
 }
 
+/// One pass over a tree, with or without prefixes.
 struct Writer<'a> {
     out: &'a mut Vec<u8>,
+    /// The length of `out` before this pass.
     start_offset: usize,
     /// The total size of the namespace declarations written so far that the parsed input did not have.
     repeated_namespace_bytes: usize,
+    /// `None` in the first pass, which writes elements without prefixes.
     prefixes: Option<&'a Prefixes<'a>>,
     /// The index of the next element, in document order.
     next_element_index: usize,
 }
 
-impl Writer<'_> {
-    /// Writes an element and its content. Returns `None` if repeated declarations exceed the limit, so the tree needs
-    /// prefixes.
-    fn write_element(&mut self, element: &Element, default: &str) -> Option<()> {
-        let form = namespace_form(element, default, self.prefixes.is_some() && self.next_element_index > 0);
-        let prefixed = match (form, self.prefixes) {
+impl<'a> Writer<'a> {
+    fn new(out: &'a mut Vec<u8>, prefixes: Option<&'a Prefixes<'a>>) -> Self {
+        let start_offset = out.len();
+        Self { out, start_offset, repeated_namespace_bytes: 0, prefixes, next_element_index: 0 }
+    }
+
+    /// The element's name with its prefix, or `None` if it is written without one.
+    fn prefixed_element_name(&self, element: &Element, form: NamespaceForm) -> Option<String> {
+        match (form, self.prefixes) {
             (NamespaceForm::Xml, _) => Some(format!("xml:{}", element.name)),
             (NamespaceForm::Prefixed, Some(prefixes)) => {
                 Some(prefixes.prefixed_name(&element.namespace, &element.name))
             }
             _ => None,
-        };
+        }
+    }
+
+    /// Writes an element and its content. `default` is the default namespace that the element inherits.
+    fn write_element(&mut self, element: &Element, default: &str) -> Result<(), NeedsPrefixes> {
+        let may_have_prefix = self.prefixes.is_some() && self.next_element_index > 0;
+        let form = namespace_form(element, default, may_have_prefix);
+        let prefixed = self.prefixed_element_name(element, form);
         let name = prefixed.as_deref().unwrap_or(&element.name).as_bytes();
         self.out.push(b'<');
         self.out.extend_from_slice(name);
@@ -133,7 +173,7 @@ impl Writer<'_> {
         self.next_element_index += 1;
         if element.children.is_empty() {
             self.out.extend_from_slice(b"/>");
-            return Some(());
+            return Ok(());
         }
         self.out.push(b'>');
         let default = if form == NamespaceForm::Declared { &element.namespace } else { default };
@@ -146,13 +186,16 @@ impl Writer<'_> {
         self.out.extend_from_slice(b"</");
         self.out.extend_from_slice(name);
         self.out.push(b'>');
-        Some(())
+        Ok(())
     }
 
-    fn write_attributes(&mut self, element: &Element) -> Option<()> {
-        if let Some(prefixes) = self.prefixes {
-            for number in prefixes.prefix_numbers_by_element.get(&self.next_element_index).into_iter().flatten() {
-                write_attribute(&format!("xmlns:n{number}"), prefixes.scopes[*number].0, self.out);
+    /// Writes the prefix declarations that belong on the element, and then its attributes.
+    fn write_attributes(&mut self, element: &Element) -> Result<(), NeedsPrefixes> {
+        if let Some(prefixes) = self.prefixes
+            && let Some(numbers) = prefixes.prefix_numbers_by_element.get(&self.next_element_index)
+        {
+            for &number in numbers {
+                write_attribute(&format!("xmlns:n{number}"), prefixes.scopes[number].namespace, self.out);
             }
         }
         for (at, attribute) in element.attributes.iter().enumerate() {
@@ -160,6 +203,7 @@ impl Writer<'_> {
                 ("", _) => None,
                 (ns::XML, _) => Some(format!("xml:{}", attribute.name)),
                 (_, Some(prefixes)) => Some(prefixes.prefixed_name(&attribute.namespace, &attribute.name)),
+                // In the first pass, each attribute declares a prefix of its own.
                 (_, None) => {
                     self.write_declaration(&format!("xmlns:a{at}"), &attribute.namespace)?;
                     Some(format!("a{at}:{}", attribute.name))
@@ -167,18 +211,23 @@ impl Writer<'_> {
             };
             write_attribute(prefixed.as_deref().unwrap_or(&attribute.name), &attribute.value, self.out);
         }
-        Some(())
+        Ok(())
     }
 
-    /// Writes a namespace declaration. Returns `None` if repeated declarations now exceed the limit.
-    fn write_declaration(&mut self, name: &str, namespace: &Namespace) -> Option<()> {
+    /// Writes a namespace declaration. Fails if repeated declarations now exceed the limit.
+    fn write_declaration(&mut self, name: &str, namespace: &Namespace) -> Result<(), NeedsPrefixes> {
         let before = self.out.len();
         write_attribute(name, namespace, self.out);
         // The root's own namespace does not count as repeated: it is declared once, with or without prefixes.
-        if namespace.is_inherited() && self.prefixes.is_none() && (self.next_element_index > 0 || name != "xmlns") {
+        let is_root_namespace = self.next_element_index == 0 && name == "xmlns";
+        let is_repeated = namespace.is_inherited() && self.prefixes.is_none() && !is_root_namespace;
+        if is_repeated {
             self.repeated_namespace_bytes += self.out.len() - before;
         }
         let other_bytes = self.out.len() - self.start_offset - self.repeated_namespace_bytes;
-        (self.repeated_namespace_bytes <= other_bytes + REPEATED_NAMESPACE_BYTES_MAX).then_some(())
+        if self.repeated_namespace_bytes > other_bytes + REPEATED_NAMESPACE_BYTES_MAX {
+            return Err(NeedsPrefixes);
+        }
+        Ok(())
     }
 }
