@@ -33,10 +33,11 @@ fn emoji_len(text: &str) -> Option<usize> {
     Some(len)
 }
 
+/// The length in bytes of the `element` at the start of `text`: a base character and its modifiers.
 fn emoji_element_len(text: &str) -> Option<usize> {
     let mut characters = text.chars();
     let first = characters.next()?;
-    let base = match (first, characters.next()) {
+    let base_len = match (first, characters.next()) {
         ('\u{1F000}'..='\u{1FAFF}', _) => first.len_utf8(),
         ('0'..='9' | '#' | '*', Some(EMOJI_STYLE)) if characters.next() == Some(KEYCAP) => {
             first.len_utf8() + EMOJI_STYLE.len_utf8() + KEYCAP.len_utf8()
@@ -44,8 +45,8 @@ fn emoji_element_len(text: &str) -> Option<usize> {
         (_, Some(EMOJI_STYLE)) if is_symbol(first) => first.len_utf8() + EMOJI_STYLE.len_utf8(),
         _ => return None,
     };
-    let modifiers = text[base..].chars().take_while(|&character| is_modifier(character));
-    Some(base + modifiers.map(char::len_utf8).sum::<usize>())
+    let modifiers = text[base_len..].chars().take_while(|&character| is_modifier(character));
+    Some(base_len + modifiers.map(char::len_utf8).sum::<usize>())
 }
 
 /// Whether a character is in one of the emoji blocks outside the astral planes. Characters that could compose with a
@@ -73,6 +74,7 @@ fn is_symbol(character: char) -> bool {
     )
 }
 
+/// Whether a character is a presentation selector (text or emoji style) or a tag, as in regional flags.
 fn is_modifier(character: char) -> bool {
     matches!(character, '\u{FE0E}' | EMOJI_STYLE | '\u{E0020}'..='\u{E007F}')
 }

@@ -1,5 +1,6 @@
 //! JID Escaping (XEP-0106): user names with characters that a localpart cannot contain.
 
+/// Each character that is escaped, with its escape sequence.
 const SEQUENCES: [(char, &str); 10] = [
     (' ', r"\20"),
     ('"', r"\22"),
@@ -29,12 +30,13 @@ pub fn escape_local(name: &str) -> String {
     for (index, character) in name.char_indices() {
         let is_literal = match character {
             ' ' => index == 0 || index + 1 == name.len(),
+            // A backslash is escaped only where it would be read as the start of an escape sequence.
             '\\' => leading_escape(&name[index..]).is_none(),
             _ => false,
         };
-        match SEQUENCES.iter().find(|(escaped, _)| *escaped == character && !is_literal) {
-            Some((_, sequence)) => local.push_str(sequence),
-            None => local.push(character),
+        match SEQUENCES.iter().find(|(escaped, _)| *escaped == character) {
+            Some((_, sequence)) if !is_literal => local.push_str(sequence),
+            _ => local.push(character),
         }
     }
     local

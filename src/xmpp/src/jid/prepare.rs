@@ -38,11 +38,7 @@ pub fn prepare_local(text: &str) -> Result<Cow<'_, str>, JidError> {
     if let Some(prepared) = prepare_ascii(text, LOCALPART_BIT) {
         return check_length(prepared, Part::Local);
     }
-    apply_until_stable(text, Part::Local, |text| {
-        let prepared = UsernameCaseMapped::enforce(text).ok()?;
-        // Check after enforcement, because the width mapping turns U+FF20 into a plain `@`.
-        prepared.bytes().all(|byte| !byte.is_ascii() || is_in_class(byte, LOCALPART_BIT)).then(|| prepared.into_owned())
-    })
+    apply_until_stable(text, Part::Local, enforce_username)
 }
 
 /// Prepares a domainpart: an IP literal, or labels in their Unicode form (RFC 7622 §3.2). A trailing dot is removed.
@@ -77,7 +73,10 @@ fn prepare_ascii(text: &str, class: u8) -> Option<Cow<'_, str>> {
     if text.bytes().all(|byte| is_in_class(byte, class)) {
         return Some(text.into());
     }
-    text.bytes().all(|byte| is_in_class(byte.to_ascii_lowercase(), class)).then(|| text.to_ascii_lowercase().into())
+    if text.bytes().all(|byte| is_in_class(byte.to_ascii_lowercase(), class)) {
+        return Some(text.to_ascii_lowercase().into());
+    }
+    None
 }
 
 /// Applies `profile` until it changes nothing: once, and at most three times more (RFC 8264 §7).
@@ -92,8 +91,12 @@ fn apply_until_stable<'t>(
         return Err(JidError::TooLong(part));
     }
     // Normalisation can introduce contextual characters, so each round counts them.
-    let apply =
-        |text: &str| is_cheap_to_prepare(text).then(|| profile(text)).flatten().ok_or(JidError::Forbidden(part));
+    let apply = |text: &str| {
+        if !is_cheap_to_prepare(text) {
+            return Err(JidError::Forbidden(part));
+        }
+        profile(text).ok_or(JidError::Forbidden(part))
+    };
     let mut prepared = apply(text)?;
     for _ in 0..3 {
         let next_round = apply(&prepared)?;
@@ -140,6 +143,14 @@ fn are_plain_labels(name: &str) -> bool {
 
 fn is_label(label: &str) -> bool {
     (1..=LABEL_BYTES_MAX).contains(&label.len()) && !label.starts_with('-') && !label.ends_with('-')
+}
+
+/// Applies UsernameCaseMapped, and rejects the ASCII characters that a localpart must not contain.
+fn enforce_username(text: &str) -> Option<String> {
+    let prepared = UsernameCaseMapped::enforce(text).ok()?;
+    // Check after enforcement, because the width mapping turns U+FF20 into a plain `@`.
+    let has_forbidden_byte = prepared.bytes().any(|byte| byte.is_ascii() && !is_in_class(byte, LOCALPART_BIT));
+    if has_forbidden_byte { None } else { Some(prepared.into_owned()) }
 }
 
 /// Converts a domain name to its Unicode form.
