@@ -42,10 +42,12 @@ impl Header<'_> {
 pub(super) fn version_is_supported(version: Option<&str>) -> bool {
     let Some((major, minor)) = version.and_then(|version| version.split_once('.')) else { return false };
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    is_number(major) && is_number(minor) && major.bytes().any(|digit| digit != b'0')
+    // The number is not parsed, because it may have any number of digits.
+    let is_major_positive = major.bytes().any(|digit| digit != b'0');
+    is_number(major) && is_number(minor) && is_major_positive
 }
 
-/// Generates an identifier or nonce: 24 printable characters that encode 144 random bits (T16).
+/// Generates an identifier or nonce: 24 printable characters that encode 144 random bits (threat T16).
 pub(super) fn random_token(random: &mut dyn FnMut(&mut [u8])) -> String {
     let mut bytes = [0; 18];
     random(&mut bytes);
