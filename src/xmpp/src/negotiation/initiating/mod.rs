@@ -156,6 +156,7 @@ pub struct Initiating {
     /// The channel bindings. `None` on a plaintext connection.
     channel_bindings: Option<ChannelBindings>,
     options: Options,
+    /// The name of the last SASL mechanism that was tried. Empty before the first attempt.
     mechanism: &'static str,
     /// A FAST login that was pipelined with the stream header, before the server's features arrived.
     pipelined_login: Option<Box<Login>>,
@@ -188,6 +189,7 @@ enum State {
     Finished,
 }
 
+/// Whether a stream was opened before or after authentication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     Unauthenticated,
@@ -199,13 +201,13 @@ impl Initiating {
     pub fn new(config: Config) -> Self {
         Self {
             config,
-            resumption: Default::default(),
-            salted_password: Default::default(),
-            channel_bindings: Default::default(),
-            options: Default::default(),
-            mechanism: Default::default(),
-            pipelined_login: Default::default(),
-            unauthenticated_features: Default::default(),
+            resumption: None,
+            salted_password: None,
+            channel_bindings: None,
+            options: Options::default(),
+            mechanism: "",
+            pipelined_login: None,
+            unauthenticated_features: None,
             state: State::Start,
         }
     }
@@ -265,21 +267,25 @@ impl Initiating {
     fn step(&mut self, state: State, event: Event, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
         match (state, event) {
             (State::Start, Event::Connected) => self.send_header(Phase::Unauthenticated),
-            (State::Start | State::TlsHandshake, Event::TlsEstablished(bindings)) => {
-                self.channel_bindings = Some(bindings);
-                let (state, mut actions) = self.send_header(Phase::Unauthenticated)?;
-                if let Some((login, element)) = self.build_token_login() {
-                    self.mechanism = self.options.token.as_ref().map_or("", |saved| saved.mechanism.name());
-                    self.pipelined_login = Some(login);
-                    actions.push(send_action(element));
-                }
-                Ok((state, actions))
-            }
+            (State::Start | State::TlsHandshake, Event::TlsEstablished(bindings)) => self.on_tls_established(bindings),
             (state, Event::Item(item)) => self.on_item(state, item, random),
             _ => Err(Failure::Protocol("an event out of order")),
         }
     }
 
+    /// Opens a stream over TLS. With a saved FAST token, the login follows the header at once, to save a round trip.
+    fn on_tls_established(&mut self, bindings: ChannelBindings) -> StepResult {
+        self.channel_bindings = Some(bindings);
+        let (state, mut actions) = self.send_header(Phase::Unauthenticated)?;
+        if let Some((login, element)) = self.build_token_login() {
+            self.mechanism = self.options.token.as_ref().map_or("", |saved| saved.mechanism.name());
+            self.pipelined_login = Some(login);
+            actions.push(send_action(element));
+        }
+        Ok((state, actions))
+    }
+
+    /// Passes the server's next item to the handler of the current state.
     fn on_item(&mut self, state: State, item: Item, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
         match (state, item) {
             (_, Item::Close) => Err(Failure::Closed),
@@ -320,7 +326,7 @@ impl Initiating {
     fn send_header(&self, phase: Phase) -> StepResult {
         let has_tls = self.channel_bindings.is_some();
         let names_account = has_tls && self.config.account.local().is_some() && !self.options.anonymous;
-        let from = names_account.then(|| self.config.account.as_str());
+        let from = if names_account { Some(self.config.account.as_str()) } else { None };
         let mut out = Vec::with_capacity(256);
         Header { from, to: Some(self.config.account.domain()), id: None }.write(&mut out);
         Ok((State::AwaitingHeader(phase), vec![Action::Send(out.into())]))
@@ -367,18 +373,15 @@ impl Initiating {
         self.authenticate(features, random)
     }
 
+    /// Resumes the earlier stream if there is one and the server supports that. Otherwise binds a resource.
     fn resume_or_bind(&mut self, features: Element, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
-        let offered = features.child(ns::STREAM_MANAGEMENT, "sm").is_some();
+        let offers_resumption = features.child(ns::STREAM_MANAGEMENT, "sm").is_some();
         match self.resumption.take() {
-            Some(Resumption { previous, handled }) if offered => {
+            Some(Resumption { previous, handled }) if offers_resumption => {
                 let resume = Command::Resume { previous, handled }.to_element();
                 Ok((State::Resuming { features }, vec![send_action(resume)]))
             }
-            Some(_) => {
-                let (state, mut actions) = self.bind(features, random)?;
-                actions.insert(0, Action::NotResumed(Failed { condition: None, handled: None }));
-                Ok((state, actions))
-            }
+            Some(_) => self.bind_after_refusal(Failed { condition: None, handled: None }, features, random),
             None => self.bind(features, random),
         }
     }
@@ -394,15 +397,19 @@ impl Initiating {
             Ok(Some(ServerElement::Resumed { handled })) => {
                 Ok((State::Finished, vec![Action::Resumed { handled, features }]))
             }
-            Ok(Some(ServerElement::Failed(failed))) => {
-                let (state, mut actions) = self.bind(features, random)?;
-                actions.insert(0, Action::NotResumed(failed));
-                Ok((state, actions))
-            }
+            Ok(Some(ServerElement::Failed(failed))) => self.bind_after_refusal(failed, features, random),
             _ => Err(Failure::Protocol("the resumption response is malformed")),
         }
     }
 
+    /// Reports that the earlier stream was not resumed, and binds a resource instead.
+    fn bind_after_refusal(&self, refusal: Failed, features: Element, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
+        let (state, mut actions) = self.bind(features, random)?;
+        actions.insert(0, Action::NotResumed(refusal));
+        Ok((state, actions))
+    }
+
+    /// Sends the request to bind a resource (RFC 6120 §7).
     fn bind(&self, features: Element, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
         if features.child(ns::BIND, "bind").is_none() {
             return Err(Failure::Protocol("the server does not offer to bind a resource"));
@@ -415,8 +422,10 @@ impl Initiating {
     }
 }
 
+/// The next state and the actions for the driver, or the failure that ends negotiation.
 type StepResult = Result<(State, Vec<Action>), Failure>;
 
+/// Handles the IQ that answers the request to bind a resource.
 fn on_bind_response(answer: &Envelope, features: Element) -> StepResult {
     let malformed = |_| Failure::Protocol("the resource binding response is malformed");
     let iq = answer.to_element().map_err(|_| Failure::Protocol("the resource binding response is not valid XML"))?;
