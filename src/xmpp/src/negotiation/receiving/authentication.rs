@@ -25,6 +25,13 @@ pub(super) struct Login {
     pub(super) account: Option<BareJid>,
 }
 
+impl Login {
+    fn is_sasl2(&self) -> bool {
+        self.inline_requests.is_some()
+    }
+}
+
+/// The state of the mechanism in use.
 #[derive(Debug)]
 enum LoginKind {
     Password(Box<Exchange>),
@@ -35,6 +42,7 @@ enum LoginKind {
         has_started: bool,
     },
     External,
+    /// A guest, with the random account that the server has generated.
     Anonymous(BareJid),
     Token(HashedToken),
 }
@@ -44,7 +52,20 @@ enum LoginKind {
 pub(super) fn sasl_data(element: &Element) -> Result<Option<Vec<u8>>, SaslCondition> {
     let mut text = element.text();
     text.retain(|character| !character.is_ascii_whitespace());
-    (!text.is_empty()).then(|| decode_base64(&text)).transpose()
+    if text.is_empty() {
+        return Ok(None);
+    }
+    decode_base64(&text).map(Some)
+}
+
+/// Decodes the initial response in `<auth/>` or `<authenticate/>`. `None` if the client has sent none.
+fn initial_response(element: &Element, is_sasl2: bool) -> Result<Option<Vec<u8>>, SaslCondition> {
+    if !is_sasl2 {
+        return sasl_data(element);
+    }
+    let Some(response) = element.child(ns::SASL2, "initial-response") else { return Ok(None) };
+    // In SASL2, an empty element is an empty message.
+    Ok(Some(sasl_data(response)?.unwrap_or_default()))
 }
 
 impl Receiving {
@@ -90,43 +111,53 @@ impl Receiving {
         let requested_method = element.attribute("mechanism").and_then(AuthMethod::from_name);
         self.mechanism = requested_method.map_or("unknown", AuthMethod::name);
         let is_offered = |method: &AuthMethod| {
-            offered.contains(method) || matches!(method, AuthMethod::Token(it) if tokens.contains(it))
+            offered.contains(method) || matches!(method, AuthMethod::Token(token) if tokens.contains(token))
         };
-        let kind = match requested_method.filter(is_offered) {
-            Some(AuthMethod::Password(mechanism)) => {
-                LoginKind::Password(Box::new(self.new_exchange(mechanism, &host, &offered, random)))
-            }
-            Some(AuthMethod::Bearer) => LoginKind::Bearer,
-            Some(AuthMethod::Gssapi) => LoginKind::Gssapi { has_started: false },
-            Some(AuthMethod::External) => LoginKind::External,
-            Some(AuthMethod::Token(mechanism)) => LoginKind::Token(mechanism),
-            Some(AuthMethod::Anonymous) => {
-                let mut name = [0; 16];
-                random(&mut name);
-                let Ok(account) = account_jid(&hex::encode(name), host.domain()) else { return not_authorized() };
-                LoginKind::Anonymous(account)
-            }
+        let Some(method) = requested_method.filter(is_offered) else {
             // On a plaintext connection, a known mechanism that is not offered is refused for the lack of TLS.
-            None if requested_method.is_some() && self.channel_bindings.is_none() => {
+            if requested_method.is_some() && self.channel_bindings.is_none() {
                 return self.fail_authentication(is_sasl2, SaslCondition::EncryptionRequired.into());
             }
-            None => return self.refuse_mechanism(is_sasl2, element.attribute("mechanism").unwrap_or_default()),
+            return self.refuse_mechanism(is_sasl2, element.attribute("mechanism").unwrap_or_default());
         };
-        let response = if is_sasl2 { element.child(ns::SASL2, "initial-response") } else { Some(element) };
+
+        let Some(kind) = self.start_mechanism(method, &host, &offered, random) else { return not_authorized() };
         let inline_requests = is_sasl2.then(|| InlineRequests::parse(element, &tokens));
-        match response.map_or(Ok(None), sasl_data) {
-            Ok(message) => {
-                // In SASL2, an empty element is an empty message.
-                let is_empty_response = is_sasl2 && response.is_some();
-                let message = message.or_else(|| is_empty_response.then(Vec::new));
-                self.on_sasl_message(Box::new(Login { host, kind, inline_requests, account: None }), message.as_deref())
-            }
+        let login = Box::new(Login { host, kind, inline_requests, account: None });
+        match initial_response(element, is_sasl2) {
+            Ok(message) => self.on_sasl_message(login, message.as_deref()),
             Err(condition) => self.fail_authentication(is_sasl2, condition.into()),
         }
     }
 
+    /// Creates the initial state of `method`. `None` if no address can be formed for a guest.
+    fn start_mechanism(
+        &self,
+        method: AuthMethod,
+        host: &BareJid,
+        offered: &[AuthMethod],
+        random: &mut dyn FnMut(&mut [u8]),
+    ) -> Option<LoginKind> {
+        let kind = match method {
+            AuthMethod::Password(mechanism) => {
+                LoginKind::Password(Box::new(self.new_exchange(mechanism, host, offered, random)))
+            }
+            AuthMethod::Bearer => LoginKind::Bearer,
+            AuthMethod::Gssapi => LoginKind::Gssapi { has_started: false },
+            AuthMethod::External => LoginKind::External,
+            AuthMethod::Token(mechanism) => LoginKind::Token(mechanism),
+            AuthMethod::Anonymous => {
+                let mut name = [0; 16];
+                random(&mut name);
+                LoginKind::Anonymous(account_jid(&hex::encode(name), host.domain()).ok()?)
+            }
+        };
+        Some(kind)
+    }
+
+    /// Answers with `invalid-mechanism`, and keeps the start of the requested name for the log.
     fn refuse_mechanism(&mut self, is_sasl2: bool, name: &str) -> Vec<Output> {
-        /// RFC 4422 §3.1 allows 20.
+        /// The longest name to log. RFC 4422 §3.1 limits valid names to 20 characters.
         const NAME_BYTES_MAX: usize = 32;
         let outputs = self.fail_authentication(is_sasl2, SaslCondition::InvalidMechanism.into());
         let name = &name[..name.floor_char_boundary(NAME_BYTES_MAX)];
@@ -134,6 +165,7 @@ impl Receiving {
         outputs
     }
 
+    /// Starts PLAIN or SCRAM. The exchange gets all offered `methods`, for its downgrade protection (XEP-0474).
     fn new_exchange(
         &self,
         mechanism: crate::sasl::Mechanism,
@@ -160,7 +192,7 @@ impl Receiving {
 
     /// Handles the client's element after a challenge.
     pub(super) fn on_sasl_response(&mut self, login: Box<Login>, item: &Item) -> Vec<Output> {
-        let is_sasl2 = login.inline_requests.is_some();
+        let is_sasl2 = login.is_sasl2();
         let namespace = if is_sasl2 { ns::SASL2 } else { ns::SASL };
         match item {
             Item::Element(element) if element.is(namespace, "response") => match sasl_data(element) {
@@ -174,6 +206,7 @@ impl Receiving {
         }
     }
 
+    /// Passes the client's decoded message to the login's mechanism. `None` is a missing initial response.
     fn on_sasl_message(&mut self, mut login: Box<Login>, message: Option<&[u8]>) -> Vec<Output> {
         let attempt = match (&mut login.kind, message) {
             (LoginKind::Password(exchange), message) => {
@@ -201,14 +234,15 @@ impl Receiving {
                 Ok(request) if request.token.expose().is_empty() => {
                     return self.refuse_bearer(login, SaslCondition::NotAuthorized);
                 }
-                request => request.and_then(|request| bearer_attempt(&login.host, request)),
+                Ok(request) => bearer_attempt(&login.host, request),
+                Err(condition) => Err(condition),
             },
             (LoginKind::External, Some(authzid)) => self.certificate_attempt(&login.host, authzid),
             (&mut LoginKind::Token(mechanism), Some(message)) => self.token_attempt(&login, mechanism, message),
         };
         match attempt {
             Ok(attempt) => self.request_verification(login, attempt),
-            Err(condition) => self.fail_authentication(login.inline_requests.is_some(), condition.into()),
+            Err(condition) => self.fail_authentication(login.is_sasl2(), condition.into()),
         }
     }
 
@@ -229,7 +263,7 @@ impl Receiving {
             }
             gssapi::Step::Failure(condition) => {
                 self.failures.record_denial(condition);
-                self.fail_authentication(login.inline_requests.is_some(), condition.into())
+                self.fail_authentication(login.is_sasl2(), condition.into())
             }
         }
     }
@@ -238,7 +272,7 @@ impl Receiving {
     /// (XEP-0178 §2).
     fn certificate_attempt(&self, host: &BareJid, authzid: &[u8]) -> Result<Attempt, SaslCondition> {
         let wanted =
-            (!authzid.is_empty()).then(|| parse_account_name(host, &String::from_utf8_lossy(authzid))).transpose()?;
+            if authzid.is_empty() { None } else { Some(parse_account_name(host, &String::from_utf8_lossy(authzid))?) };
         let mut matching =
             self.certificate_accounts().filter(|account| wanted.as_ref().is_none_or(|wanted| wanted == *account));
         match (matching.next(), matching.next()) {
@@ -250,18 +284,26 @@ impl Receiving {
     /// Builds the login attempt for a FAST token. The message is the user name, a zero byte and the proof.
     fn token_attempt(&self, login: &Login, mechanism: HashedToken, message: &[u8]) -> Result<Attempt, SaslCondition> {
         let malformed = SaslCondition::MalformedRequest;
-        let requests =
-            login.inline_requests.as_ref().filter(|requests| requests.user_agent.is_some()).ok_or(malformed)?;
-        let (name, proof) = message.split_at(message.iter().position(|byte| *byte == 0).ok_or(malformed)?);
-        let account = parse_account_name(&login.host, std::str::from_utf8(name).map_err(|_| malformed)?);
-        let binding =
-            self.channel_bindings.as_ref().and_then(|bindings| mechanism.binding(bindings)).ok_or(malformed)?.to_vec();
-        let count = requests.token_count;
-        let invalidate = requests.invalidates_token;
-        let proof = TokenProof { mechanism, binding, proof: Secret::new(&proof[1..]), count, invalidate };
-        Ok(Attempt::new(account.map_err(|_| SaslCondition::NotAuthorized)?, Credential::Token(proof)))
+        let requests = login.inline_requests.as_ref().ok_or(malformed)?;
+        // A token belongs to one client installation, so the client must identify itself.
+        if requests.user_agent.is_none() {
+            return Err(malformed);
+        }
+        let separator = message.iter().position(|byte| *byte == 0).ok_or(malformed)?;
+        let name = std::str::from_utf8(&message[..separator]).map_err(|_| malformed)?;
+        let bindings = self.channel_bindings.as_ref().ok_or(malformed)?;
+        let proof = TokenProof {
+            mechanism,
+            binding: mechanism.binding(bindings).ok_or(malformed)?.to_vec(),
+            proof: Secret::new(&message[separator + 1..]),
+            count: requests.token_count,
+            invalidate: requests.invalidates_token,
+        };
+        let account = parse_account_name(&login.host, name).map_err(|_| SaslCondition::NotAuthorized)?;
+        Ok(Attempt::new(account, Credential::Token(proof)))
     }
 
+    /// Asks the driver to verify `attempt`. The last attempt of a SASL2 login also carries the inline requests.
     fn request_verification(&mut self, mut login: Box<Login>, mut attempt: Attempt) -> Vec<Output> {
         let is_last_step = !matches!(attempt.credential, Credential::Question(CredentialQuery::Salt { .. }));
         if let Some(requests) = login.inline_requests.as_ref()
@@ -281,8 +323,9 @@ impl Receiving {
         vec![Output::Verify(Box::new(attempt))]
     }
 
+    /// Continues the login with the driver's answer to [`Output::Verify`].
     pub(super) fn on_verdict(&mut self, mut login: Box<Login>, verdict: Verdict) -> Vec<Output> {
-        let is_sasl2 = login.inline_requests.is_some();
+        let is_sasl2 = login.is_sasl2();
         match &verdict {
             Verdict::Denied(condition) => self.failures.record_denial(*condition),
             Verdict::Redirect(_) => self.failures.record_denial(SaslCondition::TemporaryAuthFailure),
@@ -325,12 +368,15 @@ impl Receiving {
             {
                 self.request_verification(login, Attempt::new(account, Credential::Bearer(password)))
             }
-            Step::Ask(question) => self
-                .request_verification(login, Attempt::new(question.account().clone(), Credential::Question(question))),
-            Step::Success { account, data } => {
-                self.complete_authentication(*login, grant.unwrap_or_else(|| Grant::new(account, Vec::new())), data)
+            Step::Ask(question) => {
+                let attempt = Attempt::new(question.account().clone(), Credential::Question(question));
+                self.request_verification(login, attempt)
             }
-            Step::Failure(failure) => self.fail_authentication(login.inline_requests.is_some(), failure),
+            Step::Success { account, data } => {
+                let grant = grant.unwrap_or_else(|| Grant::new(account, Vec::new()));
+                self.complete_authentication(*login, grant, data)
+            }
+            Step::Failure(failure) => self.fail_authentication(login.is_sasl2(), failure),
         }
     }
 
@@ -343,12 +389,14 @@ impl Receiving {
         vec![send(challenge)]
     }
 
+    /// Sends OAUTHBEARER's error challenge. The login fails with `condition` once the client responds.
     fn refuse_bearer(&mut self, mut login: Box<Login>, condition: SaslCondition) -> Vec<Output> {
         login.kind = LoginKind::BearerRefused(condition);
         let error = self.policy().bearer.clone().unwrap_or_default();
         self.send_challenge(login, error.as_bytes())
     }
 
+    /// Sends `<success/>` with the mechanism's additional `data`. A SASL2 login first runs its inline requests.
     fn complete_authentication(&mut self, login: Login, grant: Grant, data: Vec<u8>) -> Vec<Output> {
         self.failures.last = None;
         self.failures.named_account = Some(grant.account.clone());
@@ -389,6 +437,9 @@ fn parse_account_name(host: &BareJid, name: &str) -> Result<BareJid, SaslConditi
 
 /// Builds the login attempt for OAUTHBEARER. If the client names no account, the attempt names only the host.
 fn bearer_attempt(host: &BareJid, request: bearer::Request) -> Result<Attempt, SaslCondition> {
-    let account = request.authzid.map_or_else(|| Ok(host.clone()), |name| parse_account_name(host, &name))?;
+    let account = match &request.authzid {
+        Some(name) => parse_account_name(host, name)?,
+        None => host.clone(),
+    };
     Ok(Attempt::new(account, Credential::Bearer(request.token)))
 }

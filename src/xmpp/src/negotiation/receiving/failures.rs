@@ -37,7 +37,9 @@ pub enum FailureCause {
 /// The failed authentications of one connection.
 #[derive(Debug, Default)]
 pub(super) struct Failures {
+    /// The number of credentials that were tested and rejected.
     guesses: u32,
+    /// The number of failures of any cause.
     total: u32,
     /// The cause to record if the current attempt fails.
     pub(super) current_cause: FailureCause,
@@ -55,6 +57,7 @@ impl Failures {
         }
     }
 
+    /// Counts a `<failure/>` that the server sends, and keeps its description for the log.
     pub(super) fn record_failure(&mut self, failure: SaslFailure) {
         self.total += 1;
         let mut cause = std::mem::take(&mut self.current_cause);
@@ -74,7 +77,9 @@ impl Failures {
         self.last = Some(LoginFailure { cause, description });
     }
 
+    /// Whether the stream must end because it has failed too often.
     pub(super) fn is_limit_reached(&self, guesses_max: u32) -> bool {
-        self.guesses >= guesses_max || self.total.saturating_sub(self.guesses) >= UNTESTED_FAILURES_MAX
+        let untested_failures = self.total.saturating_sub(self.guesses);
+        self.guesses >= guesses_max || untested_failures >= UNTESTED_FAILURES_MAX
     }
 }

@@ -61,31 +61,40 @@ impl Receiving {
         Some(Element::new(ns::DOMAIN_BASED_NAME, "hostname").with_text(hostname))
     }
 
+    /// Builds the SASL2 feature (XEP-0388): mechanisms, upgrade tasks, and the requests that a login may carry inline.
     fn sasl2_feature(&self, methods: &[AuthMethod]) -> Element {
-        let policy = self.policy();
-        let features = [ns::STREAM_MANAGEMENT, ns::CLIENT_STATE]
-            .into_iter()
-            .chain(policy.bind_features.iter().map(String::as_str));
-        let features = features.map(|name| Element::new(ns::BIND2, "feature").with("var", name));
-        let bind =
-            Element::new(ns::BIND2, "bind").with_child(Element::new(ns::BIND2, "inline").with_children(features));
-        let tokens: Vec<_> = self.token_mechanisms().into_iter().map(AuthMethod::Token).collect();
-        let fast = (!tokens.is_empty())
-            .then(|| Element::new(ns::FAST, "fast").with_children(mechanism_elements(ns::FAST, &tokens)));
-        let upgrades = if policy.scram { UPGRADE_HASHES.to_vec() } else { Vec::new() };
-        let upgrades = upgrades.into_iter();
-        Element::new(ns::SASL2, "authentication")
+        let mut feature = Element::new(ns::SASL2, "authentication")
             .with_children(mechanism_elements(ns::SASL2, methods))
-            .with_children(self.gssapi_hostname(methods))
-            .with_children(
-                upgrades.map(|hash| Element::new(ns::SASL_UPGRADE, "upgrade").with_text(upgrade_task_name(hash))),
-            )
-            .with_child(
-                Element::new(ns::SASL2, "inline")
-                    .with_child(stream_management::feature())
-                    .with_child(bind)
-                    .with_children(fast),
-            )
+            .with_children(self.gssapi_hostname(methods));
+        if self.policy().scram {
+            for hash in UPGRADE_HASHES {
+                feature.push(Element::new(ns::SASL_UPGRADE, "upgrade").with_text(upgrade_task_name(hash)));
+            }
+        }
+        let inline = Element::new(ns::SASL2, "inline")
+            .with_child(stream_management::feature())
+            .with_child(self.bind2_feature())
+            .with_children(self.fast_feature());
+        feature.with_child(inline)
+    }
+
+    /// Builds the Bind 2 feature (XEP-0386), which lists the features that a client can enable while it binds.
+    fn bind2_feature(&self) -> Element {
+        let host_features = self.policy().bind_features.iter().map(String::as_str);
+        let mut inline = Element::new(ns::BIND2, "inline");
+        for namespace in [ns::STREAM_MANAGEMENT, ns::CLIENT_STATE].into_iter().chain(host_features) {
+            inline.push(Element::new(ns::BIND2, "feature").with("var", namespace));
+        }
+        Element::new(ns::BIND2, "bind").with_child(inline)
+    }
+
+    /// Builds the FAST feature (XEP-0484), unless no token mechanism is offered.
+    fn fast_feature(&self) -> Option<Element> {
+        let methods: Vec<_> = self.token_mechanisms().into_iter().map(AuthMethod::Token).collect();
+        if methods.is_empty() {
+            return None;
+        }
+        Some(Element::new(ns::FAST, "fast").with_children(mechanism_elements(ns::FAST, &methods)))
     }
 
     /// Appends the features of an authenticated stream, except those already negotiated inside a SASL2 login.
@@ -113,12 +122,16 @@ fn mechanism_elements(namespace: &str, methods: &[AuthMethod]) -> impl Iterator<
     methods.iter().map(move |method| Element::new(namespace, "mechanism").with_text(method.name()))
 }
 
+/// Lists the connection's channel binding types (XEP-0440).
 fn channel_binding_feature(bindings: &ChannelBindings) -> Element {
-    let kind = |name| Element::new(ns::SASL_CHANNEL_BINDING, "channel-binding").with("type", name);
-    let children = bindings.types().map(|it| kind(it.name()));
-    Element::new(ns::SASL_CHANNEL_BINDING, "sasl-channel-binding").with_children(children)
+    let mut feature = Element::new(ns::SASL_CHANNEL_BINDING, "sasl-channel-binding");
+    for kind in bindings.types() {
+        feature.push(Element::new(ns::SASL_CHANNEL_BINDING, "channel-binding").with("type", kind.name()));
+    }
+    feature
 }
 
+/// Announces the stream's limits (XEP-0478).
 fn limits_feature(stanza_bytes: usize, idle_seconds: Option<u32>) -> Element {
     let limit = |name, value: String| Element::new(ns::STREAM_LIMITS, name).with_text(value);
     Element::new(ns::STREAM_LIMITS, "limits")

@@ -22,32 +22,38 @@ const BIND_TAG_CHARS_MAX: usize = 64;
 #[derive(Debug)]
 pub(super) struct InlineRequests {
     pub(super) user_agent: Option<UserAgent>,
+    /// The mechanism for which the client wants a new FAST token.
     pub(super) token_request: Option<HashedToken>,
+    /// The replay counter of the FAST token in use.
     pub(super) token_count: Option<u64>,
     pub(super) invalidates_token: bool,
+    /// The hash functions for which the client offers to run an upgrade task.
     pub(super) upgrade_hashes: Vec<Hash>,
     resume_request: Option<Element>,
     bind_request: Option<Element>,
 }
 
 impl InlineRequests {
+    /// Reads the children of `<authenticate/>`. A token request is ignored unless it names one of `token_mechanisms`.
     pub(super) fn parse(element: &Element, token_mechanisms: &[HashedToken]) -> Self {
-        let attribute = |child, name| element.child(ns::FAST, child)?.attribute(name);
-        let is_requested = |hash: &Hash| {
-            element.children().any(|it| it.is(ns::SASL_UPGRADE, "upgrade") && it.text() == upgrade_task_name(*hash))
-        };
+        let fast_attribute = |child, name| element.child(ns::FAST, child)?.attribute(name);
+        let requested_token = fast_attribute("request-token", "mechanism").and_then(HashedToken::from_name);
         Self {
             user_agent: element.child(ns::SASL2, "user-agent").and_then(UserAgent::parse),
-            token_request: attribute("request-token", "mechanism")
-                .and_then(HashedToken::from_name)
-                .filter(|it| token_mechanisms.contains(it)),
-            token_count: attribute("fast", "count").and_then(|count| count.parse().ok()),
-            invalidates_token: matches!(attribute("fast", "invalidate"), Some("true" | "1")),
-            upgrade_hashes: UPGRADE_HASHES.into_iter().filter(is_requested).collect(),
+            token_request: requested_token.filter(|mechanism| token_mechanisms.contains(mechanism)),
+            token_count: fast_attribute("fast", "count").and_then(|count| count.parse().ok()),
+            invalidates_token: matches!(fast_attribute("fast", "invalidate"), Some("true" | "1")),
+            upgrade_hashes: UPGRADE_HASHES.into_iter().filter(|&hash| offers_upgrade(element, hash)).collect(),
             resume_request: element.child(ns::STREAM_MANAGEMENT, "resume").cloned(),
             bind_request: element.child(ns::BIND2, "bind").cloned(),
         }
     }
+}
+
+/// Whether the client's `<authenticate/>` offers the upgrade task for `hash`.
+fn offers_upgrade(authenticate: &Element, hash: Hash) -> bool {
+    let mut upgrades = authenticate.children().filter(|child| child.is(ns::SASL_UPGRADE, "upgrade"));
+    upgrades.any(|upgrade| upgrade.text() == upgrade_task_name(hash))
 }
 
 /// An authenticated SASL2 login that has not been answered yet.
@@ -65,10 +71,15 @@ pub(super) struct PendingSuccess {
 /// The client element or driver result that a SASL2 login is waiting for.
 #[derive(Debug)]
 enum Stage {
+    /// The client's `<next/>`, which accepts the offered task.
     TaskSelection,
+    /// The client's `<task-data/>`, with the new salted password.
     TaskData,
+    /// The driver's confirmation that it has stored the new verifier.
     Upgrade,
+    /// The driver's result of resuming the stream with this id.
     Resumption { previous_id: String },
+    /// The driver's result of binding a resource.
     Binding,
 }
 
@@ -98,6 +109,7 @@ impl PendingSuccess {
 }
 
 impl Receiving {
+    /// Emits `output`, and waits in `stage` for its answer.
     fn enter_stage(&mut self, mut inline: Box<PendingSuccess>, stage: Stage, output: Output) -> Vec<Output> {
         inline.stage = stage;
         self.state = State::ProcessingInlineRequests(inline);
@@ -123,8 +135,10 @@ impl Receiving {
         let (Item::Element(element), Some(task)) = (item, inline.grant.upgrades.first().cloned()) else {
             return not_authorized();
         };
+        if element.namespace() != ns::SASL2 {
+            return not_authorized();
+        }
         match (&inline.stage, element.name()) {
-            _ if element.namespace() != ns::SASL2 => not_authorized(),
             (_, "abort") => self.fail_sasl2(SaslCondition::Aborted),
             (Stage::TaskSelection, "next") if element.attribute("task") == Some(&upgrade_task_name(task.hash)) => {
                 let salt = Element::new(ns::SCRAM_UPGRADE, "salt").with("iterations", task.iterations.to_string());
@@ -143,6 +157,7 @@ impl Receiving {
         }
     }
 
+    /// Continues with the next task if the driver has stored the new verifier.
     pub(super) fn on_upgrade_verdict(&mut self, mut inline: Box<PendingSuccess>, verdict: &Verdict) -> Vec<Output> {
         match (verdict, &inline.stage) {
             (Verdict::Granted(_), Stage::Upgrade) => {
@@ -153,6 +168,7 @@ impl Receiving {
         }
     }
 
+    /// Asks the driver to resume a stream if the client has sent a valid `<resume/>`. Otherwise continues with binding.
     fn resume_inline(&mut self, mut inline: Box<PendingSuccess>) -> Vec<Output> {
         match inline.requests.resume_request.take().map(|resume| Command::read(&resume)) {
             Some(Ok(Some(Command::Resume { previous, handled }))) => {
@@ -166,6 +182,7 @@ impl Receiving {
         self.bind_inline(inline)
     }
 
+    /// Sends `<success/>` if the stream was resumed, or falls back to binding.
     pub(super) fn on_inline_resume_result(
         &mut self,
         mut inline: Box<PendingSuccess>,
@@ -186,28 +203,32 @@ impl Receiving {
         }
     }
 
+    /// Asks the driver to bind a resource if the client has sent a Bind 2 request.
     fn bind_inline(&mut self, mut inline: Box<PendingSuccess>) -> Vec<Output> {
         let Some(bind) = inline.requests.bind_request.take() else { return self.succeed_without_binding(*inline) };
-        // A device always gets the same resource, so its new session replaces its old one.
-        let suffix = self.device.clone().unwrap_or_else(|| self.resource_suffix.clone());
-        let tag: String = bind
-            .child(ns::BIND2, "tag")
-            .map(Element::text)
-            .unwrap_or_default()
-            .chars()
-            .take(BIND_TAG_CHARS_MAX)
-            .collect();
-        let tagged = if tag.is_empty() {
-            None
-        } else {
-            prepare_resource(&format!("{tag}.{suffix}")).ok().map(|it| it.into_owned())
-        };
+        let resource = self.choose_resource(&bind);
         let requests = bind.children().filter(|child| child.namespace() != ns::BIND2).cloned().collect();
-        let output =
-            Output::Bind { account: inline.grant.account.clone(), resource: tagged.unwrap_or(suffix), requests };
+        let output = Output::Bind { account: inline.grant.account.clone(), resource, requests };
         self.enter_stage(inline, Stage::Binding, output)
     }
 
+    /// The resource for a Bind 2 request: `tag.suffix`, or only the suffix if the client's tag is missing or invalid.
+    fn choose_resource(&self, bind: &Element) -> String {
+        // A device always gets the same resource, so its new session replaces its old one.
+        let suffix = self.device.as_ref().unwrap_or(&self.resource_suffix);
+        let full_tag = bind.child(ns::BIND2, "tag").map(Element::text).unwrap_or_default();
+        let tag: String = full_tag.chars().take(BIND_TAG_CHARS_MAX).collect();
+        if tag.is_empty() {
+            return suffix.clone();
+        }
+        let tagged = format!("{tag}.{suffix}");
+        match prepare_resource(&tagged) {
+            Ok(resource) => resource.into_owned(),
+            Err(_) => suffix.clone(),
+        }
+    }
+
+    /// Sends `<success/>` with the result of Bind 2, followed by the stream features.
     pub(super) fn on_inline_bind_result(
         &mut self,
         mut inline: Box<PendingSuccess>,

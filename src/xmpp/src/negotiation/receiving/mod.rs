@@ -190,6 +190,7 @@ pub struct HostOffer {
 #[derive(Debug)]
 pub struct Receiving {
     offer: Arc<Offer>,
+    /// The virtual hosts' additions to `offer`, by domain.
     host_offers: Option<Arc<BTreeMap<String, HostOffer>>>,
     /// The virtual host of the first header. Every later header must name the same host (T22).
     host: Option<BareJid>,
@@ -199,8 +200,11 @@ pub struct Receiving {
     allows_sasl2: bool,
     /// The hash functions whose SCRAM mechanisms are left out of the offer.
     unusable_hashes: Vec<crate::sasl::Hash>,
+    /// The name of the last SASL mechanism that the client has tried.
     mechanism: &'static str,
+    /// The public id of the authenticated client's installation.
     device: Option<String>,
+    /// The random end of a Bind 2 resource, used if `device` is `None`.
     resource_suffix: String,
     failures: Failures,
     state: State,
@@ -279,16 +283,16 @@ impl Receiving {
 
     /// The account that a stream header names in `from`, if the mechanisms offered on that stream depend on the
     /// account's verifiers.
-    pub fn claimed_account(&self, header: &crate::scan::StreamHeader) -> Option<BareJid> {
+    pub fn claimed_account(&self, header: &StreamHeader) -> Option<BareJid> {
         let offers_sasl = matches!(self.state, State::AwaitingHeader { account: None });
         let is_secure = self.channel_bindings.is_some() || !self.offer.require_tls;
         if !offers_sasl || !is_secure {
             return None;
         }
         let from = header.from.as_ref()?;
-        let account = crate::Jid::parse(from).ok().filter(|jid| jid.local().is_some())?.to_bare();
+        let account = Jid::parse(from).ok().filter(|jid| jid.local().is_some())?.to_bare();
         let policy = &self.host_offers.as_ref()?.get(account.domain())?.login;
-        (policy.scram && policy.partial_verifiers).then_some(account)
+        if policy.scram && policy.partial_verifiers { Some(account) } else { None }
     }
 
     /// Leaves the SCRAM mechanisms of these hash functions out of the offer. Call it before the stream header is
@@ -344,6 +348,7 @@ impl Receiving {
         }
     }
 
+    /// Passes an event to the handler of `state`. A handler that sets no new state leaves the negotiation finished.
     fn on_event(&mut self, state: State, event: Event, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
         match (state, event) {
             (State::Finished | State::TlsHandshake, Event::Failed(_)) | (State::Finished, _) => Vec::new(),
@@ -408,18 +413,21 @@ impl Receiving {
             Err(error) => return self.fail_before_header(error, random),
         };
         let mut out = Vec::with_capacity(1024);
-        Header { from: Some(host.as_str()), to: peer.as_ref().map(Jid::as_str), id: Some(&random_token(random)) }
-            .write(&mut out);
+        let stream_id = random_token(random);
+        Header { from: Some(host.as_str()), to: peer.as_ref().map(Jid::as_str), id: Some(&stream_id) }.write(&mut out);
         self.host = Some(host);
         if let Some(bindings) = &self.channel_bindings
             && let Some(reason) = self.policy().refusal_reason(&self.tls_properties, bindings)
         {
-            return vec![
-                send(out),
-                Action::Fail(StreamError::new(StreamCondition::PolicyViolation).with_text(reason)).into(),
-            ];
+            let error = StreamError::new(StreamCondition::PolicyViolation).with_text(reason);
+            return vec![send(out), Action::Fail(error).into()];
         }
         self.withhold_unusable_bindings();
+        self.send_features(out, account)
+    }
+
+    /// Sends our header, which `out` holds, and the stream's features. `account` is `None` before authentication.
+    fn send_features(&mut self, mut out: Vec<u8>, account: Option<BareJid>) -> Vec<Output> {
         self.state = match account {
             Some(account) => {
                 let is_bound = false;
@@ -473,6 +481,7 @@ impl Receiving {
         BareJid::parse(host).ok()
     }
 
+    /// Ends a stream for which we have sent no header. A header must precede the error (RFC 6120 §4.9.1.2).
     fn fail_before_header(&self, error: StreamError, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
         let host = self.host.as_ref().map(|host| host.as_str()).or(self.offer.hosts.first().map(String::as_str));
         let mut out = Vec::with_capacity(256);
@@ -509,10 +518,12 @@ impl Receiving {
         }
     }
 
+    /// Notes a login attempt with XEP-0078 for the log, so that the operator can see why the client fails.
     fn remember_obsolete_login(&mut self, stanza: &Envelope) {
-        let Some(query) = stanza.payload_element().ok().flatten().filter(|it| it.is(OBSOLETE_LOGIN, "query")) else {
+        let Ok(Some(query)) = stanza.payload_element() else { return };
+        if !query.is(OBSOLETE_LOGIN, "query") {
             return;
-        };
+        }
         if let (Some(name), Some(host)) = (query.child(OBSOLETE_LOGIN, "username"), &self.host) {
             self.failures.named_account = account_jid(&name.text(), host.domain()).ok();
         }
@@ -528,15 +539,17 @@ impl Receiving {
         vec![send(Element::new(ns::TLS, "proceed").to_bytes(ns::CLIENT)), Action::StartTls.into()]
     }
 
+    /// Whether a stanza before authentication is a registration request (XEP-0077, XEP-0445) that this stream accepts.
     fn is_registration(&self, stanza: &Envelope) -> bool {
-        let is_addressed_to_host =
-            stanza.to.as_ref().is_none_or(|to| self.host.as_ref().is_some_and(|host| *to == **host));
-        is_addressed_to_host
-            && matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set))
-            && stanza.payload.as_ref().is_some_and(|payload| {
-                payload.is(ns::REGISTER, "query") || (payload.is(ns::PREAUTH, "preauth") && self.accepts_invitations())
-            })
-            && self.offers_registration()
+        let Some(payload) = &stanza.payload else { return false };
+        let is_addressed_to_host = match &stanza.to {
+            Some(to) => self.host.as_ref().is_some_and(|host| *to == **host),
+            None => true,
+        };
+        let is_request = matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set));
+        let presents_invitation = payload.is(ns::PREAUTH, "preauth") && self.accepts_invitations();
+        let has_registration_payload = payload.is(ns::REGISTER, "query") || presents_invitation;
+        is_addressed_to_host && is_request && has_registration_payload && self.offers_registration()
     }
 
     /// Accepts only a request to bind (RFC 6120 §7) or to resume a stream (XEP-0198 §5).
@@ -635,9 +648,10 @@ fn is_harmless_request(stanza: &Envelope) -> bool {
 fn requested_resource(request: &Envelope) -> Result<Option<String>, StanzaError> {
     let bad_request = || StanzaError::new(Condition::BadRequest);
     let payload = request.payload_element().ok().flatten().ok_or_else(bad_request)?;
-    let resource = bind::Request::parse(&payload).map_err(|_| bad_request())?.resource;
-    let prepared = resource.map(|resource| prepare_resource(&resource).map(|it| it.into_owned()));
-    prepared.transpose().map_err(|error| bad_request().with_text(error.to_string()))
+    let bind = bind::Request::parse(&payload).map_err(|_| bad_request())?;
+    let Some(resource) = bind.resource else { return Ok(None) };
+    let prepared = prepare_resource(&resource).map_err(|error| bad_request().with_text(error.to_string()))?;
+    Ok(Some(prepared.into_owned()))
 }
 
 fn not_authorized() -> Vec<Output> {

@@ -85,15 +85,14 @@ impl AuthMethod {
     }
 
     pub(super) fn from_name(name: &str) -> Option<Self> {
-        let other = || {
-            [AuthMethod::Bearer, AuthMethod::Gssapi, AuthMethod::External, AuthMethod::Anonymous]
-                .into_iter()
-                .find(|it| it.name() == name)
-        };
-        Mechanism::from_name(name)
-            .map(AuthMethod::Password)
-            .or_else(|| HashedToken::from_name(name).map(AuthMethod::Token))
-            .or_else(other)
+        if let Some(mechanism) = Mechanism::from_name(name) {
+            return Some(AuthMethod::Password(mechanism));
+        }
+        if let Some(mechanism) = HashedToken::from_name(name) {
+            return Some(AuthMethod::Token(mechanism));
+        }
+        let others = [AuthMethod::Bearer, AuthMethod::Gssapi, AuthMethod::External, AuthMethod::Anonymous];
+        others.into_iter().find(|method| method.name() == name)
     }
 }
 
@@ -139,20 +138,26 @@ impl LoginPolicy {
     /// plaintext.
     pub(super) fn offered_methods(&self, tls: Option<&ChannelBindings>, has_certificate: bool) -> Vec<AuthMethod> {
         let allows_unbound = !self.require_channel_binding;
-        let is_offered = |mechanism: &&Mechanism| match mechanism {
-            Mechanism::Plain => self.plain && tls.is_some() && allows_unbound,
-            Mechanism::Scram { plus: true, .. } => self.scram && tls.is_some_and(|bindings| !bindings.is_empty()),
-            Mechanism::Scram { plus: false, .. } => self.scram && allows_unbound,
-        };
+        let allows_unbound_in_tls = tls.is_some() && allows_unbound;
+        let has_channel_binding = tls.is_some_and(|bindings| !bindings.is_empty());
         let mut methods = Vec::new();
         if self.certificate && has_certificate {
             methods.push(AuthMethod::External);
         }
-        if self.gssapi && tls.is_some() && allows_unbound {
+        if self.gssapi && allows_unbound_in_tls {
             methods.push(AuthMethod::Gssapi);
         }
-        methods.extend(Mechanism::ALL.iter().filter(is_offered).copied().map(AuthMethod::Password));
-        if self.bearer.is_some() && tls.is_some() && allows_unbound {
+        for &mechanism in Mechanism::ALL {
+            let is_offered = match mechanism {
+                Mechanism::Plain => self.plain && allows_unbound_in_tls,
+                Mechanism::Scram { plus: true, .. } => self.scram && has_channel_binding,
+                Mechanism::Scram { plus: false, .. } => self.scram && allows_unbound,
+            };
+            if is_offered {
+                methods.push(AuthMethod::Password(mechanism));
+            }
+        }
+        if self.bearer.is_some() && allows_unbound_in_tls {
             methods.push(AuthMethod::Bearer);
         }
         if self.anonymous && allows_unbound {
@@ -164,7 +169,8 @@ impl LoginPolicy {
     /// The FAST token mechanisms to offer on a TLS connection.
     pub(super) fn token_mechanisms(&self, bindings: &ChannelBindings) -> impl Iterator<Item = HashedToken> {
         let is_usable = |mechanism: &HashedToken| {
-            let uses_channel_binding = mechanism.0.is_some();
+            let HashedToken(binding_type) = mechanism;
+            let uses_channel_binding = binding_type.is_some();
             mechanism.binding(bindings).is_some() && (uses_channel_binding || !self.require_channel_binding)
         };
         HashedToken::ALL.into_iter().filter(move |mechanism| self.fast && is_usable(mechanism))
