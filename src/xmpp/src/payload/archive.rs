@@ -119,6 +119,7 @@ impl Query {
         Ok(query)
     }
 
+    /// Sets the query's filters from the fields of its form.
     fn read_form(&mut self, form: &Form) -> Result<(), PayloadError> {
         if form.kind != FormKind::Submit {
             return Err(PayloadError::Invalid("type"));
@@ -146,16 +147,7 @@ impl Query {
 
     /// Writes the `<query/>`.
     pub fn to_element(&self) -> Element {
-        let mut form = Form::of_type(FormKind::Submit, ns::ARCHIVE);
-        let mut push = |name: &str, value: Option<String>| form.fields.extend(value.map(|it| Field::new(name, [it])));
-        push("with", self.with.as_ref().map(ToString::to_string));
-        push("start", self.start.map(|time| time.to_string()));
-        push("end", self.end.map(|time| time.to_string()));
-        push("after-id", self.after_id.clone());
-        push("before-id", self.before_id.clone());
-        if !self.ids.is_empty() {
-            form.fields.push(Field::new("ids", self.ids.iter().cloned()));
-        }
+        let form = self.to_form();
         let mut query = Element::new(ns::ARCHIVE, "query")
             .with_optional("queryid", self.query_id.as_deref())
             .with_optional("node", self.node.as_deref());
@@ -173,9 +165,29 @@ impl Query {
         query
     }
 
+    /// Builds the form that carries the query's filters.
+    fn to_form(&self) -> Form {
+        let mut form = Form::of_type(FormKind::Submit, ns::ARCHIVE);
+        let single_value_filters = [
+            ("with", self.with.as_ref().map(ToString::to_string)),
+            ("start", self.start.map(|time| time.to_string())),
+            ("end", self.end.map(|time| time.to_string())),
+            ("after-id", self.after_id.clone()),
+            ("before-id", self.before_id.clone()),
+        ];
+        for (name, value) in single_value_filters {
+            let Some(value) = value else { continue };
+            form.fields.push(Field::new(name, [value]));
+        }
+        if !self.ids.is_empty() {
+            form.fields.push(Field::new("ids", self.ids.iter().cloned()));
+        }
+        form
+    }
+
     /// The response to a `<query/>` in an IQ of type `get`: a form that lists the supported filter fields (§4.1.6).
     pub fn filter_form() -> Element {
-        let field = |name: &str, kind| Field { kind: Some(kind), ..Field::new(name, [""; 0]) };
+        let field = |name: &str, kind| Field { name: Some(name.into()), kind: Some(kind), ..Field::default() };
         let form = Form::of_type(FormKind::Form, ns::ARCHIVE)
             .with(field("with", FieldKind::JidSingle))
             .with(field("start", FieldKind::TextSingle))
@@ -183,10 +195,11 @@ impl Query {
             .with(field("before-id", FieldKind::TextSingle))
             .with(field("after-id", FieldKind::TextSingle));
         // XEP-0122: an open list, which accepts any value.
-        let any = Element::new(ns::DATA_VALIDATION, "validate")
+        let any_value = Element::new(ns::DATA_VALIDATION, "validate")
             .with("datatype", "xs:string")
             .with_child(Element::new(ns::DATA_VALIDATION, "open"));
-        let ids = Element::new(ns::DATA_FORMS, "field").with("var", "ids").with("type", "list-multi").with_child(any);
+        let ids =
+            Element::new(ns::DATA_FORMS, "field").with("var", "ids").with("type", "list-multi").with_child(any_value);
         Element::new(ns::ARCHIVE, "query").with_child(form.to_element().with_child(ids))
     }
 }
@@ -208,15 +221,14 @@ impl ArchiveResult {
 
     /// Writes the `<result/>`.
     pub fn write(&self, out: &mut Vec<u8>) {
-        let mut attribute = |before: &str, value: &str| {
-            out.extend_from_slice(before.as_bytes());
-            crate::escape_into(out, value);
-        };
-        attribute("<result xmlns='", ns::ARCHIVE);
+        out.extend_from_slice(b"<result xmlns='");
+        out.extend_from_slice(ns::ARCHIVE.as_bytes());
         if let Some(query_id) = &self.query_id {
-            attribute("' queryid='", query_id);
+            out.extend_from_slice(b"' queryid='");
+            crate::escape_into(out, query_id);
         }
-        attribute("' id='", &self.id);
+        out.extend_from_slice(b"' id='");
+        crate::escape_into(out, &self.id);
         out.extend_from_slice(b"'>");
         self.forwarded.write(out);
         out.extend_from_slice(b"</result>");
@@ -263,8 +275,9 @@ impl Metadata {
 
     /// Writes the `<metadata/>`.
     pub fn to_element(&self) -> Element {
-        let bound = |name, bound: &Option<BoundaryMessage>| bound.as_ref().map(|bound| bound.to_element(name));
-        Self::request().with_children(bound("start", &self.start)).with_children(bound("end", &self.end))
+        let start = self.start.as_ref().map(|message| message.to_element("start"));
+        let end = self.end.as_ref().map(|message| message.to_element("end"));
+        Self::request().with_children(start).with_children(end)
     }
 }
 
@@ -301,14 +314,10 @@ impl Preferences {
 
     /// Writes the `<prefs/>`.
     pub fn to_element(&self) -> Element {
-        let list = |name, jids: &[Jid]| {
-            let jid = |jid: &Jid| Element::new(ns::ARCHIVE, "jid").with_text(jid.as_str());
-            Element::new(ns::ARCHIVE, name).with_children(jids.iter().map(jid))
-        };
         Self::request()
             .with("default", self.default.name())
-            .with_child(list("always", &self.always))
-            .with_child(list("never", &self.never))
+            .with_child(jid_list_element("always", &self.always))
+            .with_child(jid_list_element("never", &self.never))
     }
 }
 
@@ -316,6 +325,13 @@ fn parse_timestamp(text: &str, name: &'static str) -> Result<DateTime, PayloadEr
     DateTime::parse(text).ok_or(PayloadError::Invalid(name))
 }
 
+/// Writes `<always/>` or `<never/>`.
+fn jid_list_element(name: &str, jids: &[Jid]) -> Element {
+    let children = jids.iter().map(|jid| Element::new(ns::ARCHIVE, "jid").with_text(jid.as_str()));
+    Element::new(ns::ARCHIVE, name).with_children(children)
+}
+
+/// Reads `<always/>` or `<never/>`. A missing list is empty.
 fn parse_jid_list(prefs: &Element, name: &str) -> Result<Vec<Jid>, PayloadError> {
     let Some(list) = prefs.child(ns::ARCHIVE, name) else { return Ok(Vec::new()) };
     let jids = list.children().filter(|child| child.is(ns::ARCHIVE, "jid"));

@@ -79,15 +79,16 @@ impl Command {
     /// Writes the `<command/>`. With the status `executing`, it offers only the action `complete`, which marks the last
     /// stage.
     pub fn to_element(&self) -> Element {
-        let command = Element::new(ns::COMMANDS, "command")
+        let mut command = Element::new(ns::COMMANDS, "command")
             .with("node", &self.node)
             .with_optional("sessionid", self.session.as_deref())
             .with_optional("action", self.action.map(Action::name))
             .with_optional("status", self.status.map(Status::name));
-        let complete = || Element::new(ns::COMMANDS, "complete");
-        let actions = || Element::new(ns::COMMANDS, "actions").with("execute", "complete").with_child(complete());
-        let awaits_form = self.status == Some(Status::Executing);
-        command.with_children(awaits_form.then(actions)).with_children(self.form.iter().map(Form::to_element))
+        if self.status == Some(Status::Executing) {
+            let complete = Element::new(ns::COMMANDS, "complete");
+            command.push(Element::new(ns::COMMANDS, "actions").with("execute", "complete").with_child(complete));
+        }
+        command.with_children(self.form.iter().map(Form::to_element))
     }
 }
 

@@ -169,6 +169,7 @@ impl Field {
 
     fn parse(element: &Element) -> Result<Self, PayloadError> {
         let options = element.children().filter(|child| child.is(ns::DATA_FORMS, "option"));
+        let validation = element.child(ns::DATA_VALIDATION, "validate");
         Ok(Self {
             name: element.attribute("var").map(Into::into),
             kind: element.attribute("type").and_then(FieldKind::from_name),
@@ -177,9 +178,7 @@ impl Field {
             required: element.child(ns::DATA_FORMS, "required").is_some(),
             values: child_texts(element, "value"),
             options: options.map(FieldOption::parse).collect::<Result<_, _>>()?,
-            is_count: element
-                .child(ns::DATA_VALIDATION, "validate")
-                .is_some_and(|it| *it == non_negative_integer_validation()),
+            is_count: validation.is_some_and(|rule| *rule == non_negative_integer_validation()),
         })
     }
 
@@ -222,6 +221,7 @@ fn parse_fields(element: &Element) -> Result<Vec<Field>, PayloadError> {
     element.children().filter(|child| child.is(ns::DATA_FORMS, "field")).map(Field::parse).collect()
 }
 
+/// Builds the header (`<reported/>`) or a row (`<item/>`) of a result table.
 fn field_group(name: &str, fields: &[Field]) -> Element {
     Element::new(ns::DATA_FORMS, name).with_children(fields.iter().map(Field::to_element))
 }
@@ -230,6 +230,7 @@ fn child_texts(element: &Element, name: &str) -> Vec<String> {
     element.children().filter(|child| child.is(ns::DATA_FORMS, name)).map(Element::text).collect()
 }
 
+/// Adds one child called `name` for each text.
 fn push_texts<'a>(element: &mut Element, name: &str, texts: impl IntoIterator<Item = &'a String>) {
     for text in texts {
         element.push(Element::new(ns::DATA_FORMS, name).with_text(text));

@@ -70,7 +70,10 @@ pub fn parse_offset(text: &str) -> Option<i16> {
     let (hours, minutes) = rest.split_once(':')?;
     let hours = parse_digits(hours, 2)?;
     let minutes = parse_digits(minutes, 2)?;
-    (hours <= 14 && minutes < 60).then_some(sign * (hours * 60 + minutes) as i16)
+    if hours > 14 || minutes >= 60 {
+        return None;
+    }
+    Some(sign * (hours * 60 + minutes) as i16)
 }
 
 /// Writes minutes east of UTC as a time zone definition; 0 is `+00:00`.
@@ -88,7 +91,8 @@ fn parse_date_ms(text: &str) -> Option<i64> {
     let day = parse_digits(parts.next()?, 2)?;
     let days = days_from_civil(year, month, day);
     // A date that does not exist, such as February 30, converts back to a different date.
-    (civil_from_days(days) == (year, month, day)).then_some(days * DAY_MS)
+    let exists = civil_from_days(days) == (year, month, day);
+    exists.then_some(days * DAY_MS)
 }
 
 /// `hh:mm:ss[.s…]` as milliseconds of the day.
@@ -110,7 +114,12 @@ fn parse_fraction_ms(text: &str) -> Option<i64> {
     if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
-    Some(text.bytes().chain(*b"00").take(3).fold(0, |sum, byte| sum * 10 + i64::from(byte - b'0')))
+    let padded_digits = text.bytes().chain(*b"00");
+    let mut milliseconds = 0;
+    for digit in padded_digits.take(3) {
+        milliseconds = milliseconds * 10 + i64::from(digit - b'0');
+    }
+    Some(milliseconds)
 }
 
 /// Exactly `count` ASCII digits as a number.
@@ -125,18 +134,20 @@ fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
     let year = if month <= 2 { year - 1 } else { year };
     let era = year.div_euclid(400);
     let year_of_era = year.rem_euclid(400);
+    let month_from_march = (month + 9) % 12;
     // From March on, every five months have 153 days.
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
+    let day_of_year = (153 * month_from_march + 2) / 5 + day - 1;
     let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
     era * DAYS_PER_ERA + day_of_era - DAYS_BEFORE_UNIX_EPOCH
 }
 
-/// Year, month and day of a day counted from 1970-01-01.
+/// Year, month and day of a day counted from 1970-01-01: the inverse of [`days_from_civil`].
 fn civil_from_days(days: i64) -> (i64, i64, i64) {
     let days = days + DAYS_BEFORE_UNIX_EPOCH;
     let era = days.div_euclid(DAYS_PER_ERA);
     let day_of_era = days.rem_euclid(DAYS_PER_ERA);
-    // Subtract the leap days, so that every year has 365 days.
+    // Subtract the leap days, so that every year has 365 days. One follows every 4 years (1,460 days), except every 100
+    // years (36,524 days), and one more ends the era (after 146,096 days).
     let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
     let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
     let month_from_march = (5 * day_of_year + 2) / 153;

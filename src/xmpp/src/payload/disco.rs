@@ -60,14 +60,12 @@ impl Info {
     /// form is malformed.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::DISCO_INFO, "query")?;
-        let named = |name| element.children().filter(move |child| child.is(ns::DISCO_INFO, name));
+        let children_named = |name| element.children().filter(move |child| child.is(ns::DISCO_INFO, name));
         let forms = element.children().filter(|child| child.is(ns::DATA_FORMS, "x"));
         Ok(Self {
             node: node_attribute(element),
-            identities: named("identity").map(Identity::parse).collect::<Result<_, _>>()?,
-            features: named("feature")
-                .map(|it| required_attribute(it, "var").map(Into::into))
-                .collect::<Result<_, _>>()?,
+            identities: children_named("identity").map(Identity::parse).collect::<Result<_, _>>()?,
+            features: children_named("feature").map(parse_feature).collect::<Result<_, _>>()?,
             forms: forms.map(Form::parse).collect::<Result<_, _>>()?,
         })
     }
@@ -161,6 +159,11 @@ impl Item {
             .with_optional("node", self.node.as_deref())
             .with_optional("name", self.name.as_deref())
     }
+}
+
+/// The name of a `<feature/>`.
+fn parse_feature(feature: &Element) -> Result<String, PayloadError> {
+    required_attribute(feature, "var").map(Into::into)
 }
 
 fn node_attribute(element: &Element) -> Option<String> {

@@ -60,6 +60,7 @@ impl Register {
     }
 }
 
+/// Adds the field `name` if it has a value. An empty value becomes an empty element, which asks for the field.
 fn push_text(query: &mut Element, name: &str, text: Option<&str>) {
     match text {
         None => {}

@@ -62,13 +62,10 @@ impl Roster {
     /// `approved` that is not a boolean.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::ROSTER, "query")?;
+        let items = element.children().filter(|child| child.is(ns::ROSTER, "item"));
         Ok(Self {
             version: element.attribute("ver").map(Into::into),
-            items: element
-                .children()
-                .filter(|child| child.is(ns::ROSTER, "item"))
-                .map(Item::parse)
-                .collect::<Result<_, _>>()?,
+            items: items.map(Item::parse).collect::<Result<_, _>>()?,
         })
     }
 

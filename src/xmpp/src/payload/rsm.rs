@@ -54,11 +54,11 @@ impl Request {
         let before =
             child_text(element, "before").map(|id| if id.is_empty() { Position::Last } else { Position::Before(id) });
         let index = child_number(element, "index")?.map(Position::Index);
-        let mut positions = [after, before, index].into_iter().flatten();
-        let position = positions.next().unwrap_or_default();
-        if positions.next().is_some() {
-            return Err(PayloadError::Repeated("after, before or index"));
-        }
+        let position = match (after, before, index) {
+            (None, None, None) => Position::First,
+            (Some(position), None, None) | (None, Some(position), None) | (None, None, Some(position)) => position,
+            _ => return Err(PayloadError::Repeated("after, before or index")),
+        };
         Ok(Self { max: child_number(element, "max")?, position })
     }
 

@@ -1,6 +1,7 @@
 //! Named constants for the status codes of XEP-0045 §16.6. Codes 102 and 103, which say whether a room shows
 //! unavailable members, are omitted.
 
+/// Defines the enum `Status` and the list `Status::ALL` from one table, so that the list cannot miss a variant.
 macro_rules! statuses {
     ($($(#[$doc:meta])* $variant:ident = $code:literal,)*) => {
         /// A status code that a room attaches to a presence or a message.

@@ -46,13 +46,13 @@ impl User {
     /// The element is not a `muc#user` `<x/>`, an item is malformed, or a JID is invalid.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::MUC_USER, "x")?;
-        let named = |name| element.children().filter(move |child| child.is(ns::MUC_USER, name));
+        let children_named = |name| element.children().filter(move |child| child.is(ns::MUC_USER, name));
         Ok(Self {
-            items: named("item").map(Item::parse).collect::<Result<_, _>>()?,
-            statuses: named("status").filter_map(|it| Status::from_code(it.attribute("code")?)).collect(),
-            destroy: named("destroy").next().map(Destroy::parse).transpose()?,
-            invitations: named("invite").map(Invitation::parse).collect::<Result<_, _>>()?,
-            decline: named("decline").next().map(Invitation::parse).transpose()?,
+            items: children_named("item").map(Item::parse).collect::<Result<_, _>>()?,
+            statuses: children_named("status").filter_map(|it| Status::from_code(it.attribute("code")?)).collect(),
+            destroy: children_named("destroy").next().map(Destroy::parse).transpose()?,
+            invitations: children_named("invite").map(Invitation::parse).collect::<Result<_, _>>()?,
+            decline: children_named("decline").next().map(Invitation::parse).transpose()?,
             password: child_text(element, "password"),
             versions: AffiliationVersions::from_parent(element),
         })
@@ -96,7 +96,7 @@ impl Invitation {
             .with_optional("to", self.to.as_ref().map(Jid::as_str));
         push_text(&mut element, "reason", self.reason.as_deref());
         if let Some(thread) = &self.goes_on {
-            let thread = Some(thread).filter(|thread| !thread.is_empty());
+            let thread = if thread.is_empty() { None } else { Some(thread) };
             element.push(Element::new(ns::MUC_USER, "continue").with_optional("thread", thread));
         }
         element
